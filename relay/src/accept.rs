@@ -19,22 +19,22 @@ use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_rustls::server::TlsStream;
 
-use crate::config::{Config, RelayId, Timings};
-use crate::connection::Connection;
-use crate::files::{Files, Objects};
-use crate::health::Health;
-use crate::http::{self, Reply, Route};
-use crate::inbox::Inbox;
-use crate::metrics::{Tally, Watch};
-use crate::preauth::{Full, Gate, Permit};
-use crate::survey::Surveyor;
-use crate::throttle::Throttle;
-use crate::websocket::{Stream, WebSocket};
+use crate::config::{ConnectionTimeouts, RelayId, RelayServerConfig};
+use crate::connection::ConnectionTask;
+use crate::files::{FileObjectStore, RelayFileService};
+use crate::health::RelayReadiness;
+use crate::http::{self, RelayHttpResponse, RelayHttpRoute};
+use crate::inbox::EngineJobSender;
+use crate::metrics::{HttpServerCounters, MetricsSources};
+use crate::preauth::{PreAuthLimitError, PreAuthLimiter, PreAuthPermit};
+use crate::survey::RelayStatsCollector;
+use crate::throttle::LogThrottle;
+use crate::websocket::{SharedSocket, WebSocket};
 use messaging_egress::{ClientAddress, IpRange};
 
 /// Which requests a socket may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
+pub(crate) enum HttpAccessLevel {
     /// All requests.
     Full,
     /// Only health checks. Applies to plaintext sockets when the relay terminates TLS.
@@ -42,39 +42,43 @@ pub(crate) enum Access {
 }
 
 /// The state shared by all requests and connections.
-pub(crate) struct Door {
-    inbox: Inbox,
-    gate: Gate,
+pub(crate) struct RelayHttpState {
+    inbox: EngineJobSender,
+    gate: PreAuthLimiter,
     trusted: Vec<IpRange>,
     relay: Arc<str>,
-    pub(crate) health: Arc<Health>,
-    surveyor: Arc<Surveyor>,
-    tally: Arc<Tally>,
+    pub(crate) health: Arc<RelayReadiness>,
+    surveyor: Arc<RelayStatsCollector>,
+    tally: Arc<HttpServerCounters>,
     documents: Option<WellKnownDocuments>,
-    pub(crate) files: Arc<Files>,
+    pub(crate) files: Arc<RelayFileService>,
     log: JsonLogger,
-    timings: Timings,
+    timings: ConnectionTimeouts,
     next_conn: AtomicU64,
     /// Each connection holds one permit, so that shutdown can wait for all connections to close.
     connections: Arc<Semaphore>,
     most_connections: usize,
-    full_in_total: Throttle,
-    full_for_address: Throttle,
+    full_in_total: LogThrottle,
+    full_for_address: LogThrottle,
 }
 
-impl Door {
+impl RelayHttpState {
     /// Creates the front end for `inbox`, limited to `most_connections` sockets.
     pub(crate) fn new(
-        config: &Config,
+        config: &RelayServerConfig,
         relay_id: &RelayId,
-        (inbox, documents, objects): (Inbox, Option<WellKnownDocuments>, Option<Objects>),
-        health: Arc<Health>,
+        (inbox, documents, objects): (
+            EngineJobSender,
+            Option<WellKnownDocuments>,
+            Option<FileObjectStore>,
+        ),
+        health: Arc<RelayReadiness>,
         log: JsonLogger,
         most_connections: usize,
     ) -> Self {
         Self {
-            surveyor: Arc::new(Surveyor::new(inbox.clone())),
-            files: Arc::new(Files::new(
+            surveyor: Arc::new(RelayStatsCollector::new(inbox.clone())),
+            files: Arc::new(RelayFileService::new(
                 objects,
                 &config.files,
                 relay_id.as_str(),
@@ -83,7 +87,7 @@ impl Door {
             )),
             tally: Arc::default(),
             inbox,
-            gate: Gate::new(config.preauth_connections, config.preauth_per_address),
+            gate: PreAuthLimiter::new(config.preauth_connections, config.preauth_per_address),
             trusted: config.trusted_proxies.clone(),
             relay: relay_id.as_str().into(),
             health,
@@ -93,8 +97,8 @@ impl Door {
             next_conn: AtomicU64::new(1),
             connections: Arc::new(Semaphore::new(most_connections)),
             most_connections,
-            full_in_total: Throttle::default(),
-            full_for_address: Throttle::default(),
+            full_in_total: LogThrottle::default(),
+            full_for_address: LogThrottle::default(),
         }
     }
 
@@ -103,9 +107,14 @@ impl Door {
     }
 
     /// Returns the sources of the metrics.
-    pub(crate) fn watch(&self) -> Watch {
+    pub(crate) fn watch(&self) -> MetricsSources {
         let Self { surveyor, health, tally, files, .. } = self;
-        Watch::new(Arc::clone(surveyor), Arc::clone(health), Arc::clone(tally), Arc::clone(files))
+        MetricsSources::new(
+            Arc::clone(surveyor),
+            Arc::clone(health),
+            Arc::clone(tally),
+            Arc::clone(files),
+        )
     }
 
     /// Counts and logs a failure to accept a socket.
@@ -125,25 +134,27 @@ impl Door {
         self: Arc<Self>,
         request: Request<Incoming>,
         peer: IpAddr,
-        access: Access,
+        access: HttpAccessLevel,
         permit: Arc<OwnedSemaphorePermit>,
-    ) -> Reply {
+    ) -> RelayHttpResponse {
         match http::route(&request) {
-            Route::Health => http::healthy(),
-            Route::Ready => http::readiness(&self.health.why(self.surveyor.store_answers().await)),
-            Route::Active if self.health.is_active() => http::healthy(),
-            Route::Active => http::readiness(&self.health.why(true)),
-            _ if access == Access::HealthOnly => http::tls_required(),
+            RelayHttpRoute::Health => http::healthy(),
+            RelayHttpRoute::Ready => {
+                http::readiness(&self.health.why(self.surveyor.store_answers().await))
+            }
+            RelayHttpRoute::Active if self.health.is_active() => http::healthy(),
+            RelayHttpRoute::Active => http::readiness(&self.health.why(true)),
+            _ if access == HttpAccessLevel::HealthOnly => http::tls_required(),
             _ if self.health.is_standby() => http::empty(StatusCode::SERVICE_UNAVAILABLE),
-            Route::Realm => http::document(self.documents.as_ref().map(|two| &*two.realm)),
-            Route::Keys => http::document(self.documents.as_ref().map(|two| &*two.keys)),
-            Route::Files => Box::pin(self.files.answer(request)).await,
-            Route::NoWebSocket(status) => http::no_web_socket(status),
-            Route::Unknown => http::empty(StatusCode::NOT_FOUND),
-            Route::Connect(_) if self.health.is_stopping() => {
+            RelayHttpRoute::Realm => http::document(self.documents.as_ref().map(|two| &*two.realm)),
+            RelayHttpRoute::Keys => http::document(self.documents.as_ref().map(|two| &*two.keys)),
+            RelayHttpRoute::Files => Box::pin(self.files.answer(request)).await,
+            RelayHttpRoute::NoWebSocket(status) => http::no_web_socket(status),
+            RelayHttpRoute::Unknown => http::empty(StatusCode::NOT_FOUND),
+            RelayHttpRoute::Connect(_) if self.health.is_stopping() => {
                 http::empty(StatusCode::SERVICE_UNAVAILABLE)
             }
-            Route::Connect(handshake) => {
+            RelayHttpRoute::Connect(handshake) => {
                 let address = ClientAddress::behind(peer, request.headers(), &self.trusted);
                 let Some(place) = self.enter(address) else {
                     return http::empty(StatusCode::SERVICE_UNAVAILABLE);
@@ -156,8 +167,8 @@ impl Door {
     }
 
     /// Reserves a slot for an unauthenticated connection. A refusal is counted and logged.
-    pub(crate) fn enter(&self, address: ClientAddress) -> Option<Permit> {
-        let refused = |full: &Full| {
+    pub(crate) fn enter(&self, address: ClientAddress) -> Option<PreAuthPermit> {
+        let refused = |full: &PreAuthLimitError| {
             self.tally.refused(*full);
             self.tell_full(*full);
         };
@@ -182,7 +193,7 @@ impl Door {
         self: Arc<Self>,
         upgrade: OnUpgrade,
         address: ClientAddress,
-        place: Permit,
+        place: PreAuthPermit,
         socket_permit: Arc<OwnedSemaphorePermit>,
     ) {
         let Ok(permit) = Arc::clone(&self.connections).try_acquire_owned() else { return };
@@ -191,7 +202,7 @@ impl Door {
         let conn = ConnId(self.next_conn.fetch_add(1, Ordering::Relaxed));
         let nonce = Nonce32::from_bytes(&random::bytes(&mut SystemRandom));
         let Ok(line) = self.inbox.open(conn, address.ip(), nonce) else { return };
-        let connection = Connection::new(
+        let connection = ConnectionTask::new(
             line,
             WebSocket::accept(stream, behind),
             FramePreparer::new(&*self.relay, nonce),
@@ -203,10 +214,10 @@ impl Door {
         tokio::spawn(Box::new(connection).run());
     }
 
-    fn tell_full(&self, full: Full) {
+    fn tell_full(&self, full: PreAuthLimitError) {
         let throttle = match full {
-            Full::Total => &self.full_in_total,
-            Full::Address => &self.full_for_address,
+            PreAuthLimitError::Total => &self.full_in_total,
+            PreAuthLimitError::Address => &self.full_for_address,
         };
         if throttle.passes(Instant::now()) {
             self.log.write(
@@ -219,7 +230,7 @@ impl Door {
 }
 
 /// Returns the upgraded socket and any bytes that were read after the request.
-fn take_socket(upgraded: Upgraded) -> Option<(Stream, Vec<u8>)> {
+fn take_socket(upgraded: Upgraded) -> Option<(SharedSocket, Vec<u8>)> {
     match upgraded.downcast::<TokioIo<TcpStream>>() {
         Ok(plain) => Some((plain.io.into_inner().into(), plain.read_buf.to_vec())),
         Err(upgraded) => {

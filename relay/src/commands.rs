@@ -1,9 +1,9 @@
 //! The command line: the server and its subcommands.
 //! Spec: §7
 //!
-//! The program runs the server unless its first argument names a [`Command`]. To add a command, add
-//! a module here, a variant, and a line in [`Command::run`]. The command's fields are its flags,
-//! and it returns its output or a [`Refusal`].
+//! The program runs the server unless its first argument names a [`RelaySubcommand`]. To add a command, add
+//! a module here, a variant, and a line in [`RelaySubcommand::run`]. The command's fields are its flags,
+//! and it returns its output or a [`RelayCommandError`].
 
 mod answer;
 mod backup;
@@ -30,37 +30,37 @@ use messaging_relay_engine::{DIRECTORY_RELAY, TEAM_RELAY};
 use messaging_store::StoreLayout;
 
 use crate::config::readers::with_readers;
-use crate::config::{Config, Flags};
-pub(crate) use answer::Refusal;
+use crate::config::{RelayServerConfig, RelayServerFlags};
+pub(crate) use answer::RelayCommandError;
 
 /// The parsed command line.
 #[derive(Debug)]
-pub(crate) enum Call {
+pub(crate) enum RelayInvocation {
     /// Run the server.
-    Serve(Box<Config>),
+    Serve(Box<RelayServerConfig>),
     /// Run one command and exit.
-    Run(Command),
+    Run(RelaySubcommand),
 }
 
 /// What a relay's program does beside serving.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
-    CheckConfig(Box<check_config::CheckConfig>),
-    Health(health::Health),
-    Stats(stats::Stats),
-    Backup(backup::Backup),
-    Migrate(Box<migrate::Migrate>),
-    Keygen(keygen::Keygen),
-    Issuer(Box<issuer::Issuer>),
-    People(people::People),
+pub(crate) enum RelaySubcommand {
+    CheckConfig(Box<check_config::CheckConfigArgs>),
+    Health(health::RelayHealthArgs),
+    Stats(stats::RelayStatsArgs),
+    Backup(backup::RelayBackupArgs),
+    Migrate(Box<migrate::RelayMigrateArgs>),
+    Keygen(keygen::KeygenArgs),
+    Issuer(Box<issuer::IssuerArgs>),
+    People(people::RelayPeopleArgs),
     // Hidden: the help stays the same in every build.
     #[cfg(feature = "dev")]
     #[command(hide = true)]
-    DevDirectory(dev_directory::DevDirectory),
-    Version(version::Version),
+    DevDirectory(dev_directory::DevDirectoryArgs),
+    Version(version::RelayVersionArgs),
 }
 
-impl Command {
+impl RelaySubcommand {
     /// Runs the command, prints its outcome, and returns the exit status.
     pub(crate) fn run(self) -> ExitCode {
         answer::say(match self {
@@ -95,9 +95,9 @@ const LAYOUTS: [&StoreLayout; 2] = [&TEAM_RELAY, &DIRECTORY_RELAY];
 )]
 struct CommandLine {
     #[command(flatten)]
-    flags: Flags,
+    flags: RelayServerFlags,
     #[command(subcommand)]
-    command: Option<Command>,
+    command: Option<RelaySubcommand>,
 }
 
 /// Returns the command-line definition, for generating the manual page.
@@ -106,31 +106,31 @@ pub fn command() -> clap::Command {
     CommandLine::command()
 }
 
-impl Call {
+impl RelayInvocation {
     /// Parses the arguments (program name first) and the environment.
     ///
     /// Errors: the text to print and the exit status, which is 2 for a bad flag and 0 for `--help`
     /// and `--version`.
     pub(crate) fn read(args: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
         let args: Vec<OsString> = args.into_iter().collect();
-        if args.get(1).and_then(|word| word.to_str()).is_some_and(Command::has_subcommand) {
+        if args.get(1).and_then(|word| word.to_str()).is_some_and(RelaySubcommand::has_subcommand) {
             // Parse without the server's flags, so that an invalid setting cannot break a command
             // that does not use it.
-            let alone = Command::augment_subcommands(
+            let alone = RelaySubcommand::augment_subcommands(
                 clap::Command::new("messaging-relay").subcommand_required(true),
             );
             let mut matches = with_readers(alone).try_get_matches_from(args)?;
-            return Command::from_arg_matches_mut(&mut matches).map(Self::Run);
+            return RelaySubcommand::from_arg_matches_mut(&mut matches).map(Self::Run);
         }
         let mut matches = with_readers(command()).try_get_matches_from(args)?;
         let line = CommandLine::from_arg_matches_mut(&mut matches)?;
         match line.command {
             Some(command) => Ok(Self::Run(command)),
-            None => Config::of(line.flags).map(|config| Self::Serve(Box::new(config))).map_err(
-                |wrong| {
+            None => RelayServerConfig::of(line.flags)
+                .map(|config| Self::Serve(Box::new(config)))
+                .map_err(|wrong| {
                     clap::Error::raw(clap::error::ErrorKind::ValueValidation, format!("{wrong}\n"))
-                },
-            ),
+                }),
         }
     }
 }
@@ -141,7 +141,7 @@ fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
 
 /// Returns the ids of the server's flags.
 fn settings() -> Vec<String> {
-    Flags::augment_args(clap::Command::new("messaging-relay"))
+    RelayServerFlags::augment_args(clap::Command::new("messaging-relay"))
         .get_arguments()
         .map(|flag| flag.get_id().to_string())
         .collect()
@@ -156,8 +156,8 @@ fn shown(text: &OsStr) -> String {
 mod tests {
     use super::*;
 
-    fn read(line: &str) -> Result<Call, clap::Error> {
-        Call::read(line.split(' ').map(OsString::from))
+    fn read(line: &str) -> Result<RelayInvocation, clap::Error> {
+        RelayInvocation::read(line.split(' ').map(OsString::from))
     }
 
     #[test]
@@ -171,13 +171,16 @@ mod tests {
 
     #[test]
     fn a_relay_serves_unless_a_command_is_named() {
-        assert!(matches!(read("messaging-relay"), Ok(Call::Serve(_))));
-        assert!(matches!(read("messaging-relay --db x"), Ok(Call::Serve(_))));
+        assert!(matches!(read("messaging-relay"), Ok(RelayInvocation::Serve(_))));
+        assert!(matches!(read("messaging-relay --db x"), Ok(RelayInvocation::Serve(_))));
         assert!(matches!(
             read("messaging-relay version --json"),
-            Ok(Call::Run(Command::Version(_)))
+            Ok(RelayInvocation::Run(RelaySubcommand::Version(_)))
         ));
-        assert!(matches!(read("messaging-relay backup --to x"), Ok(Call::Run(Command::Backup(_)))));
+        assert!(matches!(
+            read("messaging-relay backup --to x"),
+            Ok(RelayInvocation::Run(RelaySubcommand::Backup(_)))
+        ));
         for (line, status) in [
             ("messaging-relay serve", 2),
             ("messaging-relay version --db x", 2),

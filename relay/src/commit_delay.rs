@@ -12,18 +12,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Counts the connections that are preparing a frame. Clones share the count.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Coming(Arc<AtomicUsize>);
+pub(crate) struct PendingFrameCounter(Arc<AtomicUsize>);
 
 /// A guard that counts one frame as being prepared until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Made(Coming);
+pub(crate) struct PendingFrameGuard(PendingFrameCounter);
 
-impl Coming {
+impl PendingFrameCounter {
     /// Counts one frame as being prepared.
-    pub(crate) fn one(&self) -> Made {
+    pub(crate) fn one(&self) -> PendingFrameGuard {
         // `Relaxed` is enough: the count is a hint and synchronizes no other data.
         self.0.fetch_add(1, Ordering::Relaxed);
-        Made(self.clone())
+        PendingFrameGuard(self.clone())
     }
 
     /// Whether any frame is being prepared.
@@ -32,7 +32,7 @@ impl Coming {
     }
 }
 
-impl Drop for Made {
+impl Drop for PendingFrameGuard {
     fn drop(&mut self) {
         self.0.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn whoever_gives_up_a_frame_is_not_waited_for() {
-        let coming = Coming::default();
+        let coming = PendingFrameCounter::default();
         let first = coming.one();
         let second = coming.clone().one();
         drop(first);

@@ -3,7 +3,7 @@
 //!
 //! A flag takes precedence over its `MESSAGING_RELAY_*` variable. Repeatable flags accept
 //! comma-separated values. Protocol limits that operators should not change have no flag, but are
-//! fields of [`Config`] for tests and benchmarks.
+//! fields of [`RelayServerConfig`] for tests and benchmarks.
 
 pub(crate) mod readers;
 
@@ -25,13 +25,13 @@ use messaging_runtime::log::LogSeverity;
 use crate::directory::{DirectoryFlags, DirectorySettings};
 use crate::files::{FileFlags, FileSettings};
 use crate::tls::TlsFiles;
-use readers::{Listed, Trimmed, at_least_1, bytes, count, level};
+use readers::{FlagValueList, TrimmingValueParser, at_least_1, bytes, count, level};
 
 /// The configuration of one relay process.
 #[derive(Clone, Debug)]
-pub struct Config {
+pub struct RelayServerConfig {
     /// The address to listen on. Port 0 picks a free port.
-    pub listen: Listen,
+    pub listen: ListenAddress,
     /// The database file. Unused if `postgres` is set.
     pub db: PathBuf,
     /// The PostgreSQL shard that holds this relay's data. Standby relays share it.
@@ -62,16 +62,16 @@ pub struct Config {
     /// Where encrypted files are stored, and their limits.
     pub files: FileSettings,
     /// The address for metrics, if enabled. Port 0 picks a free port.
-    pub metrics: Option<Listen>,
+    pub metrics: Option<ListenAddress>,
     /// Events of this level and above are logged.
     pub log_level: LogSeverity,
     /// Connection timeouts. They have no flags, because the protocol fixes them.
-    pub timings: Timings,
+    pub timings: ConnectionTimeouts,
 }
 
 /// Connection timeouts and intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timings {
+pub struct ConnectionTimeouts {
     /// The interval between WebSocket pings.
     pub ping: Duration,
     /// The idle time after which a connection counts as dead.
@@ -82,7 +82,7 @@ pub struct Timings {
     pub close: Duration,
 }
 
-impl Default for Timings {
+impl Default for ConnectionTimeouts {
     fn default() -> Self {
         Self {
             ping: Duration::from_millis(limits::KEEP_ALIVE_PING_MS),
@@ -95,14 +95,14 @@ impl Default for Timings {
 
 /// An address to listen on: a name or an IP address, and a port.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listen {
+pub struct ListenAddress {
     /// The host. An IPv6 address has no brackets.
     pub host: String,
     /// The port.
     pub port: u16,
 }
 
-impl Listen {
+impl ListenAddress {
     /// Whether the address is loopback.
     #[must_use]
     pub fn is_loopback(&self) -> bool {
@@ -116,7 +116,7 @@ impl Listen {
     }
 }
 
-impl fmt::Display for Listen {
+impl fmt::Display for ListenAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.host.contains(':') {
             write!(f, "[{}]:{}", self.host, self.port)
@@ -126,11 +126,12 @@ impl fmt::Display for Listen {
     }
 }
 
-impl FromStr for Listen {
-    type Err = Wrong;
+impl FromStr for ListenAddress {
+    type Err = RelayConfigError;
 
-    fn from_str(text: &str) -> Result<Self, Wrong> {
-        const RULE: Wrong = Wrong("give a host and a port, such as 127.0.0.1:8080 or [::1]:8080");
+    fn from_str(text: &str) -> Result<Self, RelayConfigError> {
+        const RULE: RelayConfigError =
+            RelayConfigError("give a host and a port, such as 127.0.0.1:8080 or [::1]:8080");
         let (host, port) = input::value(text).rsplit_once(':').ok_or(RULE)?;
         let port = port.parse().map_err(|_| RULE)?;
         let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
@@ -156,7 +157,7 @@ impl RelayId {
     /// Returns the origin of a relay that listens on loopback.
     ///
     /// Errors: the address is not loopback.
-    pub fn of_loopback(listen: &Listen) -> Result<Self, Wrong> {
+    pub fn of_loopback(listen: &ListenAddress) -> Result<Self, RelayConfigError> {
         if !listen.is_loopback() {
             return Err(NO_ORIGIN);
         }
@@ -165,7 +166,7 @@ impl RelayId {
 
     /// Returns the origin of a relay that terminates TLS. Errors: the address is a wildcard, which
     /// no client connects to.
-    fn of_tls(listen: &Listen) -> Result<Self, Wrong> {
+    fn of_tls(listen: &ListenAddress) -> Result<Self, RelayConfigError> {
         if listen.host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) {
             return Err(NO_ORIGIN);
         }
@@ -173,18 +174,18 @@ impl RelayId {
     }
 }
 
-const NO_ORIGIN: Wrong =
-    Wrong("set the public origin with --relay-id, such as wss://relay.example");
+const NO_ORIGIN: RelayConfigError =
+    RelayConfigError("set the public origin with --relay-id, such as wss://relay.example");
 
 impl FromStr for RelayId {
-    type Err = Wrong;
+    type Err = RelayConfigError;
 
-    fn from_str(text: &str) -> Result<Self, Wrong> {
+    fn from_str(text: &str) -> Result<Self, RelayConfigError> {
         // Clients compare origins as text, so normalize it the way they do.
         let whole = input::relay_url(text).ok().map(|url| url.as_str().to_owned());
         let has_own_path =
             |url: &String| url.matches('/').count() != 4 || !url.ends_with("/v1/connect");
-        whole.filter(|url| !has_own_path(url)).and_then(|url| url::origin(&url)).map(Self).ok_or(Wrong(
+        whole.filter(|url| !has_own_path(url)).and_then(|url| url::origin(&url)).map(Self).ok_or(RelayConfigError(
             "give an origin without a path, such as wss://relay.example (ws:// only for localhost)",
         ))
     }
@@ -192,23 +193,23 @@ impl FromStr for RelayId {
 
 /// A configuration error. It states the rule that was broken, and never includes the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wrong(pub(crate) &'static str);
+pub struct RelayConfigError(pub(crate) &'static str);
 
-impl fmt::Display for Wrong {
+impl fmt::Display for RelayConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0)
     }
 }
 
-impl std::error::Error for Wrong {}
+impl std::error::Error for RelayConfigError {}
 
-impl Config {
+impl RelayServerConfig {
     /// Returns the default configuration for a local relay with the database `db` and a free
     /// loopback port.
     #[must_use]
     pub fn loopback(db: PathBuf) -> Self {
         Self {
-            listen: Listen { host: "127.0.0.1".to_owned(), port: 0 },
+            listen: ListenAddress { host: "127.0.0.1".to_owned(), port: 0 },
             files: FileSettings::beside(&db),
             db,
             postgres: None,
@@ -225,38 +226,38 @@ impl Config {
             limits: RelayLimits::default(),
             metrics: None,
             log_level: LogSeverity::Info,
-            timings: Timings::default(),
+            timings: ConnectionTimeouts::default(),
         }
     }
 
     /// Validates the flags and builds the configuration.
     ///
     /// Errors: the first rule that the flags break.
-    pub(crate) fn of(flags: Flags) -> Result<Self, Wrong> {
+    pub(crate) fn of(flags: RelayServerFlags) -> Result<Self, RelayConfigError> {
         let tls = match (flags.tls_cert, flags.tls_key) {
             (Some(cert), key) => Some(TlsFiles { key: key.unwrap_or_else(|| cert.clone()), cert }),
-            (None, Some(_)) => return Err(Wrong("--tls-key needs --tls-cert")),
+            (None, Some(_)) => return Err(RelayConfigError("--tls-key needs --tls-cert")),
             (None, None) => flags.tls_self_signed.then(|| TlsFiles::beside(&flags.db)),
         };
         if tls.is_some() && flags.relay_id.as_ref().is_some_and(|id| id.0.starts_with("ws:")) {
-            return Err(Wrong("with TLS, --relay-id must start with wss://"));
+            return Err(RelayConfigError("with TLS, --relay-id must start with wss://"));
         }
 
         let postgres = flags.postgres.database(&flags.db)?;
         if postgres.is_some() && flags.tls_self_signed {
-            return Err(Wrong(
+            return Err(RelayConfigError(
                 "--tls-self-signed needs a database file; give every relay of a shard the same --tls-cert",
             ));
         }
         if postgres.is_none() && flags.postgres.shard.is_some() {
-            return Err(Wrong(
+            return Err(RelayConfigError(
                 "--shard needs --db postgres://…; with SQLite each shard has its own file",
             ));
         }
 
-        let place = postgres
-            .as_ref()
-            .map_or(Place::Beside(&flags.db), |database| Place::Shared(database.shard()));
+        let place = postgres.as_ref().map_or(RelayStorageLocation::Beside(&flags.db), |database| {
+            RelayStorageLocation::Shared(database.shard())
+        });
         let config = Self {
             sign_ins_per_hour: flags.directory.sign_ins_per_hour,
             max_sign_in_days: flags.directory.max_sign_in_days,
@@ -266,7 +267,7 @@ impl Config {
             directory: flags.directory.settings(place)?,
             relay_id: flags.relay_id,
             genesis: founders(&flags.genesis_allow)?,
-            trusted_proxies: Listed::all(flags.trusted_proxy),
+            trusted_proxies: FlagValueList::all(flags.trusted_proxy),
             preauth_connections: flags.preauth_connections,
             preauth_per_address: flags.preauth_per_address,
             limits: RelayLimits {
@@ -284,7 +285,7 @@ impl Config {
             log_level: flags.log_level,
             db: if postgres.is_some() { PostgresConfig::REDACTED.into() } else { flags.db },
             postgres,
-            timings: Timings::default(),
+            timings: ConnectionTimeouts::default(),
         };
 
         config.origin(config.listen.port)?;
@@ -293,7 +294,7 @@ impl Config {
 
     /// Returns the relay's origin when it listens on `port`. Errors: none is set, and the address
     /// does not imply one.
-    pub(crate) fn origin(&self, port: u16) -> Result<RelayId, Wrong> {
+    pub(crate) fn origin(&self, port: u16) -> Result<RelayId, RelayConfigError> {
         match (&self.relay_id, &self.tls) {
             (Some(id), _) => Ok(id.clone()),
             (None, Some(_)) => RelayId::of_tls(&self.listen.with_port(port)),
@@ -304,7 +305,7 @@ impl Config {
 
 /// Where a relay keeps its stored files and its witness (the record of published tree heads).
 #[derive(Clone, Copy)]
-pub(crate) enum Place<'a> {
+pub(crate) enum RelayStorageLocation<'a> {
     /// Beside this database file, unless flags say otherwise.
     Beside(&'a Path),
     /// In storage that relays share: only at the locations given by flags, under the shard's name.
@@ -324,7 +325,7 @@ pub(crate) struct PostgresFlags {
 
 impl PostgresFlags {
     /// Returns the PostgreSQL shard that `db` names, or `None` if `db` is a file.
-    pub(crate) fn database(&self, db: &Path) -> Result<Option<PostgresConfig>, Wrong> {
+    pub(crate) fn database(&self, db: &Path) -> Result<Option<PostgresConfig>, RelayConfigError> {
         let text = db.to_string_lossy();
         if PostgresConfig::is_url(&text) {
             PostgresConfig::new(
@@ -333,9 +334,9 @@ impl PostgresFlags {
                 self.db_password_file.clone(),
             )
             .map(Some)
-            .map_err(Wrong)
+            .map_err(RelayConfigError)
         } else if may_hold_password(&text) {
-            Err(Wrong("a database is a file, or postgres://USER@HOST/DATABASE"))
+            Err(RelayConfigError("a database is a file, or postgres://USER@HOST/DATABASE"))
         } else {
             Ok(None)
         }
@@ -351,8 +352,9 @@ fn nobody() -> GenesisPolicy {
     GenesisPolicy::Machines(BTreeSet::new())
 }
 
-fn founders(lists: &[String]) -> Result<GenesisPolicy, Wrong> {
-    const RULE: Wrong = Wrong("--genesis-allow accepts device ids, or `any` or `none` alone");
+fn founders(lists: &[String]) -> Result<GenesisPolicy, RelayConfigError> {
+    const RULE: RelayConfigError =
+        RelayConfigError("--genesis-allow accepts device ids, or `any` or `none` alone");
     let words: Vec<&str> = lists.iter().flat_map(|list| input::list(list)).collect();
     match &words[..] {
         [] if !lists.is_empty() => Err(RULE),
@@ -373,7 +375,7 @@ const PREAUTH_PER_ADDRESS: usize = 128;
 
 /// The flags of a relay that serves. Each has its twin in the environment, `MESSAGING_RELAY_<FLAG>`.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Flags {
+pub(crate) struct RelayServerFlags {
     /// Listen on this address
     #[arg(
         long,
@@ -381,7 +383,7 @@ pub(crate) struct Flags {
         env = "MESSAGING_RELAY_LISTEN",
         default_value = "127.0.0.1:8080"
     )]
-    listen: Listen,
+    listen: ListenAddress,
 
     /// Use this database file, creating it if needed, or postgres://USER@HOST/DATABASE
     #[arg(
@@ -408,7 +410,7 @@ pub(crate) struct Flags {
     tls_key: Option<PathBuf>,
 
     /// Terminate TLS with a key that is kept beside the database, and print its pin for `messaging team relay --key`
-    #[arg(long, env = "MESSAGING_RELAY_TLS_SELF_SIGNED", conflicts_with = "tls_cert", value_parser = Trimmed(clap::builder::BoolishValueParser::new()))]
+    #[arg(long, env = "MESSAGING_RELAY_TLS_SELF_SIGNED", conflicts_with = "tls_cert", value_parser = TrimmingValueParser(clap::builder::BoolishValueParser::new()))]
     tls_self_signed: bool,
 
     /// Allow these devices to create teams: device ids, `any` or `none`; repeatable [default: none]
@@ -421,8 +423,8 @@ pub(crate) struct Flags {
     genesis_allow: Vec<String>,
 
     /// Trust X-Forwarded-For from this proxy; repeatable [default: none]
-    #[arg(long, value_name = "CIDR", env = "MESSAGING_RELAY_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<IpRange>))]
-    trusted_proxy: Vec<Listed<IpRange>>,
+    #[arg(long, value_name = "CIDR", env = "MESSAGING_RELAY_TRUSTED_PROXY", value_parser = |text: &str| FlagValueList::read(text, str::parse::<IpRange>))]
+    trusted_proxy: Vec<FlagValueList<IpRange>>,
 
     /// Limit the total number of authenticated connections
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_CONNECTIONS", default_value_t = RelayLimits::default().connections, value_parser = count)]
@@ -465,7 +467,7 @@ pub(crate) struct Flags {
 
     /// Serve Prometheus metrics on this address, without authentication [default: off]
     #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_RELAY_METRICS")]
-    metrics: Option<Listen>,
+    metrics: Option<ListenAddress>,
 
     /// Set the log level: error, warn, info or debug
     #[arg(long, value_name = "LEVEL", env = "MESSAGING_RELAY_LOG_LEVEL", default_value = "info", value_parser = level)]
@@ -478,20 +480,20 @@ pub(crate) struct Flags {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::Call;
+    use crate::commands::RelayInvocation;
     use std::ffi::OsString;
 
-    fn read(args: &[&str]) -> Result<Config, clap::Error> {
+    fn read(args: &[&str]) -> Result<RelayServerConfig, clap::Error> {
         let args = std::iter::once("messaging-relay").chain(args.iter().copied());
-        match Call::read(args.map(OsString::from))? {
-            Call::Serve(config) => Ok(*config),
-            Call::Run(command) => panic!("{command:?}"),
+        match RelayInvocation::read(args.map(OsString::from))? {
+            RelayInvocation::Serve(config) => Ok(*config),
+            RelayInvocation::Run(command) => panic!("{command:?}"),
         }
     }
 
     #[test]
     fn the_flags_are_well_formed_and_each_has_its_twin() {
-        let command = Flags::augment_args(clap::Command::new("messaging-relay"));
+        let command = RelayServerFlags::augment_args(clap::Command::new("messaging-relay"));
         command.clone().debug_assert();
         for flag in command
             .get_arguments()
@@ -571,12 +573,12 @@ mod tests {
     #[test]
     fn listening_addresses_are_read() {
         for text in ["127.0.0.1:0", "[::1]:8080", "localhost:1", "0.0.0.0:65535"] {
-            assert_eq!(text.parse::<Listen>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<ListenAddress>().unwrap().to_string(), text);
         }
         for text in
             ["", "8080", ":8080", "127.0.0.1", "127.0.0.1:x", "127.0.0.1:65536", "::1:8080", "[]:1"]
         {
-            assert!(text.parse::<Listen>().is_err(), "{text}");
+            assert!(text.parse::<ListenAddress>().is_err(), "{text}");
         }
     }
 

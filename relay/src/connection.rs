@@ -13,20 +13,20 @@ use messaging_wire::CloseCode;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use crate::config::Timings;
-use crate::inbox::Line;
-use crate::mailbox::Verdict;
-use crate::preauth::Permit;
-use crate::websocket::{Incoming, WebSocket};
+use crate::config::ConnectionTimeouts;
+use crate::inbox::ConnectionHandle;
+use crate::mailbox::ConnectionDirective;
+use crate::preauth::PreAuthPermit;
+use crate::websocket::{WebSocket, WebSocketReadOutcome};
 
 /// The state of a connection's task.
-pub(crate) struct Connection {
-    line: Line,
+pub(crate) struct ConnectionTask {
+    line: ConnectionHandle,
     socket: WebSocket,
     preparer: FramePreparer,
-    timings: Timings,
+    timings: ConnectionTimeouts,
     /// The slot among unauthenticated connections, held until the `hello` is accepted.
-    place: Option<Permit>,
+    place: Option<PreAuthPermit>,
     /// Whether to read messages. False while a `hello` is being checked, and after a message that
     /// makes further reading impossible.
     reading: bool,
@@ -35,15 +35,15 @@ pub(crate) struct Connection {
     /// When data was last received from the peer.
     heard: Instant,
     /// The connection permit and the raw socket permit.
-    _permits: Permits,
+    _permits: ConnectionPermits,
 }
 
 /// The permits that a connection holds until it ends: one for the connection and one for its raw
 /// socket.
-pub(crate) type Permits = (OwnedSemaphorePermit, Arc<OwnedSemaphorePermit>);
+pub(crate) type ConnectionPermits = (OwnedSemaphorePermit, Arc<OwnedSemaphorePermit>);
 
 /// How a connection ends.
-enum End {
+enum ConnectionCloseMode {
     /// Drop the socket without a close frame: the peer left, is dead, or is being terminated.
     Drop,
     /// Close with this code.
@@ -53,14 +53,14 @@ enum End {
 /// The number of messages to read before checking the mailbox again.
 const READS_IN_A_ROW: usize = 16;
 
-impl Connection {
+impl ConnectionTask {
     pub(crate) fn new(
-        line: Line,
+        line: ConnectionHandle,
         socket: WebSocket,
         preparer: FramePreparer,
-        timings: Timings,
-        place: Permit,
-        permits: Permits,
+        timings: ConnectionTimeouts,
+        place: PreAuthPermit,
+        permits: ConnectionPermits,
     ) -> Self {
         Self {
             line,
@@ -80,30 +80,32 @@ impl Connection {
     /// `self` and the close future are boxed to save memory: a future stores its arguments twice,
     /// and is always as large as its largest state.
     pub(crate) async fn run(mut self: Box<Self>) {
-        let end = self.talk().await.unwrap_or(End::Drop);
-        if let End::Close(code) = end {
+        let end = self.talk().await.unwrap_or(ConnectionCloseMode::Drop);
+        if let ConnectionCloseMode::Close(code) = end {
             let limit = self.timings.close;
             // A peer that does not complete the close in time is dropped.
             let _ = timeout(limit, Box::pin(self.flush_and_close(code))).await;
         }
     }
 
-    async fn talk(&mut self) -> io::Result<End> {
-        let Timings { ping, silence, .. } = self.timings;
+    async fn talk(&mut self) -> io::Result<ConnectionCloseMode> {
+        let ConnectionTimeouts { ping, silence, .. } = self.timings;
         let mut alarm = std::pin::pin!(sleep_until(self.heard + ping));
 
         loop {
             // Read the owner's verdict before the mailbox, so that frames queued before a close are
             // written before it.
             match self.line.verdict() {
-                Some(Verdict::Terminate) => return Ok(End::Drop),
-                Some(Verdict::Close(code)) => return Ok(End::Close(code)),
-                Some(Verdict::Welcome) if self.place.take().is_some() => {
+                Some(ConnectionDirective::Terminate) => return Ok(ConnectionCloseMode::Drop),
+                Some(ConnectionDirective::Close(code)) => {
+                    return Ok(ConnectionCloseMode::Close(code));
+                }
+                Some(ConnectionDirective::Welcome) if self.place.take().is_some() => {
                     self.socket.allow_full_frames();
                     self.line.lend(self.socket.outlet());
                     self.reading = true;
                 }
-                Some(Verdict::Welcome) | None => {}
+                Some(ConnectionDirective::Welcome) | None => {}
             }
 
             self.write()?;
@@ -129,7 +131,7 @@ impl Connection {
                 }
                 () = &mut alarm => {
                     if self.heard.elapsed() >= silence {
-                        return Ok(End::Drop);
+                        return Ok(ConnectionCloseMode::Drop);
                     }
                     self.socket.ping();
                     self.preparer.rest();
@@ -147,10 +149,10 @@ impl Connection {
     }
 
     /// Reads a few messages and hands them to the owner.
-    async fn read(&mut self) -> Option<End> {
+    async fn read(&mut self) -> Option<ConnectionCloseMode> {
         for _ in 0..READS_IN_A_ROW {
             match self.socket.read() {
-                Incoming::Text(text) => {
+                WebSocketReadOutcome::Text(text) => {
                     self.heard = Instant::now();
                     let coming = self.line.coming();
                     let frame = self.preparer.prepare(text.as_bytes());
@@ -165,31 +167,35 @@ impl Connection {
                         return None;
                     }
                 }
-                Incoming::Alive => {
+                WebSocketReadOutcome::Alive => {
                     self.heard = Instant::now();
                     tokio::task::coop::consume_budget().await;
                 }
-                Incoming::Nothing => {
+                WebSocketReadOutcome::Nothing => {
                     self.unread = false;
                     return None;
                 }
-                Incoming::More => {
+                WebSocketReadOutcome::More => {
                     self.heard = Instant::now();
                     tokio::task::yield_now().await;
                     return None;
                 }
-                Incoming::Gone => return Some(End::Drop),
+                WebSocketReadOutcome::Gone => return Some(ConnectionCloseMode::Drop),
                 // No more can be read. The owner closes the connection after answering the earlier
                 // frames.
-                Incoming::TooLarge => return self.end_with(PreparedFrame::too_large()).await,
-                Incoming::Garbage => return self.end_with(PreparedFrame::binary()).await,
+                WebSocketReadOutcome::TooLarge => {
+                    return self.end_with(PreparedFrame::too_large()).await;
+                }
+                WebSocketReadOutcome::Garbage => {
+                    return self.end_with(PreparedFrame::binary()).await;
+                }
             }
         }
         None
     }
 
     /// Stops reading and passes the owner a frame that makes it close the connection.
-    async fn end_with(&mut self, frame: PreparedFrame) -> Option<End> {
+    async fn end_with(&mut self, frame: PreparedFrame) -> Option<ConnectionCloseMode> {
         self.reading = false;
         self.unread = false;
         self.line.hand_in(0, frame).await;
@@ -213,7 +219,7 @@ impl Connection {
                 // The owner may terminate the connection to free memory. Its unsent frames are then
                 // dropped.
                 () = self.line.changed() => {
-                    if self.line.verdict() == Some(Verdict::Terminate) {
+                    if self.line.verdict() == Some(ConnectionDirective::Terminate) {
                         return;
                     }
                 }

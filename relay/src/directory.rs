@@ -2,7 +2,7 @@
 //! service, and the witness file.
 //! Spec: §15.10, §7
 //!
-//! The engine emits [`Errand`](messaging_relay_engine::Errand)s. [`Errands`] runs them and returns
+//! The engine emits [`Errand`](messaging_relay_engine::Errand)s. [`BackgroundJobRunner`] runs them and returns
 //! each answer through the inbox:
 //!
 //! ```text
@@ -18,10 +18,10 @@ mod key_file;
 mod shared_witness;
 mod witness;
 
-pub use errands::TwoThreads;
-pub(crate) use errands::{Errands, Outside};
+pub use errands::TwoThreadSplitter;
+pub(crate) use errands::{BackgroundJobResources, BackgroundJobRunner};
 pub(crate) use flags::DirectoryFlags;
 pub use flags::DirectorySettings;
 pub use key_file::KeyFile;
-pub(crate) use shared_witness::Witness;
+pub(crate) use shared_witness::TreeHeadWitness;
 pub use witness::WitnessError;

@@ -24,14 +24,14 @@ use messaging_runtime::clock;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tokio::sync::watch;
 
-use crate::inbox::Inbox;
-use crate::throttle::Throttle;
-use caps::Warnings;
-use index::{Index, Name};
+use crate::inbox::EngineJobSender;
+use crate::throttle::LogThrottle;
+use caps::FileLimitWarnings;
+use index::{StoredFileIndex, StoredFileKey};
 
-pub(crate) use index::Owner;
-pub(crate) use objects::Objects;
-pub(crate) use routes::{SEGMENT_TIME, Transferring};
+pub(crate) use index::StoredFileOwner;
+pub(crate) use objects::FileObjectStore;
+pub(crate) use routes::{SEGMENT_TIME, TransferActiveFlag};
 pub(crate) use settings::FileFlags;
 pub use settings::{FileSettings, FileStore};
 
@@ -39,26 +39,26 @@ pub use settings::{FileSettings, FileStore};
 const SWEEP: Duration = Duration::from_secs(60);
 
 /// A relay's files.
-pub(crate) struct Files {
+pub(crate) struct RelayFileService {
     /// `None` if the relay stores no files.
-    objects: Option<Objects>,
-    index: Mutex<Index>,
+    objects: Option<FileObjectStore>,
+    index: Mutex<StoredFileIndex>,
     /// Whether the index has been read from the store.
     is_loaded: watch::Sender<bool>,
     /// Whether the files of erased persons still have to be found.
     must_check_owners: AtomicBool,
     relay_id: Arc<str>,
-    inbox: Inbox,
+    inbox: EngineJobSender,
     log: JsonLogger,
-    failures: Throttle,
-    misses: Throttle,
-    pub(crate) counts: Counts,
-    pub(crate) warnings: Warnings,
+    failures: LogThrottle,
+    misses: LogThrottle,
+    pub(crate) counts: FileServiceCounters,
+    pub(crate) warnings: FileLimitWarnings,
 }
 
 /// Counters for the metrics.
 #[derive(Debug, Default)]
-pub(crate) struct Counts {
+pub(crate) struct FileServiceCounters {
     pub(crate) bytes_in: AtomicU64,
     pub(crate) bytes_out: AtomicU64,
     pub(crate) over_limit: AtomicU64,
@@ -67,26 +67,26 @@ pub(crate) struct Counts {
     pub(crate) missing: AtomicU64,
 }
 
-impl Files {
+impl RelayFileService {
     pub(crate) fn new(
-        objects: Option<Objects>,
+        objects: Option<FileObjectStore>,
         settings: &FileSettings,
         relay_id: &str,
-        inbox: Inbox,
+        inbox: EngineJobSender,
         log: JsonLogger,
     ) -> Self {
         Self {
             objects,
-            index: Mutex::new(Index::new(settings)),
+            index: Mutex::new(StoredFileIndex::new(settings)),
             is_loaded: watch::Sender::new(false),
             must_check_owners: AtomicBool::new(true),
             relay_id: relay_id.into(),
             inbox,
             log,
-            failures: Throttle::default(),
-            misses: Throttle::default(),
-            counts: Counts::default(),
-            warnings: Warnings::new(),
+            failures: LogThrottle::default(),
+            misses: LogThrottle::default(),
+            counts: FileServiceCounters::default(),
+            warnings: FileLimitWarnings::new(),
         }
     }
 
@@ -138,7 +138,7 @@ impl Files {
         Some(())
     }
 
-    async fn delete_expired(&self, objects: &Objects) {
+    async fn delete_expired(&self, objects: &FileObjectStore) {
         let expired = self.index().expired(clock::wall());
         for (id, name) in expired {
             self.delete(objects, id, &name).await;
@@ -155,7 +155,7 @@ impl Files {
     }
 
     /// Deletes an expired file. It stays in the index if that fails, and the next sweep tries again.
-    async fn delete(&self, objects: &Objects, id: FileId, name: &Name) {
+    async fn delete(&self, objects: &FileObjectStore, id: FileId, name: &StoredFileKey) {
         if self.checked(objects.delete(name).await).is_some() {
             self.index().remove(id);
         }
@@ -172,7 +172,7 @@ impl Files {
         result.inspect_err(failed).ok()
     }
 
-    fn index(&self) -> MutexGuard<'_, Index> {
+    fn index(&self) -> MutexGuard<'_, StoredFileIndex> {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,7 +7,7 @@ use messaging_relay_engine::NotReadyReason;
 
 /// The conditions that make a relay unready. Any thread may set or read them.
 #[derive(Debug, Default)]
-pub(crate) struct Health {
+pub(crate) struct RelayReadiness {
     /// The conditions that the engine last reported: one bit each, in protocol order.
     told: AtomicU32,
     store_closed: AtomicBool,
@@ -16,7 +16,7 @@ pub(crate) struct Health {
     standby: AtomicBool,
 }
 
-impl Health {
+impl RelayReadiness {
     /// Records the conditions that the engine currently reports.
     pub(crate) fn tell(&self, holding: &[NotReadyReason]) {
         let holds = NotReadyReason::ALL.map(|condition| holding.contains(&condition));
@@ -87,7 +87,7 @@ mod tests {
 
     #[test]
     fn conditions_are_named_in_the_order_of_the_protocol() {
-        let health = Health::default();
+        let health = RelayReadiness::default();
         assert!(health.why(true).is_empty());
         assert_eq!(health.why(false), ["store_closed"]);
         health.set_stopping();
@@ -98,7 +98,7 @@ mod tests {
         assert_eq!(health.why(true), ["store_closed", "stopping"]);
         assert!(health.is_stopping());
         for condition in NotReadyReason::ALL {
-            let health = Health::default();
+            let health = RelayReadiness::default();
             health.tell(&[condition]);
             assert_eq!(health.why(true), [condition.name()]);
         }

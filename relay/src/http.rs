@@ -15,11 +15,11 @@ use messaging_core::b64;
 use messaging_wire::{CONNECT_PATH, SUB_PROTOCOL};
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-pub(crate) type Reply = Response<Full<Bytes>>;
+pub(crate) type RelayHttpResponse = Response<Full<Bytes>>;
 
 /// What a request asks for.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Route {
+pub(crate) enum RelayHttpRoute {
     /// The liveness check.
     Health,
     /// The readiness check.
@@ -31,7 +31,7 @@ pub(crate) enum Route {
     /// The public keys that authenticate the relay to the account service.
     Keys,
     /// A valid WebSocket handshake.
-    Connect(Handshake),
+    Connect(WebSocketHandshake),
     /// An invalid WebSocket handshake, to be answered with this status.
     NoWebSocket(StatusCode),
     /// A request for a stored file.
@@ -42,7 +42,7 @@ pub(crate) enum Route {
 
 /// The data for the response to a valid upgrade request.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Handshake {
+pub(crate) struct WebSocketHandshake {
     accept: String,
     /// Whether the client offered our sub-protocol.
     offered: bool,
@@ -50,30 +50,30 @@ pub(crate) struct Handshake {
 
 /// Routes a request by its request line and headers. `HEAD` is routed like `GET`, and the server
 /// omits the body.
-pub(crate) fn route<B>(request: &Request<B>) -> Route {
+pub(crate) fn route<B>(request: &Request<B>) -> RelayHttpRoute {
     match (request.method(), request.uri().path()) {
-        (&Method::GET | &Method::HEAD, "/healthz") => Route::Health,
-        (&Method::GET | &Method::HEAD, "/readyz") => Route::Ready,
-        (&Method::GET | &Method::HEAD, "/activez") => Route::Active,
-        (&Method::GET | &Method::HEAD, "/.well-known/messaging.json") => Route::Realm,
-        (&Method::GET | &Method::HEAD, "/.well-known/jwks.json") => Route::Keys,
+        (&Method::GET | &Method::HEAD, "/healthz") => RelayHttpRoute::Health,
+        (&Method::GET | &Method::HEAD, "/readyz") => RelayHttpRoute::Ready,
+        (&Method::GET | &Method::HEAD, "/activez") => RelayHttpRoute::Active,
+        (&Method::GET | &Method::HEAD, "/.well-known/messaging.json") => RelayHttpRoute::Realm,
+        (&Method::GET | &Method::HEAD, "/.well-known/jwks.json") => RelayHttpRoute::Keys,
         (&Method::GET, CONNECT_PATH) => match handshake(request.version(), request.headers()) {
-            Ok(handshake) => Route::Connect(handshake),
-            Err(status) => Route::NoWebSocket(status),
+            Ok(handshake) => RelayHttpRoute::Connect(handshake),
+            Err(status) => RelayHttpRoute::NoWebSocket(status),
         },
-        (&Method::HEAD, CONNECT_PATH) => Route::NoWebSocket(StatusCode::UPGRADE_REQUIRED),
-        (_, path) if path.starts_with(messaging_core::file::PATH) => Route::Files,
-        _ => Route::Unknown,
+        (&Method::HEAD, CONNECT_PATH) => RelayHttpRoute::NoWebSocket(StatusCode::UPGRADE_REQUIRED),
+        (_, path) if path.starts_with(messaging_core::file::PATH) => RelayHttpRoute::Files,
+        _ => RelayHttpRoute::Unknown,
     }
 }
 
 /// Builds the response to `/healthz`.
-pub(crate) fn healthy() -> Reply {
+pub(crate) fn healthy() -> RelayHttpResponse {
     json(StatusCode::OK, r#"{"ok":true}"#.to_owned())
 }
 
 /// Builds the response to `/readyz`. The reasons in `why` need no JSON escaping.
-pub(crate) fn readiness(why: &[&'static str]) -> Reply {
+pub(crate) fn readiness(why: &[&'static str]) -> RelayHttpResponse {
     let mut reply = if why.is_empty() {
         healthy()
     } else {
@@ -85,7 +85,7 @@ pub(crate) fn readiness(why: &[&'static str]) -> Reply {
 }
 
 /// Builds the response for a JSON document, or a 404 if there is none.
-pub(crate) fn document(text: Option<&str>) -> Reply {
+pub(crate) fn document(text: Option<&str>) -> RelayHttpResponse {
     let Some(text) = text else { return empty(StatusCode::NOT_FOUND) };
     let mut reply = json(StatusCode::OK, text.to_owned());
     reply.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("max-age=300"));
@@ -93,7 +93,7 @@ pub(crate) fn document(text: Option<&str>) -> Reply {
 }
 
 /// Builds the 101 response that switches protocols.
-pub(crate) fn switching(handshake: &Handshake) -> Reply {
+pub(crate) fn switching(handshake: &WebSocketHandshake) -> RelayHttpResponse {
     let mut reply = empty(StatusCode::SWITCHING_PROTOCOLS);
     let headers = reply.headers_mut();
     headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
@@ -109,7 +109,7 @@ pub(crate) fn switching(handshake: &Handshake) -> Reply {
 }
 
 /// Builds the response to an invalid WebSocket handshake. A 426 lists the required headers.
-pub(crate) fn no_web_socket(status: StatusCode) -> Reply {
+pub(crate) fn no_web_socket(status: StatusCode) -> RelayHttpResponse {
     let mut reply = empty(status);
     if status == StatusCode::UPGRADE_REQUIRED {
         let headers = reply.headers_mut();
@@ -121,20 +121,20 @@ pub(crate) fn no_web_socket(status: StatusCode) -> Reply {
 }
 
 /// Builds the response to a plaintext request on a port that requires TLS.
-pub(crate) fn tls_required() -> Reply {
+pub(crate) fn tls_required() -> RelayHttpResponse {
     let text = r#"{"ok":false,"message":"This relay requires TLS: connect with wss://."}"#;
     json(StatusCode::BAD_REQUEST, text.to_owned())
 }
 
 /// Builds a response without a body.
-pub(crate) fn empty(status: StatusCode) -> Reply {
+pub(crate) fn empty(status: StatusCode) -> RelayHttpResponse {
     let mut reply = Response::new(Full::default());
     *reply.status_mut() = status;
     reply
 }
 
 /// Builds a response from serialized JSON.
-pub(crate) fn json(status: StatusCode, text: String) -> Reply {
+pub(crate) fn json(status: StatusCode, text: String) -> RelayHttpResponse {
     let mut reply = Response::new(Full::new(Bytes::from(text)));
     *reply.status_mut() = status;
     reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -142,7 +142,7 @@ pub(crate) fn json(status: StatusCode, text: String) -> Reply {
 }
 
 /// Checks a WebSocket handshake (RFC 6455, section 4.2.1).
-fn handshake(version: Version, headers: &HeaderMap) -> Result<Handshake, StatusCode> {
+fn handshake(version: Version, headers: &HeaderMap) -> Result<WebSocketHandshake, StatusCode> {
     let asks =
         has_token(headers, &UPGRADE, "websocket") && has_token(headers, &CONNECTION, "upgrade");
     if !asks || version != Version::HTTP_11 {
@@ -154,7 +154,7 @@ fn handshake(version: Version, headers: &HeaderMap) -> Result<Handshake, StatusC
     let key = headers.get(SEC_WEBSOCKET_KEY).and_then(|key| key.to_str().ok());
     let key = key.filter(|key| b64::decode_standard(key).is_ok_and(|bytes| bytes.len() == 16));
     let key = key.ok_or(StatusCode::BAD_REQUEST)?;
-    Ok(Handshake {
+    Ok(WebSocketHandshake {
         accept: derive_accept_key(key.as_bytes()),
         offered: has_token(headers, &SEC_WEBSOCKET_PROTOCOL, SUB_PROTOCOL),
     })
@@ -191,8 +191,11 @@ mod tests {
 
     #[test]
     fn a_document_may_be_kept_for_five_minutes() {
-        assert_eq!(route(&request("GET", "/.well-known/messaging.json", &[])), Route::Realm);
-        assert_eq!(route(&request("GET", "/.well-known/jwks.json", &[])), Route::Keys);
+        assert_eq!(
+            route(&request("GET", "/.well-known/messaging.json", &[])),
+            RelayHttpRoute::Realm
+        );
+        assert_eq!(route(&request("GET", "/.well-known/jwks.json", &[])), RelayHttpRoute::Keys);
         let there = document(Some("{}"));
         assert_eq!(
             (there.status(), there.headers()[CACHE_CONTROL].as_bytes()),
@@ -220,8 +223,8 @@ mod tests {
 
     #[test]
     fn the_other_paths_are_known_only_by_get() {
-        assert_eq!(route(&request("GET", "/healthz", &[])), Route::Health);
-        assert_eq!(route(&request("GET", "/readyz?x=1", &[])), Route::Ready);
+        assert_eq!(route(&request("GET", "/healthz", &[])), RelayHttpRoute::Health);
+        assert_eq!(route(&request("GET", "/readyz?x=1", &[])), RelayHttpRoute::Ready);
         for (method, path) in [
             ("POST", "/healthz"),
             ("HEAD", "/"),
@@ -233,13 +236,17 @@ mod tests {
             ("GET", "/.well-known/"),
             ("OPTIONS", "*"),
         ] {
-            assert_eq!(route(&request(method, path, &[])), Route::Unknown, "{method} {path}");
+            assert_eq!(
+                route(&request(method, path, &[])),
+                RelayHttpRoute::Unknown,
+                "{method} {path}"
+            );
         }
     }
 
     #[test]
     fn a_right_handshake_is_answered_as_the_standard_says() {
-        let Route::Connect(handshake) = route(&request("GET", CONNECT_PATH, &GOOD)) else {
+        let RelayHttpRoute::Connect(handshake) = route(&request("GET", CONNECT_PATH, &GOOD)) else {
             panic!()
         };
         let reply = switching(&handshake);
@@ -248,7 +255,8 @@ mod tests {
         assert!(!reply.headers().contains_key(SEC_WEBSOCKET_PROTOCOL));
         let mut offering = GOOD.to_vec();
         offering.push(("sec-websocket-protocol", "other, messaging.relay.v1"));
-        let Route::Connect(handshake) = route(&request("GET", CONNECT_PATH, &offering)) else {
+        let RelayHttpRoute::Connect(handshake) = route(&request("GET", CONNECT_PATH, &offering))
+        else {
             panic!()
         };
         assert_eq!(switching(&handshake).headers()[SEC_WEBSOCKET_PROTOCOL], SUB_PROTOCOL);
@@ -258,7 +266,7 @@ mod tests {
     fn a_plain_request_must_upgrade_and_a_malformed_one_is_bad() {
         let status = |headers: &[(&str, &str)]| match route(&request("GET", CONNECT_PATH, headers))
         {
-            Route::NoWebSocket(status) => status.as_u16(),
+            RelayHttpRoute::NoWebSocket(status) => status.as_u16(),
             other => panic!("{other:?}"),
         };
         let without =
@@ -278,7 +286,7 @@ mod tests {
         assert_eq!(status(&headers), 426);
         let mut old = request("GET", CONNECT_PATH, &GOOD);
         *old.version_mut() = Version::HTTP_10;
-        assert_eq!(route(&old), Route::NoWebSocket(StatusCode::UPGRADE_REQUIRED));
+        assert_eq!(route(&old), RelayHttpRoute::NoWebSocket(StatusCode::UPGRADE_REQUIRED));
         assert_eq!(
             no_web_socket(StatusCode::UPGRADE_REQUIRED).headers()[SEC_WEBSOCKET_VERSION],
             "13"

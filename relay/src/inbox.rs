@@ -10,33 +10,33 @@ use messaging_core::ids::{MachineId, Nonce32};
 use messaging_relay_engine::{BackgroundJobResult, ConnId, DeviceMembership, PreparedFrame};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-use crate::commit_delay::{Coming, Made};
-use crate::files::Owner;
-use crate::mailbox::{Mailbox, Verdict};
-use crate::progress::Progress;
-use crate::survey::Survey;
-use crate::websocket::Outlet;
+use crate::commit_delay::{PendingFrameCounter, PendingFrameGuard};
+use crate::files::StoredFileOwner;
+use crate::mailbox::{ConnectionDirective, ConnectionOutbox};
+use crate::progress::SocketWriteProgress;
+use crate::survey::RelayStatsSnapshot;
+use crate::websocket::WebSocketSender;
 
 /// The sending end of the inbox. Clones send to the same owner.
 #[derive(Clone)]
-pub(crate) struct Inbox {
-    jobs: Arc<Sender<Job>>,
+pub(crate) struct EngineJobSender {
+    jobs: Arc<Sender<EngineJob>>,
     room: Arc<Semaphore>,
-    coming: Coming,
-    progress: Arc<Progress<ConnId>>,
+    coming: PendingFrameCounter,
+    progress: Arc<SocketWriteProgress<ConnId>>,
 }
 
 /// The receiving end of the inbox, held by the owner.
-pub(crate) struct Jobs {
-    pub(crate) waiting: Receiver<Job>,
-    pub(crate) coming: Coming,
-    pub(crate) progress: Arc<Progress<ConnId>>,
+pub(crate) struct EngineJobReceiver {
+    pub(crate) waiting: Receiver<EngineJob>,
+    pub(crate) coming: PendingFrameCounter,
+    pub(crate) progress: Arc<SocketWriteProgress<ConnId>>,
 }
 
 /// A job for the owner thread.
-pub(crate) enum Job {
+pub(crate) enum EngineJob {
     /// A WebSocket was opened.
-    Open { conn: ConnId, address: IpAddr, nonce: Nonce32, mailbox: Arc<Mailbox> },
+    Open { conn: ConnId, address: IpAddr, nonce: Nonce32, mailbox: Arc<ConnectionOutbox> },
     /// A message arrived. Dropping `room` frees its space in the inbox.
     Frame { conn: ConnId, bytes: usize, frame: PreparedFrame, room: OwnedSemaphorePermit },
     /// A connection closed.
@@ -46,9 +46,9 @@ pub(crate) enum Job {
     /// A socket wrote enough bytes that paused deliveries may resume.
     Look,
     /// A request for a snapshot of the relay's state.
-    Survey(oneshot::Sender<Survey>),
+    Survey(oneshot::Sender<RelayStatsSnapshot>),
     /// A request for the membership status of devices. No answer is sent if the database fails.
-    Standing(Vec<Owner>, oneshot::Sender<Vec<DeviceMembership>>),
+    Standing(Vec<StoredFileOwner>, oneshot::Sender<Vec<DeviceMembership>>),
     /// A request for all devices that belong to the same person as this device. The answer is
     /// `None` on a team relay.
     Siblings(MachineId, oneshot::Sender<Option<Vec<MachineId>>>),
@@ -58,7 +58,7 @@ pub(crate) enum Job {
 
 /// The error for an owner thread that has ended, which means that the relay has stopped.
 #[derive(Debug)]
-pub(crate) struct Gone;
+pub(crate) struct RelayStoppedError;
 
 /// The limit on bytes of frames queued for the owner, across all connections. Connections stop
 /// reading while it is reached.
@@ -66,68 +66,82 @@ const ROOM: usize = 32 * 1024 * 1024;
 /// The overhead charged for each frame in addition to its text.
 const FRAME_COST: usize = 512;
 
-impl Inbox {
+impl EngineJobSender {
     /// Creates both ends of the inbox.
-    pub(crate) fn new() -> (Self, Jobs) {
+    pub(crate) fn new() -> (Self, EngineJobReceiver) {
         let (jobs, waiting) = mpsc::channel();
-        let progress = Arc::new(Progress::new());
+        let progress = Arc::new(SocketWriteProgress::new());
         let room = Arc::new(Semaphore::new(ROOM));
-        let coming = Coming::default();
-        let owner = Jobs { waiting, coming: coming.clone(), progress: Arc::clone(&progress) };
+        let coming = PendingFrameCounter::default();
+        let owner =
+            EngineJobReceiver { waiting, coming: coming.clone(), progress: Arc::clone(&progress) };
         (Self { jobs: Arc::new(jobs), room, coming, progress }, owner)
     }
 
     /// Registers a new WebSocket with the owner and returns its handle.
-    pub(crate) fn open(&self, conn: ConnId, address: IpAddr, nonce: Nonce32) -> Result<Line, Gone> {
-        let mailbox = Arc::new(Mailbox::default());
-        self.put(Job::Open { conn, address, nonce, mailbox: Arc::clone(&mailbox) })?;
-        Ok(Line { conn, mailbox, inbox: self.clone() })
+    pub(crate) fn open(
+        &self,
+        conn: ConnId,
+        address: IpAddr,
+        nonce: Nonce32,
+    ) -> Result<ConnectionHandle, RelayStoppedError> {
+        let mailbox = Arc::new(ConnectionOutbox::default());
+        self.put(EngineJob::Open { conn, address, nonce, mailbox: Arc::clone(&mailbox) })?;
+        Ok(ConnectionHandle { conn, mailbox, inbox: self.clone() })
     }
 
     /// Requests a snapshot of the relay's state. No answer arrives if the owner ends first.
-    pub(crate) fn survey(&self) -> Result<oneshot::Receiver<Survey>, Gone> {
+    pub(crate) fn survey(
+        &self,
+    ) -> Result<oneshot::Receiver<RelayStatsSnapshot>, RelayStoppedError> {
         let (answer, answered) = oneshot::channel();
-        self.put(Job::Survey(answer))?;
+        self.put(EngineJob::Survey(answer))?;
         Ok(answered)
     }
 
     /// Requests the membership status of devices.
-    pub(crate) async fn standing(&self, devices: Vec<Owner>) -> Option<Vec<DeviceMembership>> {
+    pub(crate) async fn standing(
+        &self,
+        devices: Vec<StoredFileOwner>,
+    ) -> Option<Vec<DeviceMembership>> {
         let (answer, answered) = oneshot::channel();
-        self.put(Job::Standing(devices, answer)).ok()?;
+        self.put(EngineJob::Standing(devices, answer)).ok()?;
         answered.await.ok()
     }
 
     /// Requests all devices that belong to the same person as `device`. Returns `None` on a team
     /// relay.
-    pub(crate) async fn siblings(&self, device: MachineId) -> Result<Option<Vec<MachineId>>, Gone> {
+    pub(crate) async fn siblings(
+        &self,
+        device: MachineId,
+    ) -> Result<Option<Vec<MachineId>>, RelayStoppedError> {
         let (answer, answered) = oneshot::channel();
-        self.put(Job::Siblings(device, answer))?;
-        answered.await.map_err(|_| Gone)
+        self.put(EngineJob::Siblings(device, answer))?;
+        answered.await.map_err(|_| RelayStoppedError)
     }
 
     /// Returns a weak sender for errand answers, which does not keep the owner running.
-    pub(crate) fn way_back(&self) -> WayBack {
-        WayBack(Arc::downgrade(&self.jobs))
+    pub(crate) fn way_back(&self) -> WeakEngineJobSender {
+        WeakEngineJobSender(Arc::downgrade(&self.jobs))
     }
 
     /// Asks the owner to shut down.
     pub(crate) fn stop(&self) {
         // If the owner is gone, it has already stopped.
-        let _ = self.put(Job::Stop);
+        let _ = self.put(EngineJob::Stop);
     }
 
-    fn put(&self, job: Job) -> Result<(), Gone> {
-        self.jobs.send(job).map_err(|_| Gone)
+    fn put(&self, job: EngineJob) -> Result<(), RelayStoppedError> {
+        self.jobs.send(job).map_err(|_| RelayStoppedError)
     }
 }
 
-/// A weak sender of answers to the owner. It works only while an `Inbox` still exists.
+/// A weak sender of answers to the owner. It works only while an `EngineJobSender` still exists.
 #[derive(Clone)]
-pub(crate) struct WayBack(Weak<Sender<Job>>);
+pub(crate) struct WeakEngineJobSender(Weak<Sender<EngineJob>>);
 
-impl WayBack {
-    /// Whether an `Inbox` still exists.
+impl WeakEngineJobSender {
+    /// Whether an `EngineJobSender` still exists.
     pub(crate) fn is_open(&self) -> bool {
         self.0.strong_count() > 0
     }
@@ -135,28 +149,28 @@ impl WayBack {
     /// Asks the owner to shut down.
     pub(crate) fn stop(&self) {
         if let Some(jobs) = self.0.upgrade() {
-            let _ = jobs.send(Job::Stop);
+            let _ = jobs.send(EngineJob::Stop);
         }
     }
 
     /// Sends an errand's answer to the owner, unless the owner is gone.
     pub(crate) fn answer(&self, answer: BackgroundJobResult) {
         if let Some(jobs) = self.0.upgrade() {
-            let _ = jobs.send(Job::Answer(answer));
+            let _ = jobs.send(EngineJob::Answer(answer));
         }
     }
 }
 
 /// A connection's handle to the owner. Dropping it reports the connection as closed.
-pub(crate) struct Line {
+pub(crate) struct ConnectionHandle {
     conn: ConnId,
-    mailbox: Arc<Mailbox>,
-    inbox: Inbox,
+    mailbox: Arc<ConnectionOutbox>,
+    inbox: EngineJobSender,
 }
 
-impl Line {
+impl ConnectionHandle {
     /// Counts a message as being prepared, so that the owner may delay its commit.
-    pub(crate) fn coming(&self) -> Made {
+    pub(crate) fn coming(&self) -> PendingFrameGuard {
         self.inbox.coming.one()
     }
 
@@ -167,12 +181,12 @@ impl Line {
     pub(crate) async fn hand_in(&self, bytes: usize, frame: PreparedFrame) {
         let cost = u32::try_from(bytes.saturating_add(FRAME_COST).min(ROOM)).unwrap_or(u32::MAX);
         if let Ok(room) = Arc::clone(&self.inbox.room).acquire_many_owned(cost).await {
-            let _ = self.inbox.put(Job::Frame { conn: self.conn, bytes, frame, room });
+            let _ = self.inbox.put(EngineJob::Frame { conn: self.conn, bytes, frame, room });
         }
     }
 
     /// Lets the owner write to the socket itself.
-    pub(crate) fn lend(&self, outlet: &Arc<Outlet>) {
+    pub(crate) fn lend(&self, outlet: &Arc<WebSocketSender>) {
         self.mailbox.lend(outlet);
     }
 
@@ -182,7 +196,7 @@ impl Line {
     }
 
     /// Returns the owner's verdict on the connection (accept, close or terminate), if any.
-    pub(crate) fn verdict(&self) -> Option<Verdict> {
+    pub(crate) fn verdict(&self) -> Option<ConnectionDirective> {
         self.mailbox.verdict()
     }
 
@@ -197,13 +211,13 @@ impl Line {
         let waited_for = self.mailbox.wrote(bytes);
         self.inbox.progress.note(self.conn, bytes);
         if waited_for {
-            let _ = self.inbox.put(Job::Look);
+            let _ = self.inbox.put(EngineJob::Look);
         }
     }
 }
 
-impl Drop for Line {
+impl Drop for ConnectionHandle {
     fn drop(&mut self) {
-        let _ = self.inbox.put(Job::Closed { conn: self.conn });
+        let _ = self.inbox.put(EngineJob::Closed { conn: self.conn });
     }
 }

@@ -14,7 +14,7 @@
 //!                                                     └──── mailbox ◀────────────────────└────────────────────────┘
 //! ```
 //!
-//! [`Config`] is the configuration, [`Relay`] a running relay, and [`main`] the whole program.
+//! [`RelayServerConfig`] is the configuration, [`RelayServer`] a running relay, and [`main`] the whole program.
 //! `commands` has the subcommands.
 #![forbid(unsafe_code)]
 
@@ -47,13 +47,13 @@ mod tls;
 mod websocket;
 
 pub use commands::command;
-pub use config::{Config, Listen, RelayId, Timings, Wrong};
-pub use directory::{DirectorySettings, KeyFile, TwoThreads, WitnessError};
+pub use config::{ConnectionTimeouts, ListenAddress, RelayConfigError, RelayId, RelayServerConfig};
+pub use directory::{DirectorySettings, KeyFile, TwoThreadSplitter, WitnessError};
 pub use files::{FileSettings, FileStore};
 pub use messaging_egress::{ClientAddress, IpRange, ParseIpRangeError};
 pub use messaging_postgres::{PostgresConfig, ShardName};
 pub use messaging_relay_engine::{DirectoryStartError, GenesisPolicy, RelayLimits};
 pub use program::main;
-pub use serve::{Broken, Relay};
-pub use start::StartError;
+pub use serve::{RelayServer, UnexpectedExitError};
+pub use start::RelayStartError;
 pub use tls::{TlsError, TlsFiles};

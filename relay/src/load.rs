@@ -8,18 +8,18 @@ use messaging_relay_engine::{
 use messaging_runtime::clock::SystemClock;
 use messaging_store::{SqlStore, StoreError, StoreLayout, StoreOpenError};
 
-use crate::config::{Config, RelayId};
-use crate::directory::{DirectorySettings, Witness};
-use crate::lock::Lock;
-use crate::start::StartError;
+use crate::config::{RelayId, RelayServerConfig};
+use crate::directory::{DirectorySettings, TreeHeadWitness};
+use crate::lock::RelayDatabaseLock;
+use crate::start::RelayStartError;
 
 /// A relay's state, loaded for exclusive use.
-pub(crate) struct Loaded {
+pub(crate) struct LoadedRelayState {
     pub(crate) store: SqlStore,
     pub(crate) engine: RelayEngine,
-    pub(crate) witness: Option<Witness>,
+    pub(crate) witness: Option<TreeHeadWitness>,
     /// The lock of a database file. PostgreSQL's lease is part of the store.
-    pub(crate) lock: Option<Lock>,
+    pub(crate) lock: Option<RelayDatabaseLock>,
 }
 
 /// Locks and opens the store, and loads the engine.
@@ -27,33 +27,37 @@ pub(crate) struct Loaded {
 /// Errors: another relay is using the store; the store is of the wrong kind or unreadable; a
 /// directory's store, keys and witness disagree.
 pub(crate) fn load(
-    config: &Config,
+    config: &RelayServerConfig,
     relay_id: &RelayId,
     clock: &SystemClock,
-) -> Result<Loaded, StartError> {
+) -> Result<LoadedRelayState, RelayStartError> {
     // Lock before touching the store, which another relay of another version may be using.
-    let lock = config.postgres.is_none().then(|| Lock::take(&config.db)).transpose()?;
+    let lock =
+        config.postgres.is_none().then(|| RelayDatabaseLock::take(&config.db)).transpose()?;
     let engine = engine_config(config, relay_id);
     if let Some(settings) = &config.directory {
         let (store, engine, witness) = load_directory(config, settings, (relay_id, engine), clock)?;
-        return Ok(Loaded { store, engine, witness: Some(witness), lock });
+        return Ok(LoadedRelayState { store, engine, witness: Some(witness), lock });
     }
     let store = open(config, &TEAM_RELAY, &first_records(relay_id.as_str()))?;
-    let engine = RelayEngine::load(engine, store.view(), clock.now()).map_err(StartError::Load)?;
-    Ok(Loaded { store, engine, witness: None, lock })
+    let engine =
+        RelayEngine::load(engine, store.view(), clock.now()).map_err(RelayStartError::Load)?;
+    Ok(LoadedRelayState { store, engine, witness: None, lock })
 }
 
 /// Opens the PostgreSQL shard for reading, without taking its lease. Returns `None` if the shard
 /// does not exist yet, or the database is a file.
 pub(crate) fn snapshot(
-    config: &Config,
+    config: &RelayServerConfig,
     layout: &StoreLayout,
-) -> Result<Option<SqlStore>, StartError> {
+) -> Result<Option<SqlStore>, RelayStartError> {
     match config.postgres.as_ref().map(|database| database.snapshot()) {
         None | Some(Err(messaging_postgres::PostgresError::NoShard)) => Ok(None),
-        Some(session) => SqlStore::over(Box::new(session.map_err(StartError::Postgres)?), layout)
-            .map(Some)
-            .map_err(StartError::Store),
+        Some(session) => {
+            SqlStore::over(Box::new(session.map_err(RelayStartError::Postgres)?), layout)
+                .map(Some)
+                .map_err(RelayStartError::Store)
+        }
     }
 }
 
@@ -62,35 +66,37 @@ pub(crate) fn snapshot(
 ///
 /// Errors: as [`load`].
 pub(crate) fn check_directory(
-    config: &Config,
+    config: &RelayServerConfig,
     settings: &DirectorySettings,
     relay_id: &RelayId,
-) -> Result<(), StartError> {
+) -> Result<(), RelayStartError> {
     let directory = settings.for_relay(relay_id);
     // Read the witness before the store, because a running relay stores each head before it writes
     // the witness line.
-    let last =
-        Witness::look(&settings.witness, config.postgres.is_some()).map_err(StartError::Witness)?;
+    let last = TreeHeadWitness::look(&settings.witness, config.postgres.is_some())
+        .map_err(RelayStartError::Witness)?;
     let store = if let Some(store) = snapshot(config, &DIRECTORY_RELAY)? {
         store
     } else if config.postgres.is_none() && config.db.exists() {
-        match SqlStore::open_to_read(&config.db, &DIRECTORY_RELAY).map_err(StartError::Store)? {
+        match SqlStore::open_to_read(&config.db, &DIRECTORY_RELAY)
+            .map_err(RelayStartError::Store)?
+        {
             Some(store) => store,
             // The store cannot be checked read-only: a real start would write to it first.
             None => return Ok(()),
         }
     } else {
         with_records(relay_id, &directory, |records| {
-            SqlStore::memory(&DIRECTORY_RELAY, records).map_err(StartError::Store)
+            SqlStore::memory(&DIRECTORY_RELAY, records).map_err(RelayStartError::Store)
         })?
     };
     let engine = engine_config(config, relay_id);
     let now = SystemClock::start_sleepless().now();
     RelayEngine::check_directory(&engine, directory, store.view(), last.as_ref(), now)
-        .map_err(StartError::Directory)
+        .map_err(RelayStartError::Directory)
 }
 
-fn engine_config(config: &Config, relay_id: &RelayId) -> engine::RelayEngineConfig {
+fn engine_config(config: &RelayServerConfig, relay_id: &RelayId) -> engine::RelayEngineConfig {
     engine::RelayEngineConfig {
         relay: relay_id.as_str().to_owned(),
         genesis: config.genesis.clone(),
@@ -101,54 +107,56 @@ fn engine_config(config: &Config, relay_id: &RelayId) -> engine::RelayEngineConf
 /// Opens the store. A full disk does not prevent startup, because existing data can be read and
 /// space may be freed.
 fn open(
-    config: &Config,
+    config: &RelayServerConfig,
     layout: &StoreLayout,
     records: &[(&str, &str)],
-) -> Result<SqlStore, StartError> {
+) -> Result<SqlStore, RelayStartError> {
     if let Some(database) = &config.postgres {
-        let session = database.lease(Some((layout, records))).map_err(StartError::Postgres)?;
-        return SqlStore::over(Box::new(session), layout).map_err(StartError::Store);
+        let session = database.lease(Some((layout, records))).map_err(RelayStartError::Postgres)?;
+        return SqlStore::over(Box::new(session), layout).map_err(RelayStartError::Store);
     }
     match SqlStore::open(&config.db, layout, records) {
         Ok(mut store) => {
-            store.hold_place().map_err(StartError::Load)?;
+            store.hold_place().map_err(RelayStartError::Load)?;
             Ok(store)
         }
         Err(error @ StoreOpenError::Failed(StoreError::Io | StoreError::Full)) => {
-            SqlStore::open_alone(&config.db, layout).map_err(|_| StartError::Store(error))
+            SqlStore::open_alone(&config.db, layout).map_err(|_| RelayStartError::Store(error))
         }
-        Err(error) => Err(StartError::Store(error)),
+        Err(error) => Err(RelayStartError::Store(error)),
     }
 }
 
 /// Opens a directory's store and witness, and appends the tree heads that the witness lacks.
 fn load_directory(
-    config: &Config,
+    config: &RelayServerConfig,
     settings: &DirectorySettings,
     (relay_id, engine): (&RelayId, engine::RelayEngineConfig),
     clock: &SystemClock,
-) -> Result<(SqlStore, RelayEngine, Witness), StartError> {
+) -> Result<(SqlStore, RelayEngine, TreeHeadWitness), RelayStartError> {
     let directory = settings.for_relay(relay_id);
     // Check a witness file before opening the store, because a new store is bound to its realm
     // permanently. Read a shared witness only after taking the lease, because the lease holder
     // appends to it.
-    let witness =
-        || Witness::open(&settings.witness, config.postgres.is_some()).map_err(StartError::Witness);
+    let witness = || {
+        TreeHeadWitness::open(&settings.witness, config.postgres.is_some())
+            .map_err(RelayStartError::Witness)
+    };
     let file = config.postgres.is_none().then(witness).transpose()?;
     let store =
         with_records(relay_id, &directory, |records| open(config, &DIRECTORY_RELAY, records))?;
     let (mut witness, last) = file.map_or_else(witness, Ok)?;
     let (mut engine, mut missing) =
         RelayEngine::load_directory(engine, directory, &store, last.as_ref(), clock.now())
-            .map_err(StartError::Directory)?;
+            .map_err(RelayStartError::Directory)?;
     engine.pace_same_org(settings.pace_same_org);
     engine.limit_sign_ins(config.sign_ins_per_hour);
     engine.limit_sign_in_age(config.max_sign_in_days);
     while let Some(last) = missing.last().copied() {
-        witness.append(&missing).map_err(StartError::Witness)?;
+        witness.append(&missing).map_err(RelayStartError::Witness)?;
         missing = engine
             .unwitnessed(&store.view(), Some(&last), WITNESS_LINES)
-            .map_err(StartError::Directory)?;
+            .map_err(RelayStartError::Directory)?;
     }
     Ok((store, engine, witness))
 }
@@ -157,10 +165,10 @@ fn load_directory(
 fn with_records(
     relay_id: &RelayId,
     directory: &engine::DirectoryConfig,
-    open: impl FnOnce(&[(&str, &str)]) -> Result<SqlStore, StartError>,
-) -> Result<SqlStore, StartError> {
+    open: impl FnOnce(&[(&str, &str)]) -> Result<SqlStore, RelayStartError>,
+) -> Result<SqlStore, RelayStartError> {
     let records =
-        directory_records(relay_id.as_str(), directory).map_err(|_| StartError::NoRelayId)?;
+        directory_records(relay_id.as_str(), directory).map_err(|_| RelayStartError::NoRelayId)?;
     let records: Vec<_> = records.iter().map(|(name, value)| (*name, value.as_str())).collect();
     open(&records)
 }

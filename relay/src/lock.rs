@@ -12,30 +12,30 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::lock::FileLockGuard;
 
-use crate::start::StartError;
+use crate::start::RelayStartError;
 
 /// The exclusive right to serve a database, held until it is dropped or the process ends for any
 /// reason.
 #[derive(Debug)]
-pub(crate) struct Lock {
+pub(crate) struct RelayDatabaseLock {
     _file: Option<FileLockGuard>,
     /// Why the lock could not be taken: no disk space for the file, or a file system without locks.
     /// This does not prevent startup.
     pub(crate) missing: Option<ErrorKind>,
 }
 
-impl Lock {
+impl RelayDatabaseLock {
     /// Takes the lock for the database at `db`. An in-memory database needs none, because no other
     /// process can open it.
     ///
-    /// Errors: [`StartError::InUse`] while another relay has it.
-    pub(crate) fn take(db: &Path) -> Result<Self, StartError> {
+    /// Errors: [`RelayStartError::InUse`] while another relay has it.
+    pub(crate) fn take(db: &Path) -> Result<Self, RelayStartError> {
         if db == Path::new(":memory:") {
             return Ok(Self { _file: None, missing: None });
         }
         match FileLockGuard::open(&beside(db)) {
             Ok(file) => Ok(Self { _file: Some(file), missing: None }),
-            Err(TryLockError::WouldBlock) => Err(StartError::InUse),
+            Err(TryLockError::WouldBlock) => Err(RelayStartError::InUse),
             Err(TryLockError::Error(error)) => Ok(Self::missing(&error)),
         }
     }
@@ -62,20 +62,23 @@ mod tests {
         let folder = TempDir::new().unwrap();
         let db = folder.path().join("relay.db");
         std::fs::write(&db, "").unwrap();
-        let first = Lock::take(&db).unwrap();
+        let first = RelayDatabaseLock::take(&db).unwrap();
         assert_eq!(first.missing, None);
-        assert_eq!(Lock::take(&db).unwrap_err(), StartError::InUse);
+        assert_eq!(RelayDatabaseLock::take(&db).unwrap_err(), RelayStartError::InUse);
         #[cfg(unix)]
         {
             let other = TempDir::new().unwrap();
             let link = other.path().join("other.db");
             std::os::unix::fs::symlink(&db, &link).unwrap();
-            assert_eq!(Lock::take(&link).unwrap_err(), StartError::InUse);
+            assert_eq!(RelayDatabaseLock::take(&link).unwrap_err(), RelayStartError::InUse);
         }
-        assert_eq!(Lock::take(&folder.path().join("second.db")).unwrap().missing, None);
+        assert_eq!(
+            RelayDatabaseLock::take(&folder.path().join("second.db")).unwrap().missing,
+            None
+        );
         drop(first);
         assert_eq!(
-            Lock::take(&db).unwrap().missing,
+            RelayDatabaseLock::take(&db).unwrap().missing,
             None,
             "the file that is left locks nobody out"
         );
@@ -84,9 +87,9 @@ mod tests {
     #[test]
     fn where_no_lock_can_be_had_the_start_goes_on() {
         let folder = TempDir::new().unwrap();
-        let nowhere = Lock::take(&folder.path().join("missing/relay.db")).unwrap();
+        let nowhere = RelayDatabaseLock::take(&folder.path().join("missing/relay.db")).unwrap();
         assert_eq!(nowhere.missing, Some(ErrorKind::NotFound));
-        let memory = Lock::take(Path::new(":memory:")).unwrap();
+        let memory = RelayDatabaseLock::take(Path::new(":memory:")).unwrap();
         assert_eq!(memory.missing, None);
         assert!(!Path::new(":memory:-lock").exists());
     }

@@ -2,7 +2,7 @@
 //! Spec: §7 "Limits" (bytes buffered for one socket)
 //!
 //! The engine limits the queue's size: it counts every byte added, learns of every byte written
-//! through [`Progress`], and terminates a connection that exceeds its budget. The owner writes
+//! through [`SocketWriteProgress`], and terminates a connection that exceeds its budget. The owner writes
 //! small amounts to the socket itself, which is faster than waking the task (decision 0051).
 
 use std::collections::VecDeque;
@@ -11,31 +11,31 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use messaging_wire::CloseCode;
 use tokio::sync::Notify;
 
-use crate::websocket::Outlet;
+use crate::websocket::WebSocketSender;
 
 /// One connection's outbox.
 #[derive(Debug, Default)]
-pub(crate) struct Mailbox {
-    contents: Mutex<Contents>,
+pub(crate) struct ConnectionOutbox {
+    contents: Mutex<ConnectionOutboxState>,
     changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Contents {
+struct ConnectionOutboxState {
     texts: VecDeque<Arc<str>>,
     /// The total size of the frames that are not yet written.
     bytes: usize,
     /// The bytes written since the owner was last woken for this connection.
     untold: usize,
-    verdict: Option<Verdict>,
+    verdict: Option<ConnectionDirective>,
     /// The socket, once the task has handled the welcome. The reference is weak, so the socket
     /// closes with the task.
-    outlet: Weak<Outlet>,
+    outlet: Weak<WebSocketSender>,
 }
 
 /// The owner's decision about a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum ConnectionDirective {
     /// The connection's `hello` was accepted.
     Welcome,
     /// Close with this code, after sending the queued frames.
@@ -44,7 +44,7 @@ pub(crate) enum Verdict {
     Terminate,
 }
 
-impl Mailbox {
+impl ConnectionOutbox {
     /// Queues a frame without waking the task. The owner wakes each connection once per turn.
     pub(crate) fn put(&self, text: Arc<str>) {
         let mut contents = self.lock();
@@ -53,11 +53,12 @@ impl Mailbox {
     }
 
     /// Sets the verdict. The latest one wins, but a close or termination cannot be undone.
-    pub(crate) fn decide(&self, verdict: Verdict) {
+    pub(crate) fn decide(&self, verdict: ConnectionDirective) {
         let mut contents = self.lock();
         match (contents.verdict, verdict) {
-            (Some(Verdict::Terminate), _) | (Some(Verdict::Close(_)), Verdict::Welcome) => {}
-            (_, Verdict::Terminate) => {
+            (Some(ConnectionDirective::Terminate), _)
+            | (Some(ConnectionDirective::Close(_)), ConnectionDirective::Welcome) => {}
+            (_, ConnectionDirective::Terminate) => {
                 contents.texts = VecDeque::new();
                 contents.verdict = Some(verdict);
             }
@@ -65,8 +66,8 @@ impl Mailbox {
         }
     }
 
-    /// Lets [`Mailbox::send`] write to the connection's socket.
-    pub(crate) fn lend(&self, outlet: &Arc<Outlet>) {
+    /// Lets [`ConnectionOutbox::send`] write to the connection's socket.
+    pub(crate) fn lend(&self, outlet: &Arc<WebSocketSender>) {
         self.lock().outlet = Arc::downgrade(outlet);
     }
 
@@ -76,11 +77,11 @@ impl Mailbox {
     pub(crate) fn send(&self, wrote: impl FnMut(usize)) {
         let outlet = {
             let contents = self.lock();
-            let is_calm =
-                contents.verdict == Some(Verdict::Welcome) && contents.bytes <= DIRECT_WRITE_BYTES;
+            let is_calm = contents.verdict == Some(ConnectionDirective::Welcome)
+                && contents.bytes <= DIRECT_WRITE_BYTES;
             if is_calm { contents.outlet.upgrade() } else { None }
         };
-        let writer = outlet.as_deref().and_then(Outlet::writer_if_free);
+        let writer = outlet.as_deref().and_then(WebSocketSender::writer_if_free);
         if !matches!(writer.map(|writer| writer.write(|| self.take(), wrote)), Some(Ok(true))) {
             self.wake();
         }
@@ -124,13 +125,13 @@ impl Mailbox {
     }
 
     /// Returns the verdict, if any.
-    pub(crate) fn verdict(&self) -> Option<Verdict> {
+    pub(crate) fn verdict(&self) -> Option<ConnectionDirective> {
         self.lock().verdict
     }
 
     /// Ignores poisoning: the contents change in single steps, so a panic cannot leave them
     /// inconsistent.
-    fn lock(&self) -> MutexGuard<'_, Contents> {
+    fn lock(&self) -> MutexGuard<'_, ConnectionOutboxState> {
         self.contents.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -159,17 +160,17 @@ mod tests {
     use crate::websocket::tests::{pair, soon};
 
     /// Returns the mailbox of a welcomed connection, its socket, and the peer's end.
-    async fn welcomed() -> (Mailbox, WebSocket, TcpStream) {
-        let mailbox = Mailbox::default();
+    async fn welcomed() -> (ConnectionOutbox, WebSocket, TcpStream) {
+        let mailbox = ConnectionOutbox::default();
         let (socket, peer) = pair().await;
-        mailbox.decide(Verdict::Welcome);
+        mailbox.decide(ConnectionDirective::Welcome);
         mailbox.lend(socket.outlet());
         (mailbox, socket, peer)
     }
 
     /// Sends a frame as the owner does. Returns the bytes written and whether the connection was
     /// woken.
-    fn send(mailbox: &Mailbox, text: &str) -> (usize, bool) {
+    fn send(mailbox: &ConnectionOutbox, text: &str) -> (usize, bool) {
         let mut left = 0;
         mailbox.put(text.into());
         mailbox.send(|bytes| left += bytes);
@@ -190,10 +191,12 @@ mod tests {
 
     #[tokio::test]
     async fn whatever_the_connection_has_to_act_on_wakes_it() {
-        let unlent = Mailbox::default();
-        unlent.decide(Verdict::Welcome);
+        let unlent = ConnectionOutbox::default();
+        unlent.decide(ConnectionDirective::Welcome);
         assert_eq!(send(&unlent, "welcome"), (0, true));
-        for verdict in [Verdict::Close(CloseCode::Replaced), Verdict::Terminate] {
+        for verdict in
+            [ConnectionDirective::Close(CloseCode::Replaced), ConnectionDirective::Terminate]
+        {
             let (mailbox, _socket, _peer) = welcomed().await;
             mailbox.decide(verdict);
             assert_eq!(send(&mailbox, "last"), (0, true), "{verdict:?}");
@@ -228,7 +231,7 @@ mod tests {
 
     #[tokio::test]
     async fn texts_come_out_in_order_and_a_wake_before_the_wait_counts() {
-        let mailbox = Mailbox::default();
+        let mailbox = ConnectionOutbox::default();
         for n in 0..20 {
             mailbox.put(n.to_string().into());
         }
@@ -245,7 +248,7 @@ mod tests {
         // The two limits at which the engine pauses deliveries.
         for high in [64 * 1024, 4 * 1024 * 1024] {
             for piece in [1_000, 5_000, 16 * 1024, 30_000, 65_536, 1 << 20] {
-                let mailbox = Mailbox::default();
+                let mailbox = ConnectionOutbox::default();
                 mailbox.put("x".repeat(high).into());
                 let mut left = high;
                 let mut known = high;
@@ -266,7 +269,7 @@ mod tests {
 
     #[test]
     fn a_small_answer_wakes_nobody() {
-        let mailbox = Mailbox::default();
+        let mailbox = ConnectionOutbox::default();
         for _ in 0..10 {
             mailbox.put("x".repeat(1_000).into());
             assert!(!mailbox.wrote(1_000));
@@ -275,16 +278,16 @@ mod tests {
 
     #[test]
     fn an_end_is_final_and_the_hardest_one_wins() {
-        let mailbox = Mailbox::default();
+        let mailbox = ConnectionOutbox::default();
         assert_eq!(mailbox.verdict(), None);
-        mailbox.decide(Verdict::Welcome);
+        mailbox.decide(ConnectionDirective::Welcome);
         mailbox.put("last".into());
-        mailbox.decide(Verdict::Close(CloseCode::Replaced));
-        mailbox.decide(Verdict::Welcome);
-        assert_eq!(mailbox.verdict(), Some(Verdict::Close(CloseCode::Replaced)));
-        mailbox.decide(Verdict::Terminate);
-        mailbox.decide(Verdict::Close(CloseCode::Stopping));
-        assert_eq!(mailbox.verdict(), Some(Verdict::Terminate));
+        mailbox.decide(ConnectionDirective::Close(CloseCode::Replaced));
+        mailbox.decide(ConnectionDirective::Welcome);
+        assert_eq!(mailbox.verdict(), Some(ConnectionDirective::Close(CloseCode::Replaced)));
+        mailbox.decide(ConnectionDirective::Terminate);
+        mailbox.decide(ConnectionDirective::Close(CloseCode::Stopping));
+        assert_eq!(mailbox.verdict(), Some(ConnectionDirective::Terminate));
         assert_eq!(mailbox.take(), None, "nobody reads them any more");
     }
 }

@@ -23,28 +23,28 @@ use messaging_runtime::{clock, process};
 use messaging_wire::directory::{REPLIES, REQUESTS};
 use messaging_wire::{ClientFrame, RelayFrame};
 
-use crate::files::Files;
-use crate::health::Health;
-use crate::preauth::Full;
-use crate::survey::{StoreSurvey, Survey, Surveyor};
-use lag::{Delays, Lag};
-pub(crate) use listener::Listener;
-use text::{Kind, Text};
+use crate::files::RelayFileService;
+use crate::health::RelayReadiness;
+use crate::preauth::PreAuthLimitError;
+use crate::survey::{RelayStatsCollector, RelayStatsSnapshot, StoreStatsSnapshot};
+use lag::{LagHistogram, RuntimeLagMonitor};
+pub(crate) use listener::MetricsListener;
+use text::{MetricType, PrometheusTextBuilder};
 
 /// Counters that are kept outside the engine.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct HttpServerCounters {
     refused_total: AtomicU64,
     refused_address: AtomicU64,
     http_errors: AtomicU64,
 }
 
-impl Tally {
+impl HttpServerCounters {
     /// Counts an upgrade that was refused at a limit on unauthenticated connections.
-    pub(crate) fn refused(&self, full: Full) {
+    pub(crate) fn refused(&self, full: PreAuthLimitError) {
         let count = match full {
-            Full::Total => &self.refused_total,
-            Full::Address => &self.refused_address,
+            PreAuthLimitError::Total => &self.refused_total,
+            PreAuthLimitError::Address => &self.refused_address,
         };
         count.fetch_add(1, Ordering::Relaxed);
     }
@@ -56,23 +56,23 @@ impl Tally {
 }
 
 /// The sources of the metrics page.
-pub(crate) struct Watch {
-    surveyor: Arc<Surveyor>,
-    health: Arc<Health>,
-    tally: Arc<Tally>,
-    files: Arc<Files>,
-    lag: Lag,
+pub(crate) struct MetricsSources {
+    surveyor: Arc<RelayStatsCollector>,
+    health: Arc<RelayReadiness>,
+    tally: Arc<HttpServerCounters>,
+    files: Arc<RelayFileService>,
+    lag: RuntimeLagMonitor,
     started: Ms,
 }
 
-impl Watch {
+impl MetricsSources {
     pub(crate) fn new(
-        surveyor: Arc<Surveyor>,
-        health: Arc<Health>,
-        tally: Arc<Tally>,
-        files: Arc<Files>,
+        surveyor: Arc<RelayStatsCollector>,
+        health: Arc<RelayReadiness>,
+        tally: Arc<HttpServerCounters>,
+        files: Arc<RelayFileService>,
     ) -> Self {
-        // Keep the start time in a static, because a relay on PostgreSQL creates a new `Watch` for
+        // Keep the start time in a static, because a relay on PostgreSQL creates a new `MetricsSources` for
         // each lease.
         static STARTED: std::sync::OnceLock<Ms> = std::sync::OnceLock::new();
         Self {
@@ -80,7 +80,7 @@ impl Watch {
             health,
             tally,
             files,
-            lag: Lag::default(),
+            lag: RuntimeLagMonitor::default(),
             started: *STARTED.get_or_init(clock::wall),
         }
     }
@@ -88,7 +88,7 @@ impl Watch {
     /// Renders the current metrics page.
     async fn page(&self) -> String {
         let (survey, store_answers) = self.surveyor.ask().await;
-        let mut page = Text::default();
+        let mut page = PrometheusTextBuilder::default();
         self.relay(&mut page, store_answers);
         connections(&mut page, &survey, &self.tally);
         frames(&mut page, &survey);
@@ -106,27 +106,27 @@ impl Watch {
         page.finish()
     }
 
-    fn relay(&self, page: &mut Text, store_answers: bool) {
+    fn relay(&self, page: &mut PrometheusTextBuilder, store_answers: bool) {
         page.family(
             "relay_build_info",
-            Kind::Gauge,
+            MetricType::Gauge,
             "Always 1; the labels give the version and the database schema.",
         );
         let build = [("version", env!("CARGO_PKG_VERSION")), ("schema", schema())];
         page.sample("relay_build_info", &build, 1);
         let conditions = self.health.conditions(store_answers);
         let ready = conditions.iter().all(|(_, holds)| !holds);
-        page.one("relay_ready", Kind::Gauge, "1 while the relay can serve.", u8::from(ready));
+        page.one("relay_ready", MetricType::Gauge, "1 while the relay can serve.", u8::from(ready));
         page.each(
             "relay_unready",
-            Kind::Gauge,
+            MetricType::Gauge,
             "1 for each condition that keeps the relay from serving.",
             "why",
             conditions.into_iter().map(|(why, holds)| (why, u8::from(holds))),
         );
     }
 
-    fn process(&self, page: &mut Text) {
+    fn process(&self, page: &mut PrometheusTextBuilder) {
         for (name, help, value) in [
             (
                 "process_resident_memory_bytes",
@@ -136,30 +136,34 @@ impl Watch {
             ("process_open_fds", "Open files and sockets.", process::open_files()),
         ] {
             if let Some(value) = value {
-                page.one(name, Kind::Gauge, help, value);
+                page.one(name, MetricType::Gauge, help, value);
             }
         }
         page.one(
             "process_start_time_seconds",
-            Kind::Gauge,
+            MetricType::Gauge,
             "Start time of the process, Unix time.",
             seconds(self.started.0),
         );
     }
 }
 
-fn connections(page: &mut Text, survey: &Survey, tally: &Tally) {
-    let Survey { counts, gauges, .. } = survey;
+fn connections(
+    page: &mut PrometheusTextBuilder,
+    survey: &RelayStatsSnapshot,
+    tally: &HttpServerCounters,
+) {
+    let RelayStatsSnapshot { counts, gauges, .. } = survey;
     page.each(
         "relay_connections",
-        Kind::Gauge,
+        MetricType::Gauge,
         "Open connections, before and after their hello.",
         "state",
         [("preauth", gauges.connections_preauth), ("auth", gauges.connections_auth)],
     );
     page.each(
         "relay_connections_refused_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Upgrades and hellos refused at a limit.",
         "reason",
         [
@@ -170,22 +174,22 @@ fn connections(page: &mut Text, survey: &Survey, tally: &Tally) {
     );
     page.each(
         "relay_auth_failures_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Hellos refused, by error code.",
         "code",
         by_code(&counts.auth_failures),
     );
 }
 
-fn files(page: &mut Text, files: &Files) {
+fn files(page: &mut PrometheusTextBuilder, files: &RelayFileService) {
     let (count, bytes) = files.usage();
     let counts = &files.counts;
     let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
-    page.one("relay_files", Kind::Gauge, "Stored files, unfinished uploads included.", count);
-    page.one("relay_file_bytes", Kind::Gauge, "Bytes of files, stored or reserved.", bytes);
+    page.one("relay_files", MetricType::Gauge, "Stored files, unfinished uploads included.", count);
+    page.one("relay_file_bytes", MetricType::Gauge, "Bytes of files, stored or reserved.", bytes);
     page.each(
         "relay_file_warnings_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Requests that needed at least 80% of a limit on files.",
         "cap",
         files.warnings.counts(),
@@ -193,7 +197,7 @@ fn files(page: &mut Text, files: &Files) {
     let moved = [("in", read(&counts.bytes_in)), ("out", read(&counts.bytes_out))];
     page.each(
         "relay_file_transfer_bytes_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Bytes of files received and served.",
         "direction",
         moved,
@@ -206,21 +210,21 @@ fn files(page: &mut Text, files: &Files) {
     ];
     page.each(
         "relay_file_errors_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Refused requests for files, and failures of their store.",
         "reason",
         failed,
     );
 }
 
-fn frames(page: &mut Text, survey: &Survey) {
-    let Survey { counts, gauges, .. } = survey;
+fn frames(page: &mut PrometheusTextBuilder, survey: &RelayStatsSnapshot) {
+    let RelayStatsSnapshot { counts, gauges, .. } = survey;
     // Only a directory receives and sends the directory frames.
     let (requests, replies): (&[&str], &[&str]) =
         if gauges.directory.is_some() { (&REQUESTS, &REPLIES) } else { (&[], &[]) };
     page.each(
         "relay_frames_in_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Frames received, by type.",
         "t",
         by_word(
@@ -230,93 +234,98 @@ fn frames(page: &mut Text, survey: &Survey) {
     );
     page.each(
         "relay_frames_out_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Frames sent, by type.",
         "t",
         by_word(RelayFrame::NAMES.into_iter().chain(replies.iter().copied()), &counts.frames_out),
     );
     page.each(
         "relay_nacks_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Requests and envelopes refused, by error code.",
         "code",
         by_code(&counts.nacks),
     );
     page.one(
         "relay_rate_limited_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Frames over their device's rate limit.",
         counts.rate_limited,
     );
 }
 
-fn queue(page: &mut Text, survey: &Survey) {
-    let Survey { counts, gauges, store, .. } = survey;
+fn queue(page: &mut PrometheusTextBuilder, survey: &RelayStatsSnapshot) {
+    let RelayStatsSnapshot { counts, gauges, store, .. } = survey;
     let oldest_ms = store.as_ref().map_or(0, |store| store.oldest_ms);
     for (name, kind, help, value) in [
         (
             "relay_queue_full_total",
-            Kind::Counter,
+            MetricType::Counter,
             "Envelopes refused for a full queue.",
             counts.queue_full,
         ),
         (
             "relay_seen_full_total",
-            Kind::Counter,
+            MetricType::Counter,
             "Envelopes refused because the deduplication table is full.",
             counts.seen_full,
         ),
-        ("relay_queue_rows", Kind::Gauge, "Queued envelopes.", gauges.queue_rows),
-        ("relay_queue_bytes", Kind::Gauge, "Bytes of queued envelopes.", gauges.queue_bytes),
-        ("relay_seen_rows", Kind::Gauge, "Envelope ids kept for deduplication.", gauges.seen_rows),
+        ("relay_queue_rows", MetricType::Gauge, "Queued envelopes.", gauges.queue_rows),
+        ("relay_queue_bytes", MetricType::Gauge, "Bytes of queued envelopes.", gauges.queue_bytes),
+        (
+            "relay_seen_rows",
+            MetricType::Gauge,
+            "Envelope ids kept for deduplication.",
+            gauges.seen_rows,
+        ),
     ] {
         page.one(name, kind, help, value);
     }
     page.one(
         "relay_queue_oldest_age_seconds",
-        Kind::Gauge,
+        MetricType::Gauge,
         "Age of the oldest queued envelope; 0 if the queue is empty.",
         seconds(oldest_ms),
     );
     page.each(
         "relay_purged_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Rows deleted when they expired.",
         "table",
         by_word(["queue", "seen", "presence"], &counts.purged),
     );
 }
 
-fn limits(page: &mut Text, usage: &[LimitUsage]) {
+fn limits(page: &mut PrometheusTextBuilder, usage: &[LimitUsage]) {
     let sizes = usage.iter().map(|gauge| (gauge.name, gauge.limit));
-    page.each("relay_limit", Kind::Gauge, "The size of each limit.", "limit", sizes);
+    page.each("relay_limit", MetricType::Gauge, "The size of each limit.", "limit", sizes);
 
     let help = "What counts against each limit; for a limit per device, the fullest device.";
     let amounts = usage.iter().map(|gauge| (gauge.name, gauge.used));
-    page.each("relay_limit_used", Kind::Gauge, help, "limit", amounts);
+    page.each("relay_limit_used", MetricType::Gauge, help, "limit", amounts);
 }
 
-fn sockets(page: &mut Text, survey: &Survey) {
+fn sockets(page: &mut PrometheusTextBuilder, survey: &RelayStatsSnapshot) {
     page.one(
         "relay_buffered_bytes",
-        Kind::Gauge,
+        MetricType::Gauge,
         "Bytes waiting to be sent, all connections.",
         survey.gauges.buffered_bytes,
     );
     let slow = &survey.counts.slow_terminations;
     page.each(
         "relay_slow_terminations_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Connections dropped for falling behind.",
         "reason",
         SlowSocketReason::ALL.map(|reason| (reason.name(), of(slow, &reason))),
     );
 }
 
-fn store(page: &mut Text, survey: &Survey) {
-    let Survey { counts, gauges, store, .. } = survey;
+fn store(page: &mut PrometheusTextBuilder, survey: &RelayStatsSnapshot) {
+    let RelayStatsSnapshot { counts, gauges, store, .. } = survey;
     let name = "relay_commit_seconds";
-    page.family(name, Kind::Histogram, "Time in a commit, its sync included.");
+    page.family(name, MetricType::Histogram, "Time in a commit, its sync included.");
     let mut below = 0;
     for (count, (bound, le)) in
         counts.commit_buckets.iter().zip(COMMIT_BUCKETS_NS.iter().zip(COMMIT_BUCKETS))
@@ -331,49 +340,53 @@ fn store(page: &mut Text, survey: &Survey) {
 
     page.one(
         "relay_commit_writes_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Writes committed; a commit contains several.",
         counts.commit_writes,
     );
 
-    let StoreSurvey { file, log_bytes, .. } = store.unwrap_or_default();
+    let StoreStatsSnapshot { file, log_bytes, .. } = store.unwrap_or_default();
     page.each(
         "relay_store_bytes",
-        Kind::Gauge,
+        MetricType::Gauge,
         "Database size: used space, free space and write-ahead log.",
         "part",
         [("used", file.used), ("free", file.free), ("wal", log_bytes)],
     );
     page.one(
         "relay_store_failing",
-        Kind::Gauge,
+        MetricType::Gauge,
         "1 while writes fail.",
         u8::from(gauges.store_failing),
     );
     page.one(
         "relay_store_errors_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Writes that failed with a database error.",
         counts.store_errors,
     );
 }
 
-fn errors(page: &mut Text, counts: &RelayEngineCounters, tally: &Tally) {
+fn errors(
+    page: &mut PrometheusTextBuilder,
+    counts: &RelayEngineCounters,
+    tally: &HttpServerCounters,
+) {
     let inside =
         InternalErrorSite::ALL.map(|place| (place.name(), of(&counts.internal_errors, &place)));
     let http = [("http", tally.http_errors.load(Ordering::Relaxed))];
     page.each(
         "relay_internal_errors_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Failures that were caught and logged, by place.",
         "where",
         inside.into_iter().chain(http),
     );
 }
 
-fn delays(page: &mut Text, delays: &Delays) {
+fn delays(page: &mut PrometheusTextBuilder, delays: &LagHistogram) {
     let name = "relay_event_loop_delay_seconds";
-    page.family(name, Kind::Summary, "Timer delay in the runtime, since startup.");
+    page.family(name, MetricType::Summary, "Timer delay in the runtime, since startup.");
     for (quantile, delay) in
         [("0.5", delays.percentile(50)), ("0.99", delays.percentile(99)), ("1", delays.longest())]
     {

@@ -24,20 +24,20 @@ use messaging_store::{
 use messaging_wire::CloseCode;
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 
-use crate::config::{Config, RelayId};
-use crate::directory::{Errands, Outside};
-use crate::health::Health;
-use crate::inbox::{Inbox, Job, Jobs};
-use crate::load::{Loaded, load};
-use crate::lock::Lock;
-use crate::mailbox::{Mailbox, Verdict};
-use crate::start::StartError;
-use crate::survey::{StoreSurvey, Survey};
+use crate::config::{RelayId, RelayServerConfig};
+use crate::directory::{BackgroundJobResources, BackgroundJobRunner};
+use crate::health::RelayReadiness;
+use crate::inbox::{EngineJob, EngineJobReceiver, EngineJobSender};
+use crate::load::{LoadedRelayState, load};
+use crate::lock::RelayDatabaseLock;
+use crate::mailbox::{ConnectionDirective, ConnectionOutbox};
+use crate::start::RelayStartError;
+use crate::survey::{RelayStatsSnapshot, StoreStatsSnapshot};
 
 /// The handles to a running owner thread.
-pub(crate) struct Started {
+pub(crate) struct EngineThreadHandles {
     /// The owner's inbox.
-    pub(crate) inbox: Inbox,
+    pub(crate) inbox: EngineJobSender,
     /// The documents that a directory publishes.
     pub(crate) documents: Option<WellKnownDocuments>,
     /// The number of people erased.
@@ -52,22 +52,22 @@ pub(crate) struct Started {
 /// Errors: another relay is using the store; the store is of the wrong kind or unreadable; a
 /// directory is inconsistent; the thread cannot be spawned.
 pub(crate) fn start(
-    config: &Config,
+    config: &RelayServerConfig,
     relay_id: &RelayId,
-    health: &Arc<Health>,
+    health: &Arc<RelayReadiness>,
     log: &JsonLogger,
-) -> Result<Started, StartError> {
+) -> Result<EngineThreadHandles, RelayStartError> {
     // A directory compares this clock with the wall clock, and signs nothing while they disagree.
     let clock = SystemClock::start_sleepless();
-    let Loaded { store, mut engine, witness, lock } = load(config, relay_id, &clock)?;
+    let LoadedRelayState { store, mut engine, witness, lock } = load(config, relay_id, &clock)?;
 
-    let (inbox, jobs) = Inbox::new();
+    let (inbox, jobs) = EngineJobSender::new();
     let outside = config
         .directory
         .as_ref()
         .zip(witness)
-        .map(|(settings, witness)| Outside::new(&settings.issuer, witness, log));
-    let errands = outside.map(|outside| Errands::new(outside, inbox.way_back()));
+        .map(|(settings, witness)| BackgroundJobResources::new(&settings.issuer, witness, log));
+    let errands = outside.map(|outside| BackgroundJobRunner::new(outside, inbox.way_back()));
 
     if store.is_alone() {
         engine.suspect_store(clock.now());
@@ -79,7 +79,7 @@ pub(crate) fn start(
 
     let mut turns = TurnLoop::new(store, engine, SystemRandom);
     turns.set_stopwatch(clock::stopwatch);
-    let owner = Owner {
+    let owner = RelayEngineThread {
         turns,
         layout: if config.directory.is_some() { &DIRECTORY_RELAY } else { &TEAM_RELAY },
         jobs,
@@ -102,8 +102,8 @@ pub(crate) fn start(
         let _ = ended.send(());
     };
     match std::thread::Builder::new().name("owner".to_owned()).spawn(body) {
-        Ok(_) => Ok(Started { inbox, documents, erasures, ended: when_ended }),
-        Err(error) => Err(StartError::Thread(error.kind())),
+        Ok(_) => Ok(EngineThreadHandles { inbox, documents, erasures, ended: when_ended }),
+        Err(error) => Err(RelayStartError::Thread(error.kind())),
     }
 }
 
@@ -126,34 +126,34 @@ const MAX_DEFERRED_INPUTS: usize = 32;
 const FEW: usize = 4;
 
 /// The owner of the relay's state.
-struct Owner {
+struct RelayEngineThread {
     turns: TurnLoop<RelayEngine>,
     layout: &'static StoreLayout,
-    jobs: Jobs,
+    jobs: EngineJobReceiver,
     clock: SystemClock,
-    health: Arc<Health>,
+    health: Arc<RelayReadiness>,
     log: JsonLogger,
     /// Every connection whose task has not ended.
-    links: HashMap<ConnId, Link>,
+    links: HashMap<ConnId, ConnectionOutput>,
     /// The limit on connections before `hello`, which the engine does not know.
     preauth_connections: u64,
     /// Whether paused deliveries may resume because of bytes that this thread wrote itself.
     must_look: bool,
     /// `None` for a team relay, which has no errands.
-    errands: Option<Errands>,
+    errands: Option<BackgroundJobRunner>,
     erasures: watch::Sender<u64>,
     /// Keeps other relays off the store. Released after the last write, before the owner signals
     /// that it has ended.
-    _lock: Option<Lock>,
+    _lock: Option<RelayDatabaseLock>,
 }
 
-struct Link {
-    mailbox: Arc<Mailbox>,
+struct ConnectionOutput {
+    mailbox: Arc<ConnectionOutbox>,
     /// Whether the mailbox was changed in this turn.
     touched: bool,
 }
 
-impl Owner {
+impl RelayEngineThread {
     /// Runs until asked to stop or until all senders are gone. Then checkpoints and closes the
     /// store.
     fn run(mut self) {
@@ -179,8 +179,8 @@ impl Owner {
         }
         // Also close the connections that were opened after the stop.
         while let Ok(job) = self.jobs.waiting.try_recv() {
-            if let Job::Open { mailbox, .. } = job {
-                mailbox.decide(Verdict::Close(CloseCode::Stopping));
+            if let EngineJob::Open { mailbox, .. } = job {
+                mailbox.decide(ConnectionDirective::Close(CloseCode::Stopping));
                 mailbox.wake();
             }
         }
@@ -193,9 +193,9 @@ impl Owner {
 
     /// Waits for the next job. Returns `Some(None)` if the engine's deadline comes first, and
     /// `None` if the inbox is closed.
-    fn wait(&mut self) -> Option<Option<Job>> {
+    fn wait(&mut self) -> Option<Option<EngineJob>> {
         if std::mem::take(&mut self.must_look) {
-            return Some(Some(Job::Look));
+            return Some(Some(EngineJob::Look));
         }
         let renewal = self.turns.store().remote().map(|session| {
             if session.is_lost() { Duration::ZERO } else { messaging_postgres::RENEW }
@@ -233,7 +233,7 @@ impl Owner {
     /// whether a stop was among them.
     fn gather(
         &mut self,
-        first: Option<Job>,
+        first: Option<EngineJob>,
         inputs: &mut Vec<RelayInput>,
         rooms: &mut Vec<OwnedSemaphorePermit>,
     ) -> bool {
@@ -321,26 +321,26 @@ impl Owner {
     /// Handles a job or turns it into an engine input. Returns whether the job was a stop.
     fn take(
         &mut self,
-        job: Job,
+        job: EngineJob,
         inputs: &mut Vec<RelayInput>,
         rooms: &mut Vec<OwnedSemaphorePermit>,
     ) -> bool {
         match job {
-            Job::Open { conn, address, nonce, mailbox } => {
-                self.links.insert(conn, Link { mailbox, touched: false });
+            EngineJob::Open { conn, address, nonce, mailbox } => {
+                self.links.insert(conn, ConnectionOutput { mailbox, touched: false });
                 inputs.push(RelayInput::Opened { conn, address, nonce });
             }
-            Job::Frame { conn, bytes, frame, room } => {
+            EngineJob::Frame { conn, bytes, frame, room } => {
                 rooms.push(room);
                 inputs.push(RelayInput::Frame { conn, bytes, frame });
             }
-            Job::Siblings(device, answer) => {
+            EngineJob::Siblings(device, answer) => {
                 let (engine, rows) = self.turns.machine_and_view();
                 if let Ok(found) = engine.siblings(&rows, &device) {
                     let _ = answer.send(found);
                 }
             }
-            Job::Standing(devices, answer) => {
+            EngineJob::Standing(devices, answer) => {
                 let (engine, rows) = self.turns.machine_and_view();
                 if let Ok(found) = devices
                     .iter()
@@ -352,17 +352,17 @@ impl Owner {
                     let _ = answer.send(found);
                 }
             }
-            Job::Closed { conn } => {
+            EngineJob::Closed { conn } => {
                 self.links.remove(&conn);
                 inputs.push(RelayInput::Closed { conn });
             }
-            Job::Answer(answer) => inputs.push(RelayInput::Answer(answer)),
-            Job::Look => {}
+            EngineJob::Answer(answer) => inputs.push(RelayInput::Answer(answer)),
+            EngineJob::Look => {}
             // The survey sees the state before this turn, which is good enough.
-            Job::Survey(answer) => {
+            EngineJob::Survey(answer) => {
                 let _ = answer.send(self.survey());
             }
-            Job::Stop => {
+            EngineJob::Stop => {
                 inputs.push(RelayInput::Stop);
                 return true;
             }
@@ -370,14 +370,14 @@ impl Owner {
         false
     }
 
-    fn survey(&self) -> Survey {
+    fn survey(&self) -> RelayStatsSnapshot {
         let engine = self.turns.machine();
         let rows = self.turns.view();
         let store = || {
             let oldest_ms = RelayEngine::oldest_queued_ms(&rows, self.clock.now())?;
             let file = rows.file_bytes()?;
             let log_bytes = rows.log_bytes();
-            Ok::<_, StoreError>(StoreSurvey { oldest_ms, file, log_bytes })
+            Ok::<_, StoreError>(StoreStatsSnapshot { oldest_ms, file, log_bytes })
         };
 
         let gauges = engine.gauges();
@@ -387,7 +387,7 @@ impl Owner {
             used: gauges.connections_preauth,
             limit: self.preauth_connections,
         });
-        Survey { counts: engine.metrics().clone(), gauges, usage, store: store().ok() }
+        RelayStatsSnapshot { counts: engine.metrics().clone(), gauges, usage, store: store().ok() }
     }
 
     /// Puts the committed outputs into the mailboxes, then flushes or wakes each mailbox once.
@@ -402,17 +402,17 @@ impl Owner {
                 }
                 RelayEffect::Admitted { conn } => {
                     if let Some(mailbox) = self.touch(conn, &mut touched) {
-                        mailbox.decide(Verdict::Welcome);
+                        mailbox.decide(ConnectionDirective::Welcome);
                     }
                 }
                 RelayEffect::Close { conn, code } => {
                     if let Some(mailbox) = self.touch(conn, &mut touched) {
-                        mailbox.decide(Verdict::Close(code));
+                        mailbox.decide(ConnectionDirective::Close(code));
                     }
                 }
                 RelayEffect::Terminate { conn } => {
                     if let Some(mailbox) = self.touch(conn, &mut touched) {
-                        mailbox.decide(Verdict::Terminate);
+                        mailbox.decide(ConnectionDirective::Terminate);
                     }
                 }
                 RelayEffect::Errand(errand) => {
@@ -440,7 +440,7 @@ impl Owner {
         }
     }
 
-    fn touch(&mut self, conn: ConnId, touched: &mut Vec<ConnId>) -> Option<&Mailbox> {
+    fn touch(&mut self, conn: ConnId, touched: &mut Vec<ConnId>) -> Option<&ConnectionOutbox> {
         let link = self.links.get_mut(&conn)?;
         if !link.touched {
             link.touched = true;

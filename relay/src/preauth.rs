@@ -8,35 +8,35 @@ use messaging_egress::ClientAddress;
 
 /// Counts the connections that have not sent a valid `hello` yet. Clones share the counts.
 #[derive(Clone, Debug)]
-pub(crate) struct Gate {
+pub(crate) struct PreAuthLimiter {
     most: usize,
     most_per_address: usize,
-    counts: Arc<Mutex<Counts>>,
+    counts: Arc<Mutex<PreAuthCounts>>,
 }
 
 #[derive(Debug, Default)]
-struct Counts {
+struct PreAuthCounts {
     total: usize,
     by_address: BTreeMap<ClientAddress, usize>,
 }
 
 /// A slot for one unauthenticated connection, released on drop.
 #[derive(Debug)]
-pub(crate) struct Permit {
+pub(crate) struct PreAuthPermit {
     address: ClientAddress,
-    counts: Arc<Mutex<Counts>>,
+    counts: Arc<Mutex<PreAuthCounts>>,
 }
 
 /// The limit that was reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Full {
+pub(crate) enum PreAuthLimitError {
     /// The limit across all addresses.
     Total,
     /// The per-address limit.
     Address,
 }
 
-impl Full {
+impl PreAuthLimitError {
     /// Returns the limit's name for logs.
     pub(crate) const fn scope(self) -> &'static str {
         match self {
@@ -46,29 +46,29 @@ impl Full {
     }
 }
 
-impl Gate {
+impl PreAuthLimiter {
     pub(crate) fn new(most: usize, most_per_address: usize) -> Self {
         Self { most, most_per_address, counts: Arc::default() }
     }
 
     /// Takes a slot, or returns the limit that was reached.
-    pub(crate) fn enter(&self, address: ClientAddress) -> Result<Permit, Full> {
+    pub(crate) fn enter(&self, address: ClientAddress) -> Result<PreAuthPermit, PreAuthLimitError> {
         let mut counts = lock(&self.counts);
         if counts.total >= self.most {
-            return Err(Full::Total);
+            return Err(PreAuthLimitError::Total);
         }
         let here = counts.by_address.get(&address).copied().unwrap_or(0);
         if here >= self.most_per_address {
-            return Err(Full::Address);
+            return Err(PreAuthLimitError::Address);
         }
         counts.total += 1;
         counts.by_address.insert(address, here + 1);
         drop(counts);
-        Ok(Permit { address, counts: Arc::clone(&self.counts) })
+        Ok(PreAuthPermit { address, counts: Arc::clone(&self.counts) })
     }
 }
 
-impl Drop for Permit {
+impl Drop for PreAuthPermit {
     fn drop(&mut self) {
         let mut counts = lock(&self.counts);
         counts.total = counts.total.saturating_sub(1);
@@ -83,7 +83,7 @@ impl Drop for Permit {
 
 /// Ignores poisoning: the counts are integers changed in one step, so a panic cannot leave them
 /// inconsistent.
-fn lock(counts: &Mutex<Counts>) -> MutexGuard<'_, Counts> {
+fn lock(counts: &Mutex<PreAuthCounts>) -> MutexGuard<'_, PreAuthCounts> {
     counts.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -97,13 +97,17 @@ mod tests {
 
     #[test]
     fn both_limits_hold_and_places_come_back() {
-        let gate = Gate::new(3, 2);
+        let gate = PreAuthLimiter::new(3, 2);
         let first = gate.enter(address(1)).unwrap();
         let second = gate.enter(address(1)).unwrap();
-        assert_eq!(gate.enter(address(1)).unwrap_err(), Full::Address);
+        assert_eq!(gate.enter(address(1)).unwrap_err(), PreAuthLimitError::Address);
         let third = gate.enter(address(2)).unwrap();
-        assert_eq!(gate.enter(address(3)).unwrap_err(), Full::Total);
-        assert_eq!(gate.enter(address(1)).unwrap_err(), Full::Total, "the total is named first");
+        assert_eq!(gate.enter(address(3)).unwrap_err(), PreAuthLimitError::Total);
+        assert_eq!(
+            gate.enter(address(1)).unwrap_err(),
+            PreAuthLimitError::Total,
+            "the total is named first"
+        );
         drop(second);
         let again = gate.enter(address(1)).unwrap();
         drop((first, third, again));

@@ -9,10 +9,10 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::{HangupSignal, StopSignal};
 use messaging_runtime::{fatal, files};
 
-use crate::commands::Call;
-use crate::config::Config;
-use crate::serve::Relay;
-use crate::start::StartError;
+use crate::commands::RelayInvocation;
+use crate::config::RelayServerConfig;
+use crate::serve::RelayServer;
+use crate::start::RelayStartError;
 
 /// The exit status when the relay refuses to start.
 const REFUSED: u8 = 1;
@@ -26,9 +26,9 @@ const ESCAPED: u8 = 70;
 /// error.
 #[must_use]
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let config = match Call::read(args) {
-        Ok(Call::Serve(config)) => *config,
-        Ok(Call::Run(command)) => return command.run(),
+    let config = match RelayInvocation::read(args) {
+        Ok(RelayInvocation::Serve(config)) => *config,
+        Ok(RelayInvocation::Run(command)) => return command.run(),
         Err(error) => {
             // Help and version go to stdout, the rest to stderr.
             let _ = error.print();
@@ -40,7 +40,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     fatal::exit_on_panic(log.clone(), "relay.fatal");
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return refuse(&log, &config, StartError::Thread(error.kind())),
+        Err(error) => return refuse(&log, &config, RelayStartError::Thread(error.kind())),
     };
     let status = runtime.block_on(run(config, log));
     // Connections that did not end in time are left behind.
@@ -48,16 +48,16 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     status
 }
 
-async fn run(config: Config, log: JsonLogger) -> ExitCode {
+async fn run(config: RelayServerConfig, log: JsonLogger) -> ExitCode {
     let signals = files::survive_size_limit().and_then(|()| {
         let hangup = config.tls.as_ref().map(|_| HangupSignal::listen()).transpose()?;
         Ok((StopSignal::listen()?, hangup))
     });
     let (mut stop, hangup) = match signals {
         Ok(signals) => signals,
-        Err(error) => return refuse(&log, &config, StartError::Thread(error.kind())),
+        Err(error) => return refuse(&log, &config, RelayStartError::Thread(error.kind())),
     };
-    let relay = match Relay::start(config.clone(), log.clone()).await {
+    let relay = match RelayServer::start(config.clone(), log.clone()).await {
         Ok(relay) => relay,
         Err(error) => return refuse(&log, &config, error),
     };
@@ -84,7 +84,7 @@ async fn run(config: Config, log: JsonLogger) -> ExitCode {
 }
 
 /// Logs why the relay cannot start, and also prints a readable message if stderr is a terminal.
-fn refuse(log: &JsonLogger, config: &Config, error: StartError) -> ExitCode {
+fn refuse(log: &JsonLogger, config: &RelayServerConfig, error: RelayStartError) -> ExitCode {
     error.tell(log, config);
     let mut stderr = std::io::stderr();
     if stderr.is_terminal() {

@@ -9,11 +9,11 @@ use std::sync::{Mutex, PoisonError};
 
 /// The writes since the owner last collected them. `C` identifies a connection.
 #[derive(Debug)]
-pub(crate) struct Progress<C> {
+pub(crate) struct SocketWriteProgress<C> {
     written: Mutex<Vec<(C, usize)>>,
 }
 
-impl<C> Progress<C> {
+impl<C> SocketWriteProgress<C> {
     pub(crate) fn new() -> Self {
         Self { written: Mutex::new(Vec::new()) }
     }

@@ -21,31 +21,31 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::accept::{Access, Door};
-use crate::config::{Config, Listen, RelayId};
-use crate::files::{Objects, SEGMENT_TIME, Transferring};
-use crate::health::Health;
-use crate::inbox::Inbox;
-use crate::metrics::Listener;
-use crate::owner::Started;
+use crate::accept::{HttpAccessLevel, RelayHttpState};
+use crate::config::{ListenAddress, RelayId, RelayServerConfig};
+use crate::files::{FileObjectStore, SEGMENT_TIME, TransferActiveFlag};
+use crate::health::RelayReadiness;
+use crate::inbox::EngineJobSender;
+use crate::metrics::MetricsListener;
+use crate::owner::EngineThreadHandles;
 use crate::standby;
-use crate::start::StartError;
-use crate::tls::{self, Certificate};
+use crate::start::RelayStartError;
+use crate::tls::{self, ReloadableCertificate};
 
 /// A listening relay. Its address is bound, and its store is open unless another relay holds the
 /// lease on PostgreSQL.
-pub struct Relay {
-    front: Front,
+pub struct RelayServer {
+    front: RelayFrontend,
     address: SocketAddr,
     metrics_address: Option<SocketAddr>,
-    term: Term,
+    term: LeaseTerm,
     /// Set when the relay terminates TLS.
-    pub(crate) certificate: Option<Arc<Certificate>>,
+    pub(crate) certificate: Option<Arc<ReloadableCertificate>>,
 }
 
 /// The state that lasts as long as the process.
-struct Front {
-    config: Config,
+struct RelayFrontend {
+    config: RelayServerConfig,
     relay_id: RelayId,
     log: JsonLogger,
     listener: TcpListener,
@@ -55,8 +55,8 @@ struct Front {
 
 /// A term: one period in which a relay either holds the store or waits for it on standby. A relay
 /// on SQLite has only one term.
-struct Term {
-    door: Arc<Door>,
+struct LeaseTerm {
+    door: Arc<RelayHttpState>,
     /// Changes when a person is erased.
     erasures: watch::Receiver<u64>,
     /// Resolves when the owner thread has ended. `None` on standby.
@@ -65,15 +65,15 @@ struct Term {
 
 /// The error for a relay that ended without being asked to, which is a bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Broken;
+pub struct UnexpectedExitError;
 
-impl std::fmt::Display for Broken {
+impl std::fmt::Display for UnexpectedExitError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("the thread that owns the relay's state ended")
     }
 }
 
-impl std::error::Error for Broken {}
+impl std::error::Error for UnexpectedExitError {}
 
 /// Extra sockets beyond the connections, for health checks and requests that are not yet upgraded.
 const OTHER_SOCKETS: usize = 256;
@@ -86,30 +86,34 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// The listen backlog.
 const BACKLOG: u32 = 1024;
 
-impl Relay {
+impl RelayServer {
     /// Binds the address, opens the store, starts the owner thread, and listens. No client can
     /// connect before the store is loaded.
     ///
-    /// Must be called inside a tokio runtime with time and IO enabled. Errors: see [`StartError`];
+    /// Must be called inside a tokio runtime with time and IO enabled. Errors: see [`RelayStartError`];
     /// nothing keeps running.
-    pub async fn start(config: Config, log: JsonLogger) -> Result<Self, StartError> {
+    pub async fn start(
+        config: RelayServerConfig,
+        log: JsonLogger,
+    ) -> Result<Self, RelayStartError> {
         if config.is_self_signed
             && let Some(files) = config.tls.as_ref()
         {
-            let origin = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
-            files.self_sign(&origin).map_err(StartError::Tls)?;
+            let origin =
+                config.origin(config.listen.port).map_err(|_| RelayStartError::NoRelayId)?;
+            files.self_sign(&origin).map_err(RelayStartError::Tls)?;
         }
-        let certificate = config.tls.as_ref().map(Certificate::load).transpose();
-        let certificate = certificate.map_err(StartError::Tls)?.map(Arc::new);
+        let certificate = config.tls.as_ref().map(ReloadableCertificate::load).transpose();
+        let certificate = certificate.map_err(RelayStartError::Tls)?.map(Arc::new);
 
         let (socket, address) = bind(&config.listen).await?;
         let metrics = match &config.metrics {
-            Some(listen) => Some(bind(listen).await.map_err(StartError::of_metrics)?),
+            Some(listen) => Some(bind(listen).await.map_err(RelayStartError::of_metrics)?),
             None => None,
         };
-        let relay_id = config.origin(address.port()).map_err(|_| StartError::NoRelayId)?;
+        let relay_id = config.origin(address.port()).map_err(|_| RelayStartError::NoRelayId)?;
 
-        Objects::open(&config.files.store).map_err(StartError::Files)?;
+        FileObjectStore::open(&config.files.store).map_err(RelayStartError::Files)?;
         let started = match standby::attempt(&config, &relay_id, &log).await {
             Err(error) if config.postgres.is_some() && error.is_temporary() => None,
             started => Some(started?),
@@ -117,12 +121,12 @@ impl Relay {
 
         let files = files::allow(files_for(&config));
         let metrics_address = metrics.as_ref().map(|(_, address)| *address);
-        let front = Front {
+        let front = RelayFrontend {
             listener: listen_on(socket)?,
             metrics: metrics
                 .map(|(socket, _)| listen_on(socket))
                 .transpose()
-                .map_err(StartError::of_metrics)?,
+                .map_err(RelayStartError::of_metrics)?,
             sockets: SocketLimiter::new(sockets_for(&config)),
             config,
             relay_id: relay_id.clone(),
@@ -171,15 +175,15 @@ impl Relay {
     /// Serves until `stop` resolves, then shuts down within 10 s: refuses new connections, commits
     /// the accepted frames, closes every connection with 1001, and closes the store.
     ///
-    /// Errors: [`Broken`] when the relay ended before it was asked to.
-    pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), Broken> {
+    /// Errors: [`UnexpectedExitError`] when the relay ended before it was asked to.
+    pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), UnexpectedExitError> {
         let Self { front, mut term, certificate, .. } = self;
         let mut stop = pin!(stop);
         loop {
-            let Term { door, erasures, owner } = term;
+            let LeaseTerm { door, erasures, owner } = term;
             let metrics = async {
                 match &front.metrics {
-                    Some(listener) => Listener::new(listener, door.watch()).serve().await,
+                    Some(listener) => MetricsListener::new(listener, door.watch()).serve().await,
                     None => std::future::pending().await,
                 }
             };
@@ -196,18 +200,26 @@ impl Relay {
     }
 }
 
-impl Front {
+impl RelayFrontend {
     /// Begins a term: an active one if an owner thread was started, otherwise one on standby.
-    fn term(&self, started: Option<(Started, Arc<Health>)>) -> Term {
+    fn term(&self, started: Option<(EngineThreadHandles, Arc<RelayReadiness>)>) -> LeaseTerm {
         let Self { config, relay_id, log, .. } = self;
         let door = |parts, health| {
-            Arc::new(Door::new(config, relay_id, parts, health, log.clone(), sockets_for(config)))
+            Arc::new(RelayHttpState::new(
+                config,
+                relay_id,
+                parts,
+                health,
+                log.clone(),
+                sockets_for(config),
+            ))
         };
-        let Some((Started { inbox, documents, erasures, ended }, health)) = started else {
-            let health = Arc::new(Health::default());
+        let Some((EngineThreadHandles { inbox, documents, erasures, ended }, health)) = started
+        else {
+            let health = Arc::new(RelayReadiness::default());
             health.set_standby(false);
-            return Term {
-                door: door((Inbox::new().0, None, None), health),
+            return LeaseTerm {
+                door: door((EngineJobSender::new().0, None, None), health),
                 erasures: watch::channel(0).1,
                 owner: None,
             };
@@ -219,17 +231,17 @@ impl Front {
                 &[("shard", database.shard().as_str().into())],
             );
         }
-        let objects = Objects::open(&config.files.store).ok().flatten();
-        Term { door: door((inbox, documents, objects), health), erasures, owner: Some(ended) }
+        let objects = FileObjectStore::open(&config.files.store).ok().flatten();
+        LeaseTerm { door: door((inbox, documents, objects), health), erasures, owner: Some(ended) }
     }
 
     /// Waits for the end of a term. Returns the next one, or `None` after a stop.
     async fn next_term(
         &self,
-        door: &Door,
+        door: &RelayHttpState,
         mut owner: Option<oneshot::Receiver<()>>,
         stop: impl Future<Output = ()>,
-    ) -> Result<Option<Term>, Broken> {
+    ) -> Result<Option<LeaseTerm>, UnexpectedExitError> {
         let change = async {
             let Some(owner) = &mut owner else {
                 return Ok(self.term(Some(
@@ -237,7 +249,7 @@ impl Front {
                 )));
             };
             if owner.await.is_err() || self.config.postgres.is_none() {
-                return Err(Broken);
+                return Err(UnexpectedExitError);
             }
             self.log.write(LogSeverity::Warn, "lease.lost", &[]);
             door.health.set_standby(true);
@@ -257,32 +269,32 @@ impl Front {
         };
         let _ = timeout(CLOSE_TIMEOUT, door.empty()).await;
         door.log().write(LogSeverity::Info, "relay.stopped", &[]);
-        if is_broken { Err(Broken) } else { Ok(None) }
+        if is_broken { Err(UnexpectedExitError) } else { Ok(None) }
     }
 }
 
-impl std::fmt::Debug for Relay {
+impl std::fmt::Debug for RelayServer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Relay").field("address", &self.address).finish_non_exhaustive()
     }
 }
 
 /// Returns the limit on concurrent sockets: the connection limits, plus some for health checks.
-fn sockets_for(config: &Config) -> usize {
+fn sockets_for(config: &RelayServerConfig) -> usize {
     config.preauth_connections + config.limits.connections + OTHER_SOCKETS
 }
 
 /// Returns how many file descriptors a relay needs: its sockets, plus some for the store and the
 /// log.
-pub(crate) fn files_for(config: &Config) -> u64 {
+pub(crate) fn files_for(config: &RelayServerConfig) -> u64 {
     u64::try_from(sockets_for(config)).unwrap_or(u64::MAX).saturating_add(OTHER_FILES)
 }
 
 /// Binds the address without listening yet.
-async fn bind(listen: &Listen) -> Result<(TcpSocket, SocketAddr), StartError> {
-    let failed = |error: std::io::Error| StartError::Listen(error.kind());
+async fn bind(listen: &ListenAddress) -> Result<(TcpSocket, SocketAddr), RelayStartError> {
+    let failed = |error: std::io::Error| RelayStartError::Listen(error.kind());
     let addresses = lookup_host((listen.host.as_str(), listen.port)).await.map_err(failed)?;
-    let mut last = StartError::Listen(std::io::ErrorKind::AddrNotAvailable);
+    let mut last = RelayStartError::Listen(std::io::ErrorKind::AddrNotAvailable);
     for address in addresses {
         let bound = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }
             .and_then(|socket| {
@@ -302,22 +314,22 @@ async fn bind(listen: &Listen) -> Result<(TcpSocket, SocketAddr), StartError> {
     Err(last)
 }
 
-fn listen_on(socket: TcpSocket) -> Result<TcpListener, StartError> {
-    socket.listen(BACKLOG).map_err(|error| StartError::Listen(error.kind()))
+fn listen_on(socket: TcpSocket) -> Result<TcpListener, RelayStartError> {
+    socket.listen(BACKLOG).map_err(|error| RelayStartError::Listen(error.kind()))
 }
 
 /// Accepts sockets until the term ends.
 async fn accept(
     listener: &TcpListener,
-    door: &Arc<Door>,
+    door: &Arc<RelayHttpState>,
     sockets: &SocketLimiter,
-    certificate: Option<Arc<Certificate>>,
+    certificate: Option<Arc<ReloadableCertificate>>,
 ) -> Infallible {
     let serve = |stream, peer, permit| {
         let door = Arc::clone(door);
         match certificate.clone() {
             Some(certificate) => serve_tls(stream, peer, door, permit, certificate).boxed(),
-            None => serve_http(stream, peer, door, permit, Access::Full).boxed(),
+            None => serve_http(stream, peer, door, permit, HttpAccessLevel::Full).boxed(),
         }
     };
     sockets.accept(listener, |error| door.tell_http_failed(error), serve).await
@@ -330,32 +342,32 @@ async fn accept(
 async fn serve_tls(
     stream: TcpStream,
     peer: SocketAddr,
-    door: Arc<Door>,
+    door: Arc<RelayHttpState>,
     permit: OwnedSemaphorePermit,
-    certificate: Arc<Certificate>,
+    certificate: Arc<ReloadableCertificate>,
 ) {
     let deadline = Instant::now() + door.request_time();
     let Ok(Ok(is_tls)) = timeout_at(deadline, tls::is_handshake(&stream)).await else { return };
     if !is_tls {
-        return serve_http(stream, peer, door, permit, Access::HealthOnly).await;
+        return serve_http(stream, peer, door, permit, HttpAccessLevel::HealthOnly).await;
     }
     let Some(place) = door.enter(ClientAddress::of(peer.ip())) else { return };
     let Ok(Ok(stream)) = timeout_at(deadline, certificate.accept(stream)).await else { return };
     drop(place);
-    serve_http(stream, peer, door, permit, Access::Full).await;
+    serve_http(stream, peer, door, permit, HttpAccessLevel::Full).await;
 }
 
 /// Serves one socket's requests. After an upgrade the socket belongs to its connection's task.
 async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     peer: SocketAddr,
-    door: Arc<Door>,
+    door: Arc<RelayHttpState>,
     permit: OwnedSemaphorePermit,
-    access: Access,
+    access: HttpAccessLevel,
 ) {
     let request_time = door.request_time();
     let permit = Arc::new(permit);
-    let transferring = Transferring::default();
+    let transferring = TransferActiveFlag::default();
 
     let service = service_fn(|mut request: hyper::Request<_>| {
         request.extensions_mut().insert(transferring.clone());
@@ -363,7 +375,7 @@ async fn serve_http(
         let is_standby = door.health.is_standby();
         async move {
             let mut reply = reply.await;
-            // A socket stays tied to this term's `Door`, so close it on standby. A proxy then
+            // A socket stays tied to this term's `RelayHttpState`, so close it on standby. A proxy then
             // reconnects, and reaches the relay once it is active.
             if is_standby {
                 reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

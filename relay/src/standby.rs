@@ -7,20 +7,20 @@ use std::time::Duration;
 use messaging_postgres::PostgresError;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 
-use crate::config::{Config, RelayId};
-use crate::health::Health;
-use crate::owner::{self, Started};
-use crate::start::StartError;
+use crate::config::{RelayId, RelayServerConfig};
+use crate::health::RelayReadiness;
+use crate::owner::{self, EngineThreadHandles};
+use crate::start::RelayStartError;
 
 /// The pauses before the next attempt: after a temporary error, and after a permanent one.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
 
 /// Tries once to take the store and start the owner thread.
 pub(crate) async fn attempt(
-    config: &Config,
+    config: &RelayServerConfig,
     relay_id: &RelayId,
     log: &JsonLogger,
-) -> Result<(Started, Arc<Health>), StartError> {
+) -> Result<(EngineThreadHandles, Arc<RelayReadiness>), RelayStartError> {
     let config = config.clone();
     let relay_id = relay_id.clone();
     let log = log.clone();
@@ -30,7 +30,7 @@ pub(crate) async fn attempt(
     if is_remote {
         tokio::task::spawn_blocking(start)
             .await
-            .unwrap_or(Err(StartError::Thread(std::io::ErrorKind::Other)))
+            .unwrap_or(Err(RelayStartError::Thread(std::io::ErrorKind::Other)))
     } else {
         start()
     }
@@ -39,18 +39,18 @@ pub(crate) async fn attempt(
 /// Retries until it gets the store, and keeps `health` current meanwhile. Each new failure reason
 /// is logged once.
 pub(crate) async fn take_over(
-    config: &Config,
+    config: &RelayServerConfig,
     relay_id: &RelayId,
-    health: &Health,
+    health: &RelayReadiness,
     log: &JsonLogger,
-) -> (Started, Arc<Health>) {
+) -> (EngineThreadHandles, Arc<RelayReadiness>) {
     let mut last = None;
     loop {
         let error = match attempt(config, relay_id, log).await {
             Ok(started) => return started,
             Err(error) => error,
         };
-        let is_held = error == StartError::Postgres(PostgresError::Held);
+        let is_held = error == RelayStartError::Postgres(PostgresError::Held);
         health.set_standby(!is_held);
         if last.replace(error) != Some(error) {
             let fields = [("error", error.name().into()), ("at", error.place().into())];

@@ -8,13 +8,13 @@ use messaging_relay_engine::DirectoryStartError;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::{StoreError, StoreOpenError};
 
-use crate::config::Config;
+use crate::config::RelayServerConfig;
 use crate::directory::WitnessError;
 use crate::tls::TlsError;
 
 /// A startup error. Nothing keeps running, and the store is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StartError {
+pub enum RelayStartError {
     /// The address cannot be listened on.
     Listen(ErrorKind),
     /// The metrics address cannot be listened on.
@@ -41,7 +41,7 @@ pub enum StartError {
     Postgres(messaging_postgres::PostgresError),
 }
 
-impl StartError {
+impl RelayStartError {
     /// Turns a listen error into the corresponding error for the metrics address.
     pub(crate) fn of_metrics(self) -> Self {
         match self {
@@ -62,7 +62,7 @@ impl StartError {
     }
 
     /// Logs the error.
-    pub(crate) fn tell(self, log: &JsonLogger, config: &Config) {
+    pub(crate) fn tell(self, log: &JsonLogger, config: &RelayServerConfig) {
         match self {
             Self::Store(StoreOpenError::Refused(refusal)) => {
                 let db = config.db.display().to_string();
@@ -194,7 +194,7 @@ impl StartError {
     }
 }
 
-impl fmt::Display for StartError {
+impl fmt::Display for RelayStartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Listen(kind) => write!(f, "cannot listen: {kind}"),
@@ -213,4 +213,4 @@ impl fmt::Display for StartError {
     }
 }
 
-impl std::error::Error for StartError {}
+impl std::error::Error for RelayStartError {}

@@ -8,11 +8,11 @@ use messaging_relay_engine::{LimitUsage, RelayEngineCounters, RelayEngineGauges}
 use messaging_store::FileBytes;
 use tokio::time::timeout;
 
-use crate::inbox::Inbox;
+use crate::inbox::EngineJobSender;
 
 /// A snapshot of the relay's state between two turns.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Survey {
+pub(crate) struct RelayStatsSnapshot {
     /// The counters.
     pub(crate) counts: RelayEngineCounters,
     /// The gauges.
@@ -20,12 +20,12 @@ pub(crate) struct Survey {
     /// How full each limit is.
     pub(crate) usage: Vec<LimitUsage>,
     /// The store's statistics, if the store responded.
-    pub(crate) store: Option<StoreSurvey>,
+    pub(crate) store: Option<StoreStatsSnapshot>,
 }
 
 /// The store's statistics.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct StoreSurvey {
+pub(crate) struct StoreStatsSnapshot {
     /// How long the oldest envelope has waited, ms.
     pub(crate) oldest_ms: u64,
     /// The size of the database file.
@@ -35,15 +35,15 @@ pub(crate) struct StoreSurvey {
 }
 
 /// Requests snapshots from the owner, and caches the latest.
-pub(crate) struct Surveyor {
-    inbox: Inbox,
-    last: Mutex<Last>,
+pub(crate) struct RelayStatsCollector {
+    inbox: EngineJobSender,
+    last: Mutex<CachedStatsSnapshot>,
 }
 
-struct Last {
+struct CachedStatsSnapshot {
     asked: Option<Instant>,
     answers: bool,
-    survey: Arc<Survey>,
+    survey: Arc<RelayStatsSnapshot>,
 }
 
 /// The timeout for a snapshot. An owner that takes longer is blocked on its disk.
@@ -51,10 +51,10 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long readiness is cached, because unauthenticated clients can request it.
 const FRESH: Duration = Duration::from_secs(1);
 
-impl Surveyor {
-    pub(crate) fn new(inbox: Inbox) -> Self {
+impl RelayStatsCollector {
+    pub(crate) fn new(inbox: EngineJobSender) -> Self {
         // Assume that the store responds, because it was loaded before any request could arrive.
-        let last = Last { asked: None, answers: true, survey: Arc::default() };
+        let last = CachedStatsSnapshot { asked: None, answers: true, survey: Arc::default() };
         Self { inbox, last: Mutex::new(last) }
     }
 
@@ -72,7 +72,7 @@ impl Surveyor {
 
     /// Returns a fresh snapshot (or the last one, if the owner does not answer), and whether the
     /// store responds.
-    pub(crate) async fn ask(&self) -> (Arc<Survey>, bool) {
+    pub(crate) async fn ask(&self) -> (Arc<RelayStatsSnapshot>, bool) {
         let answer = match self.inbox.survey() {
             Ok(answer) => timeout(SNAPSHOT_TIMEOUT, answer).await.ok().and_then(Result::ok),
             Err(_) => None,
@@ -86,7 +86,7 @@ impl Surveyor {
         (Arc::clone(&last.survey), last.answers)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Last> {
+    fn lock(&self) -> MutexGuard<'_, CachedStatsSnapshot> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

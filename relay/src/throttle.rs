@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 /// A throttle that allows one event per second.
 #[derive(Debug, Default)]
-pub(crate) struct Throttle {
+pub(crate) struct LogThrottle {
     last: Mutex<Option<Instant>>,
 }
 
 const PAUSE: Duration = Duration::from_secs(1);
 
-impl Throttle {
+impl LogThrottle {
     /// Whether an event at `now` is allowed.
     pub(crate) fn passes(&self, now: Instant) -> bool {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
@@ -29,7 +29,7 @@ mod tests {
 
     #[test]
     fn one_event_a_second_passes() {
-        let throttle = Throttle::default();
+        let throttle = LogThrottle::default();
         let start = Instant::now();
         assert!(throttle.passes(start));
         assert!(!throttle.passes(start));

@@ -65,12 +65,12 @@ impl TlsFiles {
 }
 
 /// The certificate that new connections get.
-pub(crate) struct Certificate {
+pub(crate) struct ReloadableCertificate {
     files: TlsFiles,
     config: RwLock<Arc<ServerConfig>>,
 }
 
-impl Certificate {
+impl ReloadableCertificate {
     pub(crate) fn load(files: &TlsFiles) -> Result<Self, TlsError> {
         Ok(Self { config: RwLock::new(files.load()?), files: files.clone() })
     }

@@ -3,7 +3,7 @@
 //!
 //! The protocol is implemented without IO in [`decode`] and [`encode`]; this module moves their
 //! bytes. One task owns the socket: it waits for read and write readiness, raises the size limit
-//! after login, and shuts the socket down. Other threads may write through the [`Outlet`]. An idle
+//! after login, and shuts the socket down. Other threads may write through the [`WebSocketSender`]. An idle
 //! connection holds no buffers.
 
 pub(crate) mod decode;
@@ -19,9 +19,9 @@ use messaging_core::limits::{FRAME_BYTES, PRE_AUTH_FRAME_BYTES};
 use rustix::net::{Shutdown, shutdown};
 use tokio::io::{Interest, Ready};
 
-use decode::{Decoder, Fault, Message};
-pub(crate) use outlet::Outlet;
-pub(crate) use stream::Stream;
+use decode::{WebSocketDecodeError, WebSocketDecoder, WebSocketMessage};
+pub(crate) use outlet::WebSocketSender;
+pub(crate) use stream::SharedSocket;
 
 /// The size of one socket read, in bytes.
 const READ: usize = 32 * 1024;
@@ -32,8 +32,8 @@ const DRAIN: usize = 4 * 1024 * 1024;
 
 /// A WebSocket.
 pub(crate) struct WebSocket {
-    outlet: Arc<Outlet>,
-    decoder: Decoder,
+    outlet: Arc<WebSocketSender>,
+    decoder: WebSocketDecoder,
     /// Bytes read and not yet decoded, from `at` on.
     read: Vec<u8>,
     at: usize,
@@ -41,7 +41,7 @@ pub(crate) struct WebSocket {
 
 /// The result of a read.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Incoming {
+pub(crate) enum WebSocketReadOutcome {
     /// A text message.
     Text(String),
     /// A ping or a pong, which shows that the peer is alive.
@@ -61,9 +61,9 @@ pub(crate) enum Incoming {
 
 impl WebSocket {
     /// Wraps an upgraded socket. `behind` has the bytes that were read after the request.
-    pub(crate) fn accept(stream: Stream, behind: Vec<u8>) -> Self {
-        let decoder = Decoder::new(PRE_AUTH_FRAME_BYTES);
-        Self { outlet: Arc::new(Outlet::new(stream)), decoder, read: behind, at: 0 }
+    pub(crate) fn accept(stream: SharedSocket, behind: Vec<u8>) -> Self {
+        let decoder = WebSocketDecoder::new(PRE_AUTH_FRAME_BYTES);
+        Self { outlet: Arc::new(WebSocketSender::new(stream)), decoder, read: behind, at: 0 }
     }
 
     /// Raises the message size limit to the one that applies after `hello`.
@@ -75,27 +75,27 @@ impl WebSocket {
     ///
     /// The number of socket reads is limited, because a peer could otherwise occupy the thread
     /// forever with endless fragments, including empty ones.
-    pub(crate) fn read(&mut self) -> Incoming {
+    pub(crate) fn read(&mut self) -> WebSocketReadOutcome {
         for _ in 0..READS {
             let mut input = self.read.get(self.at..).unwrap_or_default();
             let decoded = self.decoder.decode(&mut input);
             self.at = self.read.len() - input.len();
             match decoded {
-                Ok(Some(Message::Text(text))) => return Incoming::Text(text),
-                Ok(Some(Message::Pong)) => return Incoming::Alive,
-                Ok(Some(Message::Ping(payload))) => {
+                Ok(Some(WebSocketMessage::Text(text))) => return WebSocketReadOutcome::Text(text),
+                Ok(Some(WebSocketMessage::Pong)) => return WebSocketReadOutcome::Alive,
+                Ok(Some(WebSocketMessage::Ping(payload))) => {
                     self.outlet.writer().encoder.pong(payload);
-                    return Incoming::Alive;
+                    return WebSocketReadOutcome::Alive;
                 }
-                Ok(Some(Message::Close(code))) => {
+                Ok(Some(WebSocketMessage::Close(code))) => {
                     // The reply completes the close handshake. It is lost if the socket is full,
                     // but the peer is leaving anyway.
                     self.outlet.writer().encoder.close(code.map(NonZeroU16::get));
                     let _ = self.flush();
-                    return Incoming::Gone;
+                    return WebSocketReadOutcome::Gone;
                 }
-                Err(Fault::TooLarge) => return Incoming::TooLarge,
-                Err(Fault::Garbage) => return Incoming::Garbage,
+                Err(WebSocketDecodeError::TooLarge) => return WebSocketReadOutcome::TooLarge,
+                Err(WebSocketDecodeError::Garbage) => return WebSocketReadOutcome::Garbage,
                 Ok(None) => {}
             }
             self.read.clear();
@@ -106,12 +106,12 @@ impl WebSocket {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     self.read = Vec::new();
-                    return Incoming::Nothing;
+                    return WebSocketReadOutcome::Nothing;
                 }
-                Ok(0) | Err(_) => return Incoming::Gone,
+                Ok(0) | Err(_) => return WebSocketReadOutcome::Gone,
             }
         }
-        Incoming::More
+        WebSocketReadOutcome::More
     }
 
     /// Whether more input is likely available, judged without a system call.
@@ -120,7 +120,7 @@ impl WebSocket {
     }
 
     /// Returns the sending side.
-    pub(crate) fn outlet(&self) -> &Arc<Outlet> {
+    pub(crate) fn outlet(&self) -> &Arc<WebSocketSender> {
         &self.outlet
     }
 
@@ -230,7 +230,7 @@ pub(crate) mod tests {
         let (mut socket, mut peer) = pair().await;
         peer.write_all(&[0x88, 0x80, 0, 0, 0, 0]).await.unwrap();
         soon(socket.ready(true)).await.unwrap();
-        assert_eq!(socket.read(), Incoming::Gone);
+        assert_eq!(socket.read(), WebSocketReadOutcome::Gone);
         let mut late = Some("late".into());
         socket.outlet.writer().write(|| late.take(), drop).unwrap();
         drop(socket);

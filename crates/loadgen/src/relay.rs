@@ -8,7 +8,8 @@ use std::process::{Child, Command, ExitCode, Stdio};
 
 use messaging_core::keys::SigningKey;
 use messaging_relay::{
-    Config, DirectorySettings, GenesisPolicy, KeyFile, Listen, PostgresConfig, Relay,
+    DirectorySettings, GenesisPolicy, KeyFile, ListenAddress, PostgresConfig, RelayServer,
+    RelayServerConfig,
 };
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tempfile::TempDir;
@@ -151,11 +152,11 @@ fn run(db: &Path, issuer: Option<&str>, port: u16) -> Result<(), LoadgenError> {
 
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let served = runtime.block_on(async {
-        let mut config = Config::loopback(db.to_owned());
+        let mut config = RelayServerConfig::loopback(db.to_owned());
         config.genesis = GenesisPolicy::Any;
         config.listen.port = port;
         config.postgres = postgres;
-        config.metrics = Some(Listen { host: "127.0.0.1".to_owned(), port: 0 });
+        config.metrics = Some(ListenAddress { host: "127.0.0.1".to_owned(), port: 0 });
         // Lift the limits, because they are not what is measured here.
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
@@ -171,7 +172,7 @@ fn run(db: &Path, issuer: Option<&str>, port: u16) -> Result<(), LoadgenError> {
             // The load generator sets each device's IP address in a proxy header.
             config.trusted_proxies = vec!["127.0.0.1/32".parse()?];
         }
-        let relay = Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)).await?;
+        let relay = RelayServer::start(config, JsonLogger::stderr(LogSeverity::Warn)).await?;
         let metrics = relay.metrics_address().ok_or("no metrics")?;
         writeln!(std::io::stdout(), "{}/v1/connect\n{metrics}", relay.relay_id())?;
         let end = async {

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use messaging_relay::{Config, GenesisPolicy, Relay};
+use messaging_relay::{GenesisPolicy, RelayServer, RelayServerConfig};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use serde_json::Value;
 use tokio::sync::oneshot;
@@ -36,10 +36,11 @@ fn json(output: &Output) -> Value {
 fn with_relay<T>(genesis: GenesisPolicy, talk: impl FnOnce(SocketAddr) -> T) -> T {
     let folder = tempfile::tempdir().unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let mut config = Config::loopback(folder.path().join("relay.db"));
+    let mut config = RelayServerConfig::loopback(folder.path().join("relay.db"));
     config.genesis = genesis;
-    let relay =
-        runtime.block_on(Relay::start(config, JsonLogger::stderr(LogSeverity::Error))).unwrap();
+    let relay = runtime
+        .block_on(RelayServer::start(config, JsonLogger::stderr(LogSeverity::Error)))
+        .unwrap();
     let address = relay.address();
     let (stop, stopped) = oneshot::channel::<()>();
     let served = runtime.spawn(relay.serve(async move {

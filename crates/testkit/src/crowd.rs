@@ -14,7 +14,7 @@ use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::relay_auth::{Challenge, HostedHello};
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_relay::TwoThreads;
+use messaging_relay::TwoThreadSplitter;
 use messaging_relay_engine::{
     BackgroundJobResult, ConnId, FramePreparer, PreparedFrame, RelayBackgroundJob, RelayEffect,
     RelayEngine, RelayEngineConfig, RelayInput,
@@ -302,7 +302,7 @@ impl LargeDirectory {
 /// services it contacts.
 #[must_use]
 pub fn run(errand: RelayBackgroundJob) -> BackgroundJobResult {
-    directory::answer(errand, &mut Vec::new(), &TwoThreads::default())
+    directory::answer(errand, &mut Vec::new(), &TwoThreadSplitter::default())
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use messaging_core::host_grant::params_digest;
 use messaging_core::ids::MachineId;
 use messaging_core::keys::SigningKey;
 use messaging_dev_issuer::DevIssuer;
-use messaging_relay::{Config, DirectorySettings, KeyFile, Relay};
+use messaging_relay::{DirectorySettings, KeyFile, RelayServer, RelayServerConfig};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use rcgen::{CertificateParams, KeyPair};
 use rustls::ServerConfig;
@@ -54,7 +54,7 @@ impl LocalDirectoryFixture {
             let issuer = DevIssuer::start(RESOURCE).await.unwrap();
             let front = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let origin = format!("127.0.0.1:{}", front.local_addr().unwrap().port());
-            let config = Config {
+            let config = RelayServerConfig {
                 relay_id: Some(format!("wss://{origin}").parse().unwrap()),
                 directory: Some(DirectorySettings {
                     issuer: issuer.url().to_owned(),
@@ -67,9 +67,10 @@ impl LocalDirectoryFixture {
                     deletion_feed: false,
                     witness: folder.path().join("witness"),
                 }),
-                ..Config::loopback(folder.path().join("relay.db"))
+                ..RelayServerConfig::loopback(folder.path().join("relay.db"))
             };
-            let relay = Relay::start(config, JsonLogger::stderr(LogSeverity::Error)).await.unwrap();
+            let relay =
+                RelayServer::start(config, JsonLogger::stderr(LogSeverity::Error)).await.unwrap();
             let behind = relay.address();
             let (stop, stopped) = oneshot::channel::<()>();
             let served = tokio::spawn(async move {

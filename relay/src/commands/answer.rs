@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 /// The error of a failed command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub(crate) struct RelayCommandError {
     /// The exit status: 1 for a failure, 2 for a usage or configuration error.
     pub(crate) status: u8,
     /// What happened, in one sentence without a full stop.
@@ -17,7 +17,7 @@ pub(crate) struct Refusal {
     pub(crate) answer: String,
 }
 
-impl Refusal {
+impl RelayCommandError {
     /// Creates an error for an operation that was tried and failed.
     pub(crate) fn failed(what: impl Into<String>, next: impl Into<String>) -> Self {
         Self { status: 1, what: what.into(), next: next.into(), answer: String::new() }
@@ -30,14 +30,14 @@ impl Refusal {
 }
 
 /// Prints the outcome and returns the exit status.
-pub(super) fn say(outcome: Result<String, Refusal>) -> ExitCode {
+pub(super) fn say(outcome: Result<String, RelayCommandError>) -> ExitCode {
     // Ignore write errors: a reader that closed the pipe wants no more output.
     match outcome {
         Ok(answer) => {
             let _ = std::io::stdout().write_all(answer.as_bytes());
             ExitCode::SUCCESS
         }
-        Err(Refusal { status, what, next, answer }) => {
+        Err(RelayCommandError { status, what, next, answer }) => {
             let _ = std::io::stdout().write_all(answer.as_bytes());
             let _ = writeln!(std::io::stderr(), "messaging-relay: {what}\nNext: {next}");
             ExitCode::from(status)

@@ -9,14 +9,14 @@ use messaging_store::{SqlStore, StoreError, StoreLayout, StoreOpenError};
 use serde_json::json;
 
 use super::quantity::bytes;
-use super::{LAYOUTS, Refusal, shown};
+use super::{LAYOUTS, RelayCommandError, shown};
 
 /// Back up the database while the relay runs
 ///
 /// The backup is a consistent snapshot, and is verified before it gets its final name. It contains end-to-end encrypted
 /// envelopes and no private keys.
 #[derive(Debug, Args)]
-pub(crate) struct Backup {
+pub(crate) struct RelayBackupArgs {
     /// Write the backup to this new file
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
@@ -34,11 +34,11 @@ pub(crate) struct Backup {
     json: bool,
 }
 
-impl Backup {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl RelayBackupArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let layout = self.layout()?;
         if self.to.exists() {
-            return Err(Refusal::usage(
+            return Err(RelayCommandError::usage(
                 format!("{} already exists", shown(self.to.as_os_str())),
                 "give a new file with --to",
             ));
@@ -65,16 +65,16 @@ impl Backup {
     /// Detects the database's layout (team relay or directory).
     ///
     /// Errors: the database has neither layout, or cannot be read.
-    fn layout(&self) -> Result<&'static StoreLayout, Refusal> {
+    fn layout(&self) -> Result<&'static StoreLayout, RelayCommandError> {
         let db = shown(self.db.as_os_str());
         if crate::config::may_hold_password(&db) {
-            return Err(Refusal::usage(
+            return Err(RelayCommandError::usage(
                 "this command backs up only a database file",
                 "use PostgreSQL's own backups; see docs/operators/postgres.md",
             ));
         }
         if !self.db.is_file() {
-            return Err(Refusal::usage(
+            return Err(RelayCommandError::usage(
                 format!("{db} is not a file"),
                 "give the relay's database with --db",
             ));
@@ -86,7 +86,7 @@ impl Backup {
                 Err(error) => return Err(refusal(error)),
             }
         }
-        Err(Refusal::usage(
+        Err(RelayCommandError::usage(
             format!("{db} is not a relay database of this version"),
             "give the relay's database with --db",
         ))
@@ -113,7 +113,7 @@ fn finish(part: &Path, to: &Path) -> Result<u64, StoreOpenError> {
     named().map_err(|_: std::io::Error| StoreError::Io.into())
 }
 
-fn refusal(error: StoreOpenError) -> Refusal {
+fn refusal(error: StoreOpenError) -> RelayCommandError {
     let next = match error {
         StoreOpenError::Failed(StoreError::Full) => "free some space on the backup's disk",
         StoreOpenError::Failed(StoreError::Corrupt) => {
@@ -122,7 +122,7 @@ fn refusal(error: StoreOpenError) -> Refusal {
         StoreOpenError::Failed(StoreError::Busy) => "try again",
         _ => "check that this user can read the database and write the backup",
     };
-    Refusal::failed(format!("the backup failed: {error}"), next)
+    RelayCommandError::failed(format!("the backup failed: {error}"), next)
 }
 
 #[cfg(test)]
@@ -138,7 +138,7 @@ mod tests {
         drop(SqlStore::open(&db, &TEAM_RELAY, &[]).unwrap());
         // The disk lost all but the first page.
         std::fs::File::options().write(true).open(&db).unwrap().set_len(4_096).unwrap();
-        let refusal = Backup { to: to.clone(), db, json: false }.run().unwrap_err();
+        let refusal = RelayBackupArgs { to: to.clone(), db, json: false }.run().unwrap_err();
         assert_eq!(refusal.status, 1);
         assert!(refusal.next.contains("damaged"), "{refusal:?}");
         assert!(!to.exists());

@@ -14,31 +14,31 @@ use messaging_store::{SqlStore, StoreError, StoreLayout};
 use serde_json::json;
 
 use super::answer::table;
-use super::sources::{Setting, Source, Sourced};
-use super::{Refusal, shown};
-use crate::config::{Config, Listen};
+use super::sources::{EffectiveSetting, FlagValueSource, FlagsWithSources};
+use super::{RelayCommandError, shown};
+use crate::config::{ListenAddress, RelayServerConfig};
 use crate::load::{check_directory, snapshot};
 use crate::serve::files_for;
-use crate::start::StartError;
+use crate::start::RelayStartError;
 
 /// Validate the configuration, and show each setting with its source
 ///
 /// Accepts the same flags (after the command name) and environment variables as the relay. Changes nothing, and can run
 /// while the relay is running. Exits with status 2 if the relay would not start.
 #[derive(Debug, Args)]
-pub(crate) struct CheckConfig {
+pub(crate) struct CheckConfigArgs {
     // Before the flags: what stands behind them is shown under their last heading.
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    sourced: Sourced,
+    sourced: FlagsWithSources,
 }
 
-impl CheckConfig {
-    pub(super) fn run(self) -> Result<String, Refusal> {
-        let Sourced { flags, mut settings } = self.sourced;
-        let checked = Config::of(flags)
+impl CheckConfigArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
+        let FlagsWithSources { flags, mut settings } = self.sourced;
+        let checked = RelayServerConfig::of(flags)
             .map_err(|wrong| (wrong.to_string(), "change that setting".to_owned()))
             .and_then(|config| {
                 fill_derived_settings(&mut settings, &config);
@@ -54,31 +54,32 @@ impl CheckConfig {
             Ok(notes) => Ok(said(&notes, None) + "\nThe relay would start.\n"),
             Err((what, next)) => {
                 let answer = said(&[], Some(&what));
-                Err(Refusal { answer, ..Refusal::usage(what, next) })
+                Err(RelayCommandError { answer, ..RelayCommandError::usage(what, next) })
             }
         }
     }
 }
 
 /// Runs the startup checks without starting the relay. Returns notes about non-fatal problems.
-fn check(config: &Config) -> Result<Vec<String>, StartError> {
+fn check(config: &RelayServerConfig) -> Result<Vec<String>, RelayStartError> {
     let mut notes = Vec::new();
     if let Some(files) =
         config.tls.as_ref().filter(|files| !config.is_self_signed || files.key.exists())
     {
-        files.load().map_err(StartError::Tls)?;
+        files.load().map_err(RelayStartError::Tls)?;
     }
 
     // Reading from S3 or from a witness in shared storage needs an async runtime.
     let is_s3 = matches!(config.files.store, crate::FileStore::S3 { .. });
     let runtime = (is_s3 || config.postgres.is_some()).then(super::runtime).transpose();
-    let runtime = runtime.map_err(|error| StartError::Thread(error.kind()))?;
-    let objects = crate::files::Objects::open(&config.files.store).map_err(StartError::Files)?;
+    let runtime = runtime.map_err(|error| RelayStartError::Thread(error.kind()))?;
+    let objects =
+        crate::files::FileObjectStore::open(&config.files.store).map_err(RelayStartError::Files)?;
     if let Some((objects, runtime)) = objects.zip(runtime.as_ref()) {
-        runtime.block_on(objects.probe()).map_err(StartError::Files)?;
+        runtime.block_on(objects.probe()).map_err(RelayStartError::Files)?;
     }
     if let Some(database) = &config.postgres {
-        database.check().map_err(StartError::Postgres)?;
+        database.check().map_err(RelayStartError::Postgres)?;
     }
 
     if is_taken(&config.listen)? {
@@ -86,9 +87,9 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     }
     if let Some(metrics) = &config.metrics {
         if *metrics == config.listen && metrics.port != 0 {
-            return Err(StartError::Metrics(ErrorKind::AddrInUse));
+            return Err(RelayStartError::Metrics(ErrorKind::AddrInUse));
         }
-        if is_taken(metrics).map_err(StartError::of_metrics)? {
+        if is_taken(metrics).map_err(RelayStartError::of_metrics)? {
             notes.push("the --metrics address is in use, possibly by this relay".to_owned());
         }
     }
@@ -106,7 +107,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
         );
     }
     if let Some(settings) = &config.directory {
-        let relay_id = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
+        let relay_id = config.origin(config.listen.port).map_err(|_| RelayStartError::NoRelayId)?;
         check_directory(config, settings, &relay_id)?;
     }
 
@@ -140,7 +141,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
 }
 
 /// Returns a note about unknown `MESSAGING_RELAY_` variables, so that a typo does not go unnoticed.
-fn unread(settings: &[Setting], names: impl Iterator<Item = OsString>) -> Option<String> {
+fn unread(settings: &[EffectiveSetting], names: impl Iterator<Item = OsString>) -> Option<String> {
     let mut strange: Vec<String> = names
         .filter_map(|name| name.into_string().ok())
         .filter(|name| name.starts_with("MESSAGING_RELAY_"))
@@ -152,8 +153,8 @@ fn unread(settings: &[Setting], names: impl Iterator<Item = OsString>) -> Option
 
 /// Whether the address is already in use. Errors: the address is not local, or this user may not
 /// bind it.
-fn is_taken(listen: &Listen) -> Result<bool, StartError> {
-    let failed = |error: std::io::Error| StartError::Listen(error.kind());
+fn is_taken(listen: &ListenAddress) -> Result<bool, RelayStartError> {
+    let failed = |error: std::io::Error| RelayStartError::Listen(error.kind());
     let addresses = (listen.host.as_str(), listen.port).to_socket_addrs().map_err(failed)?;
     let addresses: Vec<SocketAddr> = addresses.collect();
     match TcpListener::bind(addresses.as_slice()) {
@@ -164,15 +165,15 @@ fn is_taken(listen: &Listen) -> Result<bool, StartError> {
 }
 
 /// Checks that the database belongs to this kind of relay, or can be created.
-fn check_store(db: &Path, layout: &StoreLayout) -> Result<(), StartError> {
+fn check_store(db: &Path, layout: &StoreLayout) -> Result<(), RelayStartError> {
     if !files::may_write(db) {
-        return Err(StartError::Store(StoreError::Io.into()));
+        return Err(RelayStartError::Store(StoreError::Io.into()));
     }
-    SqlStore::check(db, layout).map_err(StartError::Store)
+    SqlStore::check(db, layout).map_err(RelayStartError::Store)
 }
 
 /// Fills in the settings whose defaults the relay derives from other settings.
-fn fill_derived_settings(settings: &mut [Setting], config: &Config) {
+fn fill_derived_settings(settings: &mut [EffectiveSetting], config: &RelayServerConfig) {
     let mut tell = |name: &str, value: &str| {
         if let Some(setting) = settings.iter_mut().find(|s| s.name == name) {
             setting.value = Some(value.to_owned());
@@ -193,14 +194,14 @@ fn fill_derived_settings(settings: &mut [Setting], config: &Config) {
     }
 }
 
-fn page(settings: &[Setting], notes: &[String]) -> String {
+fn page(settings: &[EffectiveSetting], notes: &[String]) -> String {
     let rows: Vec<_> = settings
         .iter()
         .map(|setting| {
             let source = match setting.source {
-                Source::Default => "default".to_owned(),
-                Source::Environment => setting.variable(),
-                Source::Flag => format!("--{}", setting.name),
+                FlagValueSource::Default => "default".to_owned(),
+                FlagValueSource::Environment => setting.variable(),
+                FlagValueSource::Flag => format!("--{}", setting.name),
             };
             let value = setting.value.clone().unwrap_or_else(|| "none".to_owned());
             [setting.name.clone(), value, source]
@@ -213,7 +214,7 @@ fn page(settings: &[Setting], notes: &[String]) -> String {
     text
 }
 
-fn object(settings: &[Setting], notes: &[String], refused: Option<&str>) -> String {
+fn object(settings: &[EffectiveSetting], notes: &[String], refused: Option<&str>) -> String {
     let settings: Vec<_> = settings
         .iter()
         .map(|s| json!({"name": s.name, "value": s.value, "from": s.source.name()}))
@@ -229,7 +230,7 @@ fn object(settings: &[Setting], notes: &[String], refused: Option<&str>) -> Stri
 mod tests {
     use super::*;
     use crate::directory::{DirectorySettings, KeyFile, WitnessError};
-    use crate::serve::Relay;
+    use crate::serve::RelayServer;
     use messaging_core::keys::SigningKey;
     use messaging_relay_engine::DirectoryStartError;
     use messaging_runtime::log::{JsonLogger, LogSeverity};
@@ -239,7 +240,7 @@ mod tests {
     async fn a_directory_that_does_not_stand_is_refused_and_nothing_is_touched() {
         let folder = TempDir::new().unwrap();
         let witness = folder.path().join("witness");
-        let config = |db: &str, epoch_key: u8| Config {
+        let config = |db: &str, epoch_key: u8| RelayServerConfig {
             relay_id: Some("ws://127.0.0.1:8080".parse().unwrap()),
             directory: Some(DirectorySettings {
                 issuer: "http://127.0.0.1:1".to_owned(),
@@ -252,17 +253,18 @@ mod tests {
                 deletion_feed: false,
                 witness: witness.clone(),
             }),
-            ..Config::loopback(folder.path().join(db))
+            ..RelayServerConfig::loopback(folder.path().join(db))
         };
 
         let good = config("relay.db", 1);
         check(&good).unwrap();
 
-        let mut settings = ["relay-id", "deletion-feed", "sth-witness"].map(|name| Setting {
-            name: name.to_owned(),
-            value: None,
-            source: Source::Default,
-        });
+        let mut settings =
+            ["relay-id", "deletion-feed", "sth-witness"].map(|name| EffectiveSetting {
+                name: name.to_owned(),
+                value: None,
+                source: FlagValueSource::Default,
+            });
         fill_derived_settings(&mut settings, &good);
         let values = settings.each_ref().map(|setting| setting.value.as_deref());
         assert_eq!(values[1..], [Some("off"), witness.to_str()]);
@@ -273,26 +275,26 @@ mod tests {
         if let Some(settings) = &mut lost.directory {
             settings.witness = folder.path().join("none").join("witness");
         }
-        let refused = Relay::start(lost, log.clone()).await.err();
-        assert_eq!(refused, Some(StartError::Witness(WitnessError::Io(ErrorKind::NotFound))));
+        let refused = RelayServer::start(lost, log.clone()).await.err();
+        assert_eq!(refused, Some(RelayStartError::Witness(WitnessError::Io(ErrorKind::NotFound))));
         assert!(!good.db.exists(), "a start that is refused founds no directory");
 
-        let relay = Relay::start(good.clone(), log).await.unwrap();
+        let relay = RelayServer::start(good.clone(), log).await.unwrap();
         check(&good).unwrap();
         relay.serve(async {}).await.unwrap();
         check(&good).unwrap();
 
         let other_key = check(&config("relay.db", 2)).unwrap_err();
-        assert_eq!(other_key, StartError::Directory(DirectoryStartError::EpochKey));
+        assert_eq!(other_key, RelayStartError::Directory(DirectoryStartError::EpochKey));
         let behind = check(&config("new.db", 1)).unwrap_err();
         let is_behind = matches!(
             behind,
-            StartError::Directory(DirectoryStartError::BehindWitness { held: 0, .. })
+            RelayStartError::Directory(DirectoryStartError::BehindWitness { held: 0, .. })
         );
         assert!(is_behind, "{behind}");
 
         std::fs::write(&witness, "notes\n").unwrap();
         let damaged = check(&good).unwrap_err();
-        assert_eq!(damaged, StartError::Witness(WitnessError::Unreadable { line: 1 }));
+        assert_eq!(damaged, RelayStartError::Witness(WitnessError::Unreadable { line: 1 }));
     }
 }

@@ -17,15 +17,15 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use serde_json::json;
 
-use super::Refusal;
-use crate::config::{Config, Listen};
+use super::RelayCommandError;
+use crate::config::{ListenAddress, RelayServerConfig};
 use crate::directory::{DirectorySettings, KeyFile};
-use crate::serve::Relay;
-use crate::start::StartError;
+use crate::serve::RelayServer;
+use crate::start::RelayStartError;
 
 /// Start a local key directory and token issuer for testing; their data is lost on exit
 #[derive(Debug, Args)]
-pub(crate) struct DevDirectory {
+pub(crate) struct DevDirectoryArgs {
     /// Run the relay on this port; 0 picks a free port
     #[arg(long, default_value_t = 8080)]
     port: u16,
@@ -38,8 +38,8 @@ pub(crate) struct DevDirectory {
 /// The audience of the issuer's tokens.
 const RESOURCE: &str = "https://messaging.example";
 
-impl DevDirectory {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl DevDirectoryArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let runtime = tokio::runtime::Runtime::new();
         let runtime = runtime.map_err(|error| no_start(&error.kind().to_string()))?;
         let ended = runtime.block_on(self.serve());
@@ -47,7 +47,7 @@ impl DevDirectory {
         ended
     }
 
-    async fn serve(self) -> Result<String, Refusal> {
+    async fn serve(self) -> Result<String, RelayCommandError> {
         let refused = |error: std::io::Error| no_start(&error.kind().to_string());
         let mut stop = StopSignal::listen().map_err(refused)?;
         let folder = tempfile::tempdir().map_err(refused)?;
@@ -67,8 +67,8 @@ impl DevDirectory {
         issuer.with(|service, _| service.trust_client(&known));
 
         let db = folder.path().join("relay.db");
-        let config = Config {
-            listen: Listen { host: Ipv4Addr::LOCALHOST.to_string(), port: self.port },
+        let config = RelayServerConfig {
+            listen: ListenAddress { host: Ipv4Addr::LOCALHOST.to_string(), port: self.port },
             directory: Some(DirectorySettings {
                 issuer: issuer.url().to_owned(),
                 resource: RESOURCE.to_owned(),
@@ -80,22 +80,20 @@ impl DevDirectory {
                 deletion_feed: true,
                 witness: folder.path().join("witness"),
             }),
-            ..Config::loopback(db)
+            ..RelayServerConfig::loopback(db)
         };
-        let relay =
-            Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)).await.map_err(|error| {
-                match error {
-                    StartError::Listen(kind) => no_start(&kind.to_string()),
-                    error => Refusal::failed(error.to_string(), error.next()),
-                }
+        let relay = RelayServer::start(config, JsonLogger::stderr(LogSeverity::Warn))
+            .await
+            .map_err(|error| match error {
+                RelayStartError::Listen(kind) => no_start(&kind.to_string()),
+                error => RelayCommandError::failed(error.to_string(), error.next()),
             })?;
 
         // Ignore write errors: a reader that closed the pipe wants no output.
         let _ = std::io::stdout().write_all(words(relay.address(), issuer.url()).as_bytes());
-        relay
-            .serve(stop.requested())
-            .await
-            .map_err(|broken| Refusal::failed(broken.to_string(), "report this as a bug"))?;
+        relay.serve(stop.requested()).await.map_err(|broken| {
+            RelayCommandError::failed(broken.to_string(), "report this as a bug")
+        })?;
         Ok(String::new())
     }
 }
@@ -104,8 +102,8 @@ fn fresh_key() -> KeyFile {
     KeyFile::new(SigningKey::from_seed(&random::bytes(&mut SystemRandom)))
 }
 
-fn no_start(why: &str) -> Refusal {
-    Refusal::failed(
+fn no_start(why: &str) -> RelayCommandError {
+    RelayCommandError::failed(
         format!("cannot start: {why}"),
         "choose other ports with --port and --issuer-port",
     )

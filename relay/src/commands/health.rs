@@ -4,14 +4,14 @@
 use clap::Args;
 use serde_json::Value;
 
-use super::{Refusal, http_get};
-use crate::config::Listen;
+use super::{RelayCommandError, http_get};
+use crate::config::ListenAddress;
 
 /// Check that the local relay responds, for health checks
 ///
 /// Exits with status 0 if the relay responds, and 1 if not.
 #[derive(Debug, Args)]
-pub(crate) struct Health {
+pub(crate) struct RelayHealthArgs {
     /// Check the relay at this address
     #[arg(
         long,
@@ -19,22 +19,22 @@ pub(crate) struct Health {
         env = "MESSAGING_RELAY_LISTEN",
         default_value = "127.0.0.1:8080"
     )]
-    listen: Listen,
+    listen: ListenAddress,
     /// Check readiness (/readyz) instead of liveness (/healthz)
     #[arg(long)]
     ready: bool,
 }
 
-impl Health {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl RelayHealthArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let path = if self.ready { "/readyz" } else { "/healthz" };
         match http_get::get(&self.listen, path) {
             Ok((200, _)) => Ok("ok\n".to_owned()),
-            Ok((_, body)) => Err(Refusal::failed(
+            Ok((_, body)) => Err(RelayCommandError::failed(
                 format!("not ready: {}", reasons(&body)),
                 "see Health in docs/operators/relay.md for the meaning of each reason",
             )),
-            Err(error) => Err(Refusal::failed(
+            Err(error) => Err(RelayCommandError::failed(
                 format!("no relay answers at {}: {}", self.listen, error.kind()),
                 "start the relay, or give its address with --listen",
             )),

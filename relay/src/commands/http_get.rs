@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use messaging_egress::{get_plain, race};
 
-use crate::config::Listen;
+use crate::config::ListenAddress;
 
 /// Requests `path` and returns the status and the body.
 ///
 /// A wildcard address is replaced by loopback. Errors: the response is not complete within 5 s, or
 /// is not HTTP.
-pub(super) fn get(listen: &Listen, path: &str) -> Result<(u16, String), Error> {
+pub(super) fn get(listen: &ListenAddress, path: &str) -> Result<(u16, String), Error> {
     let addresses: Vec<_> =
         (listen.host.as_str(), listen.port).to_socket_addrs()?.map(dialled).collect();
     let exchange = async {

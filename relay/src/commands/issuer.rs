@@ -14,10 +14,12 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, variables};
 
-use self::maintain::Maintain;
-use super::{Refusal, shown};
-use crate::config::readers::{Listed, Trimmed, at_least_1};
-use crate::config::{Listen, RelayId, SIGN_INS_PER_HOUR, Wrong, may_hold_password};
+use self::maintain::IssuerAdminCommand;
+use super::{RelayCommandError, shown};
+use crate::config::readers::{FlagValueList, TrimmingValueParser, at_least_1};
+use crate::config::{
+    ListenAddress, RelayConfigError, RelayId, SIGN_INS_PER_HOUR, may_hold_password,
+};
 use crate::directory::flags::{domain, issuer, resource};
 
 /// Run the account service of a key directory, with sign-in through OpenID Connect
@@ -26,7 +28,7 @@ use crate::directory::flags::{domain, issuer, resource};
 /// URI.
 #[derive(Debug, Args)]
 #[command(subcommand_negates_reqs = true)]
-pub(crate) struct Issuer {
+pub(crate) struct IssuerArgs {
     /// Keep the signing key and the accounts in this database file
     #[arg(
         long,
@@ -43,7 +45,7 @@ pub(crate) struct Issuer {
         env = "MESSAGING_ISSUER_LISTEN",
         default_value = "127.0.0.1:8090"
     )]
-    listen: Listen,
+    listen: ListenAddress,
     /// Set the public origin, which is the directory's --issuer
     #[arg(long, required = true, value_name = "URL", env = "MESSAGING_ISSUER_URL", value_parser = origin)]
     url: Option<String>,
@@ -63,7 +65,7 @@ pub(crate) struct Issuer {
     #[arg(long, value_name = "FILE", env = "MESSAGING_ISSUER_OIDC_CLIENT_SECRET_FILE")]
     oidc_client_secret_file: Option<PathBuf>,
     /// Send the client secret this way [default: as the provider's metadata says]
-    #[arg(long, value_name = "METHOD", env = "MESSAGING_ISSUER_OIDC_AUTH_METHOD", value_parser = Trimmed(clap::builder::PossibleValuesParser::new(["client_secret_basic", "client_secret_post"])))]
+    #[arg(long, value_name = "METHOD", env = "MESSAGING_ISSUER_OIDC_AUTH_METHOD", value_parser = TrimmingValueParser(clap::builder::PossibleValuesParser::new(["client_secret_basic", "client_secret_post"])))]
     oidc_auth_method: Option<String>,
     /// Identify a person by this claim, such as oid with Entra; a change makes everybody a new person
     #[arg(
@@ -74,44 +76,45 @@ pub(crate) struct Issuer {
     )]
     oidc_subject_claim: String,
     /// Allow people with a verified email address in this domain; repeatable
-    #[arg(long, required = true, value_name = "DOMAIN", env = "MESSAGING_ISSUER_ALLOWED_DOMAINS", value_parser = |text: &str| Listed::read(text, domain))]
-    allowed_domains: Vec<Listed<String>>,
+    #[arg(long, required = true, value_name = "DOMAIN", env = "MESSAGING_ISSUER_ALLOWED_DOMAINS", value_parser = |text: &str| FlagValueList::read(text, domain))]
+    allowed_domains: Vec<FlagValueList<String>>,
     /// Limit the sign-ins from one address in an hour
     #[arg(long, value_name = "N", env = "MESSAGING_ISSUER_SIGN_INS_PER_HOUR", default_value_t = SIGN_INS_PER_HOUR, value_parser = at_least_1)]
     sign_ins_per_hour: u64,
     /// Trust X-Forwarded-For from this proxy; repeatable [default: none]
-    #[arg(long, value_name = "CIDR", env = "MESSAGING_ISSUER_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<IpRange>))]
-    trusted_proxy: Vec<Listed<IpRange>>,
+    #[arg(long, value_name = "CIDR", env = "MESSAGING_ISSUER_TRUSTED_PROXY", value_parser = |text: &str| FlagValueList::read(text, str::parse::<IpRange>))]
+    trusted_proxy: Vec<FlagValueList<IpRange>>,
     /// Serve Prometheus metrics at this address, which needs no password [default: off]
     #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_ISSUER_METRICS")]
-    metrics: Option<Listen>,
+    metrics: Option<ListenAddress>,
     /// Keep a consistent copy of the database in this file, seconds behind [default: none]
     #[arg(long, value_name = "FILE", env = "MESSAGING_ISSUER_BACKUP")]
     backup: Option<PathBuf>,
     #[command(subcommand)]
-    command: Option<Maintain>,
+    command: Option<IssuerAdminCommand>,
 }
 
-impl Issuer {
-    pub(super) fn run(mut self) -> Result<String, Refusal> {
+impl IssuerArgs {
+    pub(super) fn run(mut self) -> Result<String, RelayCommandError> {
         match self.command.take() {
-            _ if may_hold_password(&self.db.to_string_lossy()) => {
-                Err(Refusal::usage("the issuer's --db is a file, not a URL", "give its issuer.db"))
-            }
-            Some(_) if !self.db.is_file() => Err(Refusal::usage(
+            _ if may_hold_password(&self.db.to_string_lossy()) => Err(RelayCommandError::usage(
+                "the issuer's --db is a file, not a URL",
+                "give its issuer.db",
+            )),
+            Some(_) if !self.db.is_file() => Err(RelayCommandError::usage(
                 format!("{} does not exist", shown(self.db.as_os_str())),
                 "give the issuer's database with --db",
             )),
             Some(command) => command.run(&open(&self.db)?),
             None => super::runtime()
                 .map_err(|error| {
-                    Refusal::failed(error.to_string(), "raise this user's thread limit")
+                    RelayCommandError::failed(error.to_string(), "raise this user's thread limit")
                 })?
                 .block_on(self.serve()),
         }
     }
 
-    async fn serve(self) -> Result<String, Refusal> {
+    async fn serve(self) -> Result<String, RelayCommandError> {
         let relay =
             self.relay.map(|relay| relay.as_str().replacen("ws", "http", 1)).unwrap_or_default();
         let config = IssuerConfig {
@@ -122,11 +125,11 @@ impl Issuer {
                 issuer: self.oidc_issuer.unwrap_or_default(),
                 client_id: input::value(&self.oidc_client_id.unwrap_or_default()).to_owned(),
                 client_secret: secret(self.oidc_client_secret_file.as_deref())?,
-                domains: Listed::all(self.allowed_domains),
+                domains: FlagValueList::all(self.allowed_domains),
                 subject_claim: input::value(&self.oidc_subject_claim).to_owned(),
                 posts_secret: self.oidc_auth_method.map(|method| method == "client_secret_post"),
             },
-            trusted_proxies: Listed::all(self.trusted_proxy),
+            trusted_proxies: FlagValueList::all(self.trusted_proxy),
             sign_ins_per_hour: self.sign_ins_per_hour,
             backup: self.backup,
         };
@@ -134,10 +137,13 @@ impl Issuer {
         let records = open(&self.db)?;
         let real = |path: &Path| messaging_runtime::files::real(path).ok();
         if config.backup.as_deref().is_some_and(|backup| real(backup) == real(&self.db)) {
-            return Err(Refusal::usage("--backup names the database itself", "give another file"));
+            return Err(RelayCommandError::usage(
+                "--backup names the database itself",
+                "give another file",
+            ));
         }
         if config.provider.domains.is_empty() {
-            return Err(Refusal::usage(
+            return Err(RelayCommandError::usage(
                 "--allowed-domains is empty, so nobody could sign in",
                 "give a domain, such as example.org",
             ));
@@ -150,7 +156,7 @@ impl Issuer {
         fatal::exit_on_panic(log.clone(), "issuer.fatal");
 
         let unusable = |error: std::io::Error| {
-            Refusal::failed(
+            RelayCommandError::failed(
                 format!("cannot listen: {}", error.kind()),
                 "give a free local address with --listen or --metrics",
             )
@@ -158,7 +164,10 @@ impl Issuer {
         let mut stop = StopSignal::listen().map_err(unusable)?;
         let issuer = messaging_issuer::IssuerServer::start(config, records, log.clone()).await;
         let issuer = issuer.map_err(|why| {
-            Refusal::failed(why, "check --oidc-issuer, and that this computer can reach it")
+            RelayCommandError::failed(
+                why,
+                "check --oidc-issuer, and that this computer can reach it",
+            )
         })?;
         let listener = tokio::net::TcpListener::bind((self.listen.host.as_str(), self.listen.port))
             .await
@@ -188,18 +197,18 @@ impl Issuer {
     }
 }
 
-fn open(db: &Path) -> Result<IssuerDatabase, Refusal> {
+fn open(db: &Path) -> Result<IssuerDatabase, RelayCommandError> {
     IssuerDatabase::open(db, &mut SystemRandom).map_err(unusable_database)
 }
 
-fn unusable_database(error: impl std::fmt::Display) -> Refusal {
-    Refusal::failed(
+fn unusable_database(error: impl std::fmt::Display) -> RelayCommandError {
+    RelayCommandError::failed(
         error.to_string(),
         "check that --db is the issuer's own file, and that it and its folder are writable",
     )
 }
 
-fn secret(file: Option<&Path>) -> Result<Option<String>, Refusal> {
+fn secret(file: Option<&Path>) -> Result<Option<String>, RelayCommandError> {
     let Some(file) = file else {
         return Ok(variables::variable("MESSAGING_ISSUER_OIDC_CLIENT_SECRET")
             .map(|secret| secret.to_string_lossy().trim().to_owned()));
@@ -209,17 +218,17 @@ fn secret(file: Option<&Path>) -> Result<Option<String>, Refusal> {
         .and_then(|bytes| Some(input::text(&bytes).ok()?.trim().to_owned()))
         .filter(|secret| !secret.is_empty());
     secret.map(Some).ok_or_else(|| {
-        Refusal::usage(
+        RelayCommandError::usage(
             "the client secret's file is missing, unreadable or empty",
             "check --oidc-client-secret-file",
         )
     })
 }
 
-fn origin(text: &str) -> Result<String, Wrong> {
+fn origin(text: &str) -> Result<String, RelayConfigError> {
     let text = issuer(text)?;
     match url::origin(&text) {
         Some(origin) if text.trim_end_matches('/').matches('/').count() == 2 => Ok(origin),
-        _ => Err(Wrong("give an origin without a path, such as https://id.example")),
+        _ => Err(RelayConfigError("give an origin without a path, such as https://id.example")),
     }
 }

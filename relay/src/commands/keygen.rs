@@ -11,12 +11,12 @@ use messaging_core::random;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::json;
 
-use super::{Refusal, shown};
+use super::{RelayCommandError, shown};
 use crate::directory::KeyFile;
 
 /// Generate private key files for a key directory
 #[derive(Debug, Args)]
-pub(crate) struct Keygen {
+pub(crate) struct KeygenArgs {
     /// Key files to create; an existing file is never overwritten
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
@@ -26,29 +26,29 @@ pub(crate) struct Keygen {
     json: bool,
 }
 
-impl Keygen {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl KeygenArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let mut answer = String::new();
         for path in &self.files {
             let file = KeyFile::new(SigningKey::from_seed(&random::bytes(&mut SystemRandom)));
             let shown = shown(path.as_os_str());
             if let Err(error) = file.create(path) {
                 let refusal = match error.kind() {
-                    ErrorKind::AlreadyExists => Refusal::failed(
+                    ErrorKind::AlreadyExists => RelayCommandError::failed(
                         format!("{shown} already exists"),
                         "choose another file: an existing key is never overwritten",
                     ),
-                    ErrorKind::NotFound => Refusal::failed(
+                    ErrorKind::NotFound => RelayCommandError::failed(
                         format!("{shown}: the folder does not exist"),
                         "create the folder, or choose another path",
                     ),
-                    kind => Refusal::failed(
+                    kind => RelayCommandError::failed(
                         format!("{shown}: {kind}"),
                         "check that the folder is writable",
                     ),
                 };
                 // Still report the files that were already created.
-                return Err(Refusal { answer, ..refusal });
+                return Err(RelayCommandError { answer, ..refusal });
             }
             let public = file.key.machine();
             let _ = if self.json {
@@ -70,7 +70,7 @@ mod tests {
     fn each_file_gets_its_own_key_and_none_is_replaced() {
         let folder = TempDir::new().unwrap();
         let files = ["epoch.jwk", "service.jwk"].map(|name| folder.path().join(name));
-        let make = |files: &[PathBuf]| Keygen { files: files.to_vec(), json: true }.run();
+        let make = |files: &[PathBuf]| KeygenArgs { files: files.to_vec(), json: true }.run();
         let answer = make(&files).unwrap();
         let keys = files.each_ref().map(|path| *KeyFile::read(path).unwrap().key.machine());
         assert_ne!(keys[0], keys[1]);

@@ -13,19 +13,19 @@ use messaging_relay_engine::{DIRECTORY_RELAY, WITNESS_LINES, witness_lines};
 use messaging_store::{SqlStore, StoreLayout, StoreOpenError, StoreReader};
 use serde_json::json;
 
-use super::{LAYOUTS, Refusal};
+use super::{LAYOUTS, RelayCommandError};
 use crate::FileStore;
-use crate::config::{Place, PostgresFlags};
-use crate::directory::{Witness, flags};
-use crate::files::Objects;
-use crate::lock::Lock;
+use crate::config::{PostgresFlags, RelayStorageLocation};
+use crate::directory::{TreeHeadWitness, flags};
+use crate::files::FileObjectStore;
+use crate::lock::RelayDatabaseLock;
 
 /// Copy a stopped relay between SQLite and PostgreSQL, and verify the copy
 ///
 /// Copies the database, the stored files and a directory's witness. The target must be new, and the source stays as it is. With a
 /// database file, files and witness are beside it unless you name them.
 #[derive(Debug, Args)]
-pub(crate) struct Migrate {
+pub(crate) struct RelayMigrateArgs {
     /// Copy from this database file, or postgres://USER@HOST/DATABASE
     #[arg(long, value_name = "PATH|URL")]
     from: PathBuf,
@@ -52,20 +52,20 @@ pub(crate) struct Migrate {
 }
 
 /// The source or the target.
-struct Side {
+struct MigrationEndpoint {
     flag: &'static str,
     path: PathBuf,
     database: Option<PostgresConfig>,
 }
 
-impl Migrate {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl RelayMigrateArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let runtime = super::runtime().map_err(failed("cannot start"))?;
         let _context = runtime.enter();
-        let from = Side::new("--from", &self.from, &self.postgres)?;
-        let to = Side::new("--to", &self.to, &self.postgres)?;
+        let from = MigrationEndpoint::new("--from", &self.from, &self.postgres)?;
+        let to = MigrationEndpoint::new("--to", &self.to, &self.postgres)?;
         if from.database.is_some() && self.from_files.is_none() {
-            return Err(Refusal::usage(
+            return Err(RelayCommandError::usage(
                 "--from-files is missing",
                 "give the old relay's --files, or `off` if it has none",
             ));
@@ -84,7 +84,7 @@ impl Migrate {
                 .map_err(failed("cannot compare the databases"))
         };
         if !target.is_empty(layout).map_err(failed("--to"))? && !is_copy()? {
-            return Err(Refusal::usage(
+            return Err(RelayCommandError::usage(
                 "--to already has another relay's data",
                 "give a new file, database or --shard",
             ));
@@ -98,13 +98,13 @@ impl Migrate {
             )?,
             None => 0,
         };
-        let open = |side: &Side, given| {
-            Objects::open(&FileStore::of(given, side.place()))
+        let open = |side: &MigrationEndpoint, given| {
+            FileObjectStore::open(&FileStore::of(given, side.place()))
                 .map_err(failed("cannot use the files"))
         };
         let segments = match (open(&from, self.from_files)?, open(&to, self.to_files)?) {
             (Some(old), new) => runtime.block_on(old.copy_to(new.as_ref())).map_err(|why| {
-                Refusal::failed(
+                RelayCommandError::failed(
                     format!("cannot copy the files: {why}"),
                     "check --to-files, or leave them behind with --from-files off",
                 )
@@ -115,7 +115,7 @@ impl Migrate {
         let rows =
             target.replace_rows(source.view(), layout).map_err(failed("cannot copy the rows"))?;
         if !is_copy()? {
-            return Err(Refusal::failed(
+            return Err(RelayCommandError::failed(
                 "the copy differs from the source",
                 "keep using the source, and report this as a bug",
             ));
@@ -132,32 +132,39 @@ impl Migrate {
     }
 }
 
-impl Side {
-    fn new(flag: &'static str, given: &Path, flags: &PostgresFlags) -> Result<Self, Refusal> {
+impl MigrationEndpoint {
+    fn new(
+        flag: &'static str,
+        given: &Path,
+        flags: &PostgresFlags,
+    ) -> Result<Self, RelayCommandError> {
         let path = given
             .to_str()
             .and_then(|text| text.strip_prefix("sqlite://").or(text.strip_prefix("file://")))
             .map_or(given, Path::new);
         let database = flags
             .database(path)
-            .map_err(|wrong| Refusal::usage(format!("{flag}: {wrong}"), "correct it"))?;
+            .map_err(|wrong| RelayCommandError::usage(format!("{flag}: {wrong}"), "correct it"))?;
         Ok(Self { flag, path: path.to_owned(), database })
     }
 
-    fn place(&self) -> Place<'_> {
-        self.database
-            .as_ref()
-            .map_or(Place::Beside(&self.path), |database| Place::Shared(database.shard()))
+    fn place(&self) -> RelayStorageLocation<'_> {
+        self.database.as_ref().map_or(RelayStorageLocation::Beside(&self.path), |database| {
+            RelayStorageLocation::Shared(database.shard())
+        })
     }
 
-    fn witness(&self, given: Option<PathBuf>) -> Result<PathBuf, Refusal> {
+    fn witness(&self, given: Option<PathBuf>) -> Result<PathBuf, RelayCommandError> {
         flags::witness(given, self.place()).map_err(|wrong| {
-            Refusal::usage(wrong.to_string(), format!("give it with {}-witness", self.flag))
+            RelayCommandError::usage(
+                wrong.to_string(),
+                format!("give it with {}-witness", self.flag),
+            )
         })
     }
 
     /// Detects the database's layout (team relay or directory).
-    fn layout(&self) -> Result<&'static StoreLayout, Refusal> {
+    fn layout(&self) -> Result<&'static StoreLayout, RelayCommandError> {
         for layout in LAYOUTS {
             let checked = match &self.database {
                 Some(database) => SqlStore::over(
@@ -172,7 +179,7 @@ impl Side {
                 return checked.map(|()| layout).map_err(failed(self.flag));
             }
         }
-        Err(Refusal::usage(
+        Err(RelayCommandError::usage(
             format!("{} is not a relay database of this version", self.flag),
             "give the relay's --db",
         ))
@@ -183,7 +190,7 @@ impl Side {
         &self,
         layout: &StoreLayout,
         creates: bool,
-    ) -> Result<(SqlStore, Option<Lock>), Refusal> {
+    ) -> Result<(SqlStore, Option<RelayDatabaseLock>), RelayCommandError> {
         let (store, lock) = match &self.database {
             // The PostgreSQL server may take a moment to notice that a relay has stopped, so wait
             // briefly for the lease.
@@ -199,8 +206,8 @@ impl Side {
                 None,
             ),
             None => {
-                let lock = Lock::take(&self.path).map_err(|_| {
-                    Refusal::failed(
+                let lock = RelayDatabaseLock::take(&self.path).map_err(|_| {
+                    RelayCommandError::failed(
                         format!("{}: a relay is using the database", self.flag),
                         "stop it first",
                     )
@@ -211,8 +218,8 @@ impl Side {
         Ok((store.map_err(failed(self.flag))?, lock))
     }
 
-    fn refusal(&self, error: PostgresError) -> Refusal {
-        Refusal::failed(format!("{}: {error}", self.flag), error.next())
+    fn refusal(&self, error: PostgresError) -> RelayCommandError {
+        RelayCommandError::failed(format!("{}: {error}", self.flag), error.next())
     }
 }
 
@@ -222,14 +229,14 @@ fn copy_witness(
     rows: StoreReader<'_>,
     old: (&Path, bool),
     new: (&Path, bool),
-) -> Result<u64, Refusal> {
+) -> Result<u64, RelayCommandError> {
     let lines = |after, most| {
         witness_lines(&rows, after, most).map_err(failed("cannot read the tree heads"))
     };
-    let held_by = |(place, is_shared)| match Witness::look(place, is_shared)
+    let held_by = |(place, is_shared)| match TreeHeadWitness::look(place, is_shared)
         .map_err(failed("the witness"))?
     {
-        Some(last) if lines(last.size.get() - 1, 1)? != [last] => Err(Refusal::failed(
+        Some(last) if lines(last.size.get() - 1, 1)? != [last] => Err(RelayCommandError::failed(
             "the database is behind a witness, or contradicts it",
             "migrate the directory's newest database, to a new witness",
         )),
@@ -237,7 +244,8 @@ fn copy_witness(
     };
     held_by(old)?;
     let mut size = held_by(new)?;
-    let (mut witness, _) = Witness::open(new.0, new.1).map_err(failed("the new witness"))?;
+    let (mut witness, _) =
+        TreeHeadWitness::open(new.0, new.1).map_err(failed("the new witness"))?;
     while let missing @ [.., last] = &lines(size, WITNESS_LINES)?[..] {
         witness.append(missing).map_err(failed("the new witness"))?;
         size = last.size.get();
@@ -245,8 +253,11 @@ fn copy_witness(
     held_by(new)
 }
 
-fn failed<E: Display>(what: &str) -> impl Fn(E) -> Refusal {
+fn failed<E: Display>(what: &str) -> impl Fn(E) -> RelayCommandError {
     move |error| {
-        Refusal::failed(format!("{what}: {error}"), "correct that, then run the same command again")
+        RelayCommandError::failed(
+            format!("{what}: {error}"),
+            "correct that, then run the same command again",
+        )
     }
 }

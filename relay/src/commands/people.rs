@@ -12,16 +12,16 @@ use messaging_runtime::clock;
 use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
-use super::Refusal;
+use super::RelayCommandError;
 use super::answer::table;
 use super::quantity::span;
-use crate::config::readers::Trimmed;
+use crate::config::readers::TrimmingValueParser;
 
 /// List the people of a key directory, with their devices and last sign-in
 ///
 /// Changes nothing, and can run while the relay is running.
 #[derive(Debug, Args)]
-pub(crate) struct People {
+pub(crate) struct RelayPeopleArgs {
     /// Read this database file, or this postgres:// URL
     #[arg(
         long,
@@ -38,15 +38,15 @@ pub(crate) struct People {
     #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD", default_value = "default")]
     shard: ShardName,
     /// Mark devices whose last sign-in is older than this as lapsed; give the relay's value
-    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = Trimmed(clap::value_parser!(u64)))]
+    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = TrimmingValueParser(clap::value_parser!(u64)))]
     max_sign_in_days: Option<u64>,
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
 }
 
-impl People {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl RelayPeopleArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let is_json = self.json;
         let lapsed_at =
             self.max_sign_in_days.map(|days| clock::wall().minus(days.saturating_mul(86_400_000)));
@@ -64,7 +64,7 @@ impl People {
         })
     }
 
-    fn open(self) -> Result<SqlStore, Refusal> {
+    fn open(self) -> Result<SqlStore, RelayCommandError> {
         if !PostgresConfig::is_url(&self.db) {
             if !Path::new(&self.db).is_file() {
                 return Err(unreadable("the database file does not exist"));
@@ -74,14 +74,16 @@ impl People {
             return store.ok_or_else(|| unreadable("the database cannot be read now"));
         }
         let database = PostgresConfig::new(&self.db, self.shard, self.db_password_file);
-        let session = database.map_err(|rule| Refusal::usage("--db is invalid", rule))?.snapshot();
-        let session = session.map_err(|error| Refusal::failed(error.to_string(), error.next()))?;
+        let session =
+            database.map_err(|rule| RelayCommandError::usage("--db is invalid", rule))?.snapshot();
+        let session =
+            session.map_err(|error| RelayCommandError::failed(error.to_string(), error.next()))?;
         SqlStore::over(Box::new(session), &DIRECTORY_RELAY).map_err(unreadable)
     }
 }
 
-fn unreadable(error: impl std::fmt::Display) -> Refusal {
-    Refusal::failed(error.to_string(), "give a key directory's database with --db")
+fn unreadable(error: impl std::fmt::Display) -> RelayCommandError {
+    RelayCommandError::failed(error.to_string(), "give a key directory's database with --db")
 }
 
 fn object(one: &ListedPerson) -> Value {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 /// One sample of a metric family.
 #[derive(Clone, Debug, PartialEq)]
-struct Sample {
+struct MetricSample {
     name: String,
     labels: BTreeMap<String, String>,
     value: f64,
@@ -15,9 +15,9 @@ struct Sample {
 
 /// A snapshot of a relay's metrics.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Samples(Vec<Sample>);
+pub(super) struct MetricSamples(Vec<MetricSample>);
 
-impl Samples {
+impl MetricSamples {
     /// Parses the subset of text format 0.0.4 that a relay writes. Returns `None` for anything
     /// else.
     ///
@@ -73,12 +73,12 @@ impl Samples {
         list.collect()
     }
 
-    fn of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Sample> {
+    fn of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a MetricSample> {
         self.0.iter().filter(move |sample| sample.name == name)
     }
 }
 
-fn sample(line: &str) -> Option<Sample> {
+fn sample(line: &str) -> Option<MetricSample> {
     let (name, rest) = match line.split_once('{') {
         Some((name, rest)) => (name, rest),
         None => line.split_once(' ')?,
@@ -94,7 +94,7 @@ fn sample(line: &str) -> Option<Sample> {
     });
     let labels = pairs.collect::<Option<_>>()?;
     is_word(name).then_some(())?;
-    Some(Sample { name: name.to_owned(), labels, value: value.trim().parse().ok()? })
+    Some(MetricSample { name: name.to_owned(), labels, value: value.trim().parse().ok()? })
 }
 
 fn is_word(text: &str) -> bool {
@@ -130,7 +130,7 @@ t_count 10
 
     #[test]
     fn samples_are_read() {
-        let samples = Samples::read(TEXT).unwrap();
+        let samples = MetricSamples::read(TEXT).unwrap();
         assert_eq!(samples.count("relay_nacks_total"), 15);
         assert_eq!(samples.count_of("relay_nacks_total", "code", "not_found"), 3);
         assert_eq!(samples.count_of("relay_nacks_total", "code", "missing"), 0);
@@ -155,14 +155,14 @@ t_count 10
             "a{b=\"\u{1b}[2J\"} 1",
             "a\u{1b} 1",
         ] {
-            assert_eq!(Samples::read(text), None, "{text:?}");
+            assert_eq!(MetricSamples::read(text), None, "{text:?}");
         }
     }
 
     proptest! {
         #[test]
         fn nothing_read_can_move_a_cursor(text in "(\\PC|[\\x00-\\x1f{}=\", ]){0,60}") {
-            if let Some(samples) = Samples::read(&text) {
+            if let Some(samples) = MetricSamples::read(&text) {
                 prop_assert!(!samples.object().to_string().chars().any(char::is_control));
             }
         }

@@ -6,17 +6,17 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 use super::{settings, shown};
 use crate::PostgresConfig;
-use crate::config::{Flags, may_hold_password};
+use crate::config::{RelayServerFlags, may_hold_password};
 
 /// Where a setting's value came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum FlagValueSource {
     Default,
     Environment,
     Flag,
 }
 
-impl Source {
+impl FlagValueSource {
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Default => "default",
@@ -28,15 +28,15 @@ impl Source {
 
 /// One setting with its effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Setting {
+pub(super) struct EffectiveSetting {
     /// The flag's name without its dashes.
     pub(super) name: String,
     /// The value as given, with multiple values joined by commas. `None` if unset.
     pub(super) value: Option<String>,
-    pub(super) source: Source,
+    pub(super) source: FlagValueSource,
 }
 
-impl Setting {
+impl EffectiveSetting {
     /// Returns the name of the setting's environment variable.
     pub(super) fn variable(&self) -> String {
         format!("MESSAGING_RELAY_{}", self.name.replace('-', "_").to_uppercase())
@@ -45,14 +45,14 @@ impl Setting {
 
 /// The server's flags, with their sources.
 #[derive(Clone, Debug)]
-pub(super) struct Sourced {
-    pub(super) flags: Flags,
-    pub(super) settings: Vec<Setting>,
+pub(super) struct FlagsWithSources {
+    pub(super) flags: RelayServerFlags,
+    pub(super) settings: Vec<EffectiveSetting>,
 }
 
-impl Args for Sourced {
+impl Args for FlagsWithSources {
     fn augment_args(command: Command) -> Command {
-        let command = Flags::augment_args(command);
+        let command = RelayServerFlags::augment_args(command);
         // Hide the flags here, because the relay's own help lists them.
         settings()
             .into_iter()
@@ -64,7 +64,7 @@ impl Args for Sourced {
     }
 }
 
-impl FromArgMatches for Sourced {
+impl FromArgMatches for FlagsWithSources {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         Self::from_arg_matches_mut(&mut matches.clone())
     }
@@ -73,7 +73,7 @@ impl FromArgMatches for Sourced {
         // Collect the settings first, because parsing the flags removes their values from
         // `matches`.
         let settings = settings().iter().map(|id| setting(matches, id)).collect();
-        Ok(Self { flags: Flags::from_arg_matches_mut(matches)?, settings })
+        Ok(Self { flags: RelayServerFlags::from_arg_matches_mut(matches)?, settings })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -82,7 +82,7 @@ impl FromArgMatches for Sourced {
     }
 }
 
-fn setting(matches: &ArgMatches, id: &str) -> Setting {
+fn setting(matches: &ArgMatches, id: &str) -> EffectiveSetting {
     let values = matches.try_get_raw(id).ok().flatten();
     let read =
         |raw: &std::ffi::OsStr| shown(messaging_runtime::variables::path(raw.into()).as_os_str());
@@ -95,9 +95,9 @@ fn setting(matches: &ArgMatches, id: &str) -> Setting {
         }
     });
     let source = match matches.value_source(id) {
-        Some(ValueSource::CommandLine) => Source::Flag,
-        Some(ValueSource::EnvVariable) => Source::Environment,
-        _ => Source::Default,
+        Some(ValueSource::CommandLine) => FlagValueSource::Flag,
+        Some(ValueSource::EnvVariable) => FlagValueSource::Environment,
+        _ => FlagValueSource::Default,
     };
-    Setting { name: id.replace('_', "-"), value: values, source }
+    EffectiveSetting { name: id.replace('_', "-"), value: values, source }
 }

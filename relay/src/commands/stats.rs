@@ -7,40 +7,40 @@ use clap::Args;
 
 use super::answer::table;
 use super::quantity::{bytes, count, span};
-use super::samples::{Samples, whole};
-use super::{Refusal, http_get};
-use crate::config::Listen;
+use super::samples::{MetricSamples, whole};
+use super::{RelayCommandError, http_get};
+use crate::config::ListenAddress;
 
 /// Show the statistics of a running relay
 ///
 /// Reads the relay's metrics, so the relay must run with --metrics. Counts start when the relay starts.
 #[derive(Debug, Args)]
-pub(crate) struct Stats {
+pub(crate) struct RelayStatsArgs {
     /// Read metrics from this address
     #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_RELAY_METRICS")]
-    metrics: Option<Listen>,
+    metrics: Option<ListenAddress>,
     /// Print all metrics as JSON
     #[arg(long)]
     json: bool,
 }
 
-impl Stats {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl RelayStatsArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let listen = self.metrics.ok_or_else(|| {
-            Refusal::usage(
+            RelayCommandError::usage(
                 "no metrics address was given",
                 "start the relay with --metrics 127.0.0.1:9464, and give the same flag here",
             )
         })?;
         let (status, body) = http_get::get(&listen, "/metrics").map_err(|error| {
-            Refusal::failed(
+            RelayCommandError::failed(
                 format!("cannot connect to {listen}: {}", error.kind()),
                 "start the relay with --metrics and that address",
             )
         })?;
-        let samples = if status == 200 { Samples::read(&body) } else { None };
+        let samples = if status == 200 { MetricSamples::read(&body) } else { None };
         let samples = samples.ok_or_else(|| {
-            Refusal::failed(
+            RelayCommandError::failed(
                 format!("the server at {listen} does not serve metrics"),
                 "give the address of the relay's --metrics, not of its --listen",
             )
@@ -53,7 +53,7 @@ impl Stats {
     }
 }
 
-fn page(samples: &Samples, now: u64) -> String {
+fn page(samples: &MetricSamples, now: u64) -> String {
     let n = |name: &str| count(samples.count(name));
     let size = |part: &str| bytes(samples.count_of("relay_store_bytes", "part", part));
     let started = samples.count("process_start_time_seconds");
@@ -121,7 +121,7 @@ fn page(samples: &Samples, now: u64) -> String {
 }
 
 /// Lists the label values that have a nonzero count, highest count first.
-fn words(samples: &Samples, name: &str, label: &str) -> String {
+fn words(samples: &MetricSamples, name: &str, label: &str) -> String {
     let mut words: Vec<(&str, u64)> = samples
         .by(name, label)
         .map(|(word, value)| (word, whole(value)))
@@ -134,7 +134,7 @@ fn words(samples: &Samples, name: &str, label: &str) -> String {
 }
 
 /// Lists the limits of which at least 80 % is used.
-fn near_limits(samples: &Samples) -> String {
+fn near_limits(samples: &MetricSamples) -> String {
     let near = Vec::from_iter(samples.by("relay_limit", "limit").filter_map(|(name, limit)| {
         let used = samples.count_of("relay_limit_used", "limit", name);
         let percent = used.saturating_mul(100).checked_div(whole(limit))?;
@@ -143,7 +143,7 @@ fn near_limits(samples: &Samples) -> String {
     if near.is_empty() { "none".to_owned() } else { near.join(", ") }
 }
 
-fn commits(samples: &Samples) -> String {
+fn commits(samples: &MetricSamples) -> String {
     let commits = samples.total("relay_commit_seconds_count");
     let within = |share| {
         samples.quantile("relay_commit_seconds", share).map(|seconds| {
@@ -218,9 +218,9 @@ slow clients  none
 faults        0 database, 0 internal
 near a limit  seen-rows at 90 %
 ";
-        assert_eq!(page(&Samples::read(TEXT).unwrap(), 8_200), expected);
+        assert_eq!(page(&MetricSamples::read(TEXT).unwrap(), 8_200), expected);
         let one = TEXT.replace("relay_queue_rows 1204", "relay_queue_rows 1");
-        let text = page(&Samples::read(&one).unwrap(), 8_200);
+        let text = page(&MetricSamples::read(&one).unwrap(), 8_200);
         assert!(text.contains("queued mail   1 envelope, 3.0 MiB"), "{text}");
     }
 }

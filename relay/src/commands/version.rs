@@ -5,7 +5,7 @@ use clap::Args;
 use messaging_relay_engine::TEAM_RELAY;
 use serde_json::json;
 
-use super::Refusal;
+use super::RelayCommandError;
 
 /// The text that `--version` prints after the program's name.
 pub(super) const LINE: &str =
@@ -13,14 +13,14 @@ pub(super) const LINE: &str =
 
 /// Print the version
 #[derive(Debug, Args)]
-pub(crate) struct Version {
+pub(crate) struct RelayVersionArgs {
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
 }
 
-impl Version {
-    pub(super) fn run(self) -> Result<String, Refusal> {
+impl RelayVersionArgs {
+    pub(super) fn run(self) -> Result<String, RelayCommandError> {
         Ok(if self.json {
             let answer = json!({
                 "version": env!("CARGO_PKG_VERSION"), "protocol": "messaging/1",
@@ -39,9 +39,9 @@ mod tests {
 
     #[test]
     fn the_line_and_the_object_say_the_same() {
-        let line = Version { json: false }.run().unwrap();
+        let line = RelayVersionArgs { json: false }.run().unwrap();
         let object: serde_json::Value =
-            serde_json::from_str(&Version { json: true }.run().unwrap()).unwrap();
+            serde_json::from_str(&RelayVersionArgs { json: true }.run().unwrap()).unwrap();
         let expected = format!(
             "messaging-relay {} (store schema {}, protocol {})\n",
             object["version"].as_str().unwrap(),

@@ -11,7 +11,7 @@ use messaging_core::input;
 use messaging_runtime::log::LogSeverity;
 use messaging_runtime::variables;
 
-use super::Wrong;
+use super::RelayConfigError;
 
 /// Normalizes every path argument of `command` and its subcommands, and treats a blank variable for
 /// an optional setting as unset.
@@ -33,11 +33,13 @@ fn with_reader(mut arg: Arg) -> Arg {
         arg = arg.value_parser(PathBufValueParser::new().try_map(|typed| {
             let path = variables::path(typed);
             if path.as_os_str().as_encoded_bytes().contains(&b'\r') && !path.exists() {
-                return Err(Wrong(
+                return Err(RelayConfigError(
                     "it contains a carriage return; save the env file with LF line ends",
                 ));
             }
-            Some(path).filter(|path| !path.as_os_str().is_empty()).ok_or(Wrong("give a path"))
+            Some(path)
+                .filter(|path| !path.as_os_str().is_empty())
+                .ok_or(RelayConfigError("give a path"))
         }));
     }
     arg
@@ -45,9 +47,9 @@ fn with_reader(mut arg: Arg) -> Arg {
 
 /// Makes one of clap's parsers ignore white space and quotes around a value.
 #[derive(Clone)]
-pub(crate) struct Trimmed<P>(pub(crate) P);
+pub(crate) struct TrimmingValueParser<P>(pub(crate) P);
 
-impl<P: TypedValueParser> TypedValueParser for Trimmed<P> {
+impl<P: TypedValueParser> TypedValueParser for TrimmingValueParser<P> {
     type Value = P::Value;
 
     fn parse_ref(
@@ -67,9 +69,9 @@ impl<P: TypedValueParser> TypedValueParser for Trimmed<P> {
 
 /// The items of one occurrence of a repeatable flag.
 #[derive(Clone, Debug)]
-pub(crate) struct Listed<T>(Vec<T>);
+pub(crate) struct FlagValueList<T>(Vec<T>);
 
-impl<T> Listed<T> {
+impl<T> FlagValueList<T> {
     /// Parses a list, using `item` for each element.
     pub(crate) fn read<E>(text: &str, item: impl Fn(&str) -> Result<T, E>) -> Result<Self, E> {
         input::list(text).map(item).collect::<Result<_, _>>().map(Self)
@@ -81,7 +83,7 @@ impl<T> Listed<T> {
     }
 }
 
-pub(crate) fn at_least_1(text: &str) -> Result<u64, Wrong> {
+pub(crate) fn at_least_1(text: &str) -> Result<u64, RelayConfigError> {
     // Parse as `i64`, because the database stores counts as signed integers.
     match input::value(text).parse::<i64>() {
         Ok(n @ 1..) => Ok(n.unsigned_abs()),
@@ -89,22 +91,23 @@ pub(crate) fn at_least_1(text: &str) -> Result<u64, Wrong> {
     }
 }
 
-pub(super) fn count(text: &str) -> Result<usize, Wrong> {
+pub(super) fn count(text: &str) -> Result<usize, RelayConfigError> {
     match input::value(text).parse() {
         Ok(n @ 1..=MOST_CONNECTIONS) => Ok(n),
-        _ => Err(Wrong("give a whole number from 1 to 1000000, in digits only")),
+        _ => Err(RelayConfigError("give a whole number from 1 to 1000000, in digits only")),
     }
 }
 
-pub(super) fn bytes(text: &str) -> Result<usize, Wrong> {
+pub(super) fn bytes(text: &str) -> Result<usize, RelayConfigError> {
     usize::try_from(at_least_1(text)?).map_err(|_| POSITIVE)
 }
 
-pub(super) fn level(text: &str) -> Result<LogSeverity, Wrong> {
+pub(super) fn level(text: &str) -> Result<LogSeverity, RelayConfigError> {
     let word = input::value(text).to_ascii_lowercase().replace("warning", "warn");
-    LogSeverity::parse(&word).ok_or(Wrong("give one of error, warn, info, debug"))
+    LogSeverity::parse(&word).ok_or(RelayConfigError("give one of error, warn, info, debug"))
 }
 
 /// The upper limit for connection counts, which is more than one process can handle.
 const MOST_CONNECTIONS: usize = 1_000_000;
-const POSITIVE: Wrong = Wrong("give a whole number, at least 1, in digits only");
+const POSITIVE: RelayConfigError =
+    RelayConfigError("give a whole number, at least 1, in digits only");

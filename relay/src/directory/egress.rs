@@ -8,11 +8,11 @@ use messaging_egress::{EgressRequest, EgressResponse, HttpRequestError, TlsTrust
 /// The HTTP client for the account service. It verifies the server against the system's
 /// certificates.
 #[derive(Debug, Default)]
-pub(crate) struct Egress {
+pub(crate) struct AccountServiceClient {
     trust: TlsTrustStore,
 }
 
-impl Egress {
+impl AccountServiceClient {
     /// Sends a `GET`.
     pub(crate) async fn get(&self, url: &str) -> Result<EgressResponse, HttpRequestError> {
         self.get_within(url, WAIT).await

@@ -18,31 +18,31 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use serde_json::Value;
 use tokio::runtime::Handle;
 
-use super::egress::Egress;
-use super::{Witness, WitnessError};
-use crate::inbox::WayBack;
+use super::egress::AccountServiceClient;
+use super::{TreeHeadWitness, WitnessError};
+use crate::inbox::WeakEngineJobSender;
 
 /// The runner for the engine's errands.
-pub(crate) struct Errands {
+pub(crate) struct BackgroundJobRunner {
     runtime: Handle,
-    way_back: WayBack,
-    outside: Arc<Outside>,
+    way_back: WeakEngineJobSender,
+    outside: Arc<BackgroundJobResources>,
 }
 
 /// The external resources that errands use.
-pub(crate) struct Outside {
+pub(crate) struct BackgroundJobResources {
     issuer: String,
-    egress: Egress,
-    witness: Mutex<Witness>,
+    egress: AccountServiceClient,
+    witness: Mutex<TreeHeadWitness>,
     /// The URL of the deletion feed, cached from the account service's metadata.
     feed: Mutex<Option<String>>,
     log: JsonLogger,
 }
 
-impl Errands {
+impl BackgroundJobRunner {
     /// Creates a runner that uses `outside` and answers through `way_back`. Must be called inside a
     /// tokio runtime.
-    pub(crate) fn new(outside: Outside, way_back: WayBack) -> Self {
+    pub(crate) fn new(outside: BackgroundJobResources, way_back: WeakEngineJobSender) -> Self {
         Self { runtime: Handle::current(), way_back, outside: Arc::new(outside) }
     }
 
@@ -55,7 +55,7 @@ impl Errands {
             RelayBackgroundJob::Epoch(plan) => {
                 self.runtime.spawn_blocking(move || {
                     way_back.answer(BackgroundJobResult::Epoch(Box::new(
-                        plan.make(&TwoThreads::default()),
+                        plan.make(&TwoThreadSplitter::default()),
                     )));
                 });
             }
@@ -83,11 +83,11 @@ impl Errands {
     }
 }
 
-impl Outside {
-    pub(crate) fn new(issuer: &str, witness: Witness, log: &JsonLogger) -> Self {
+impl BackgroundJobResources {
+    pub(crate) fn new(issuer: &str, witness: TreeHeadWitness, log: &JsonLogger) -> Self {
         Self {
             issuer: issuer.to_owned(),
-            egress: Egress::default(),
+            egress: AccountServiceClient::default(),
             witness: Mutex::new(witness),
             feed: Mutex::default(),
             log: log.clone(),
@@ -96,13 +96,13 @@ impl Outside {
 
     /// Appends to the witness. Any answer, even a failure, lets the engine serve the tree head, so
     /// with a shared witness this answers only once the head is stored.
-    fn remember(&self, lines: &[WitnessLine], way_back: &WayBack) {
+    fn remember(&self, lines: &[WitnessLine], way_back: &WeakEngineJobSender) {
         let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
         while way_back.is_open() {
             match witness.append(lines) {
                 Ok(()) => return way_back.answer(BackgroundJobResult::Witness(true)),
                 Err(WitnessError::Store(why)) => self.tell("witness", why),
-                Err(_) if matches!(*witness, Witness::File(_)) => {
+                Err(_) if matches!(*witness, TreeHeadWitness::File(_)) => {
                     return way_back.answer(BackgroundJobResult::Witness(false));
                 }
                 // Stop the relay. When it next loads, it will find that the database contradicts
@@ -208,11 +208,11 @@ fn feed_of(metadata: &[u8], issuer: &str) -> Option<String> {
 
 /// Splits an epoch's work over two threads, with at most one extra thread at a time.
 #[derive(Debug, Default)]
-pub struct TwoThreads {
+pub struct TwoThreadSplitter {
     lent: AtomicBool,
 }
 
-impl Split for TwoThreads {
+impl Split for TwoThreadSplitter {
     fn both<A: Send, B: Send>(
         &self,
         left: impl FnOnce() -> A + Send,
@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn both_halves_are_done_however_deep_they_split() {
-        let threads = TwoThreads::default();
+        let threads = TwoThreadSplitter::default();
         let ((a, b), c) = threads.both(|| threads.both(|| 1, || 2), || 3);
         assert_eq!((a, b, c), (1, 2, 3));
         assert_eq!(threads.both(|| 4, || 5), (4, 5));

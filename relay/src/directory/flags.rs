@@ -12,8 +12,8 @@ use messaging_wire::CONNECT_PATH;
 
 use super::key_file::KeyFile;
 use crate::FileStore;
-use crate::config::readers::{Listed, at_least_1};
-use crate::config::{Place, RelayId, SIGN_INS_PER_HOUR, Wrong};
+use crate::config::readers::{FlagValueList, at_least_1};
+use crate::config::{RelayConfigError, RelayId, RelayStorageLocation, SIGN_INS_PER_HOUR};
 
 /// The settings of a key directory.
 #[derive(Clone, Debug)]
@@ -100,9 +100,9 @@ pub(crate) struct DirectoryFlags {
         long,
         value_name = "DOMAIN",
         env = "MESSAGING_RELAY_ORG_DOMAINS",
-        value_parser = |text: &str| Listed::read(text, domain)
+        value_parser = |text: &str| FlagValueList::read(text, domain)
     )]
-    org_domains: Vec<Listed<String>>,
+    org_domains: Vec<FlagValueList<String>>,
 
     /// Apply the daily limits on unanswered messages within an organisation too
     #[arg(
@@ -134,17 +134,20 @@ impl DirectoryFlags {
     /// Validates the flags and builds the settings. Returns `None` for a team relay.
     ///
     /// Errors: the first rule that the flags break.
-    pub(crate) fn settings(self, place: Place<'_>) -> Result<Option<DirectorySettings>, Wrong> {
+    pub(crate) fn settings(
+        self,
+        place: RelayStorageLocation<'_>,
+    ) -> Result<Option<DirectorySettings>, RelayConfigError> {
         if !self.directory {
             let is_meant = self.issuer.is_some() || self.epoch_key.is_some();
             return if is_meant {
-                Err(Wrong("--issuer and --epoch-key need --directory on"))
+                Err(RelayConfigError("--issuer and --epoch-key need --directory on"))
             } else {
                 Ok(None)
             };
         }
 
-        let missing = |rule| Err(Wrong(rule));
+        let missing = |rule| Err(RelayConfigError(rule));
         let Some(epoch_key) = self.epoch_key else {
             return missing(
                 "--directory on needs --epoch-key; create one with `messaging-relay keygen FILE`",
@@ -187,7 +190,7 @@ impl DirectoryFlags {
         Ok(Some(DirectorySettings {
             issuer,
             resource,
-            org_domains: Listed::all(self.org_domains),
+            org_domains: FlagValueList::all(self.org_domains),
             pace_same_org: self.pace_same_org,
             epoch_key,
             previous_epoch_key: self.previous_epoch_key,
@@ -199,13 +202,16 @@ impl DirectoryFlags {
 }
 
 /// Returns where the witness is.
-pub(crate) fn witness(given: Option<PathBuf>, place: Place<'_>) -> Result<PathBuf, Wrong> {
-    const RULE: Wrong = Wrong(
+pub(crate) fn witness(
+    given: Option<PathBuf>,
+    place: RelayStorageLocation<'_>,
+) -> Result<PathBuf, RelayConfigError> {
+    const RULE: RelayConfigError = RelayConfigError(
         "a directory on PostgreSQL needs a witness that all relays share: a folder, or s3://BUCKET/PREFIX",
     );
     match (given, place) {
-        (given, Place::Beside(db)) => Ok(given.unwrap_or_else(|| beside(db))),
-        (Some(given), Place::Shared(shard))
+        (given, RelayStorageLocation::Beside(db)) => Ok(given.unwrap_or_else(|| beside(db))),
+        (Some(given), RelayStorageLocation::Shared(shard))
             if given
                 .to_string_lossy()
                 .parse()
@@ -224,29 +230,29 @@ pub(crate) fn beside(db: &Path) -> PathBuf {
     name.into()
 }
 
-fn switch(text: &str) -> Result<bool, Wrong> {
-    input::switch(text).ok_or(Wrong("give on or off"))
+fn switch(text: &str) -> Result<bool, RelayConfigError> {
+    input::switch(text).ok_or(RelayConfigError("give on or off"))
 }
 
-pub(crate) fn issuer(text: &str) -> Result<String, Wrong> {
+pub(crate) fn issuer(text: &str) -> Result<String, RelayConfigError> {
     let text = input::value(text);
     if url::is_issuer_url(text) {
         Ok(text.to_owned())
     } else {
-        Err(Wrong("give an https:// URL without a query (http:// only for localhost)"))
+        Err(RelayConfigError("give an https:// URL without a query (http:// only for localhost)"))
     }
 }
 
-pub(crate) fn resource(text: &str) -> Result<String, Wrong> {
+pub(crate) fn resource(text: &str) -> Result<String, RelayConfigError> {
     let text = input::value(text);
     if text.is_empty() {
-        Err(Wrong("give the `aud` claim of the tokens"))
+        Err(RelayConfigError("give the `aud` claim of the tokens"))
     } else {
         Ok(text.to_owned())
     }
 }
 
-pub(crate) fn domain(text: &str) -> Result<String, Wrong> {
+pub(crate) fn domain(text: &str) -> Result<String, RelayConfigError> {
     let text = &input::address(text);
     let label = |label: &str| {
         !label.is_empty()
@@ -255,11 +261,11 @@ pub(crate) fn domain(text: &str) -> Result<String, Wrong> {
     if text.contains('.') && text.split('.').all(label) {
         Ok(text.to_owned())
     } else {
-        Err(Wrong("give a domain, such as example.org"))
+        Err(RelayConfigError("give a domain, such as example.org"))
     }
 }
 
-fn key_file(text: &str) -> Result<KeyFile, Wrong> {
+fn key_file(text: &str) -> Result<KeyFile, RelayConfigError> {
     KeyFile::read(&messaging_runtime::variables::path(text.into()))
 }
 
@@ -282,19 +288,23 @@ mod tests {
         }
     }
 
-    fn settings(change: impl FnOnce(&mut DirectoryFlags)) -> Result<DirectorySettings, Wrong> {
+    fn settings(
+        change: impl FnOnce(&mut DirectoryFlags),
+    ) -> Result<DirectorySettings, RelayConfigError> {
         let mut flags = flags();
         change(&mut flags);
-        flags.settings(Place::Beside(Path::new("/srv/relay.db"))).map(Option::unwrap)
+        flags.settings(RelayStorageLocation::Beside(Path::new("/srv/relay.db"))).map(Option::unwrap)
     }
 
     #[test]
     fn a_relay_is_of_teams_unless_it_is_told_otherwise() {
-        let none = DirectoryFlags::default().settings(Place::Beside(Path::new("x"))).unwrap();
+        let none = DirectoryFlags::default()
+            .settings(RelayStorageLocation::Beside(Path::new("x")))
+            .unwrap();
         assert!(none.is_none());
         let forgotten = DirectoryFlags { directory: false, ..flags() };
         assert!(
-            forgotten.settings(Place::Beside(Path::new("x"))).is_err(),
+            forgotten.settings(RelayStorageLocation::Beside(Path::new("x"))).is_err(),
             "`--directory on` was forgotten"
         );
     }

@@ -11,7 +11,7 @@ use messaging_core::{b64, jcs, json};
 use messaging_runtime::{access, files};
 use serde_json::{Value, json};
 
-use crate::config::Wrong;
+use crate::config::RelayConfigError;
 
 /// A private key and its name. `Debug` shows the public half only.
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ const MOST_BYTES: u64 = 4_096;
 /// The maximum length of a key id, in characters.
 const KID_CHARS: usize = 200;
 
-const NOT_A_KEY: Wrong = Wrong(
+const NOT_A_KEY: RelayConfigError = RelayConfigError(
     "the file has no private Ed25519 key (kty, crv, x, d); create one with `messaging-relay keygen`",
 );
 
@@ -45,9 +45,10 @@ impl KeyFile {
     /// Reads a key file.
     ///
     /// Errors: the rule that the file breaks. Its contents are never shown.
-    pub fn read(path: &Path) -> Result<Self, Wrong> {
-        const UNREADABLE: Wrong = Wrong("the file does not exist, or cannot be read");
-        const IRREGULAR: Wrong = Wrong("not a regular file");
+    pub fn read(path: &Path) -> Result<Self, RelayConfigError> {
+        const UNREADABLE: RelayConfigError =
+            RelayConfigError("the file does not exist, or cannot be read");
+        const IRREGULAR: RelayConfigError = RelayConfigError("not a regular file");
         // Check the file type before opening, because opening a pipe would block.
         if !std::fs::metadata(path).map_err(|_| UNREADABLE)?.is_file() {
             return Err(IRREGULAR);
@@ -58,7 +59,7 @@ impl KeyFile {
             return Err(IRREGULAR);
         }
         if about.open_to_others() {
-            return Err(Wrong(if access::HAS_MODES {
+            return Err(RelayConfigError(if access::HAS_MODES {
                 "the file is readable by other users; run chmod 600 on it"
             } else {
                 "the file is not private; close it to other users with icacls (see docs/users/windows.md)"

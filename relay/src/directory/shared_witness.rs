@@ -13,15 +13,15 @@ use messaging_core::directory::WitnessLine;
 use tokio::runtime::Handle;
 
 use super::witness::{WitnessError, WitnessFile};
-use crate::files::Objects;
+use crate::files::FileObjectStore;
 
 /// An open witness. Its calls block, and a shared one needs the context of a tokio runtime.
-pub(crate) enum Witness {
+pub(crate) enum TreeHeadWitness {
     File(WitnessFile),
-    Shared(Objects),
+    Shared(FileObjectStore),
 }
 
-impl Witness {
+impl TreeHeadWitness {
     /// Opens the witness and reads the line of the largest tree head.
     pub(crate) fn open(
         place: &Path,
@@ -34,7 +34,7 @@ impl Witness {
             .to_string_lossy()
             .parse()
             .map_err(|_| WitnessError::Io(ErrorKind::InvalidInput))?;
-        let objects = Objects::open(&store)
+        let objects = FileObjectStore::open(&store)
             .map_err(WitnessError::Store)?
             .ok_or(WitnessError::Io(ErrorKind::InvalidInput))?;
         let last = Handle::current().block_on(largest(&objects))?;
@@ -63,7 +63,7 @@ impl Witness {
     }
 }
 
-async fn create(objects: &Objects, line: &WitnessLine) -> Result<(), WitnessError> {
+async fn create(objects: &FileObjectStore, line: &WitnessLine) -> Result<(), WitnessError> {
     let text = line.print().map_err(|_| WitnessError::Io(ErrorKind::InvalidData))?;
     let is_ours =
         objects.create(&key(line.size.get()), text.into()).await.map_err(WitnessError::Store)?;
@@ -72,7 +72,7 @@ async fn create(objects: &Objects, line: &WitnessLine) -> Result<(), WitnessErro
 
 /// Finds the largest tree head by binary search, which works because sizes have no gaps. Listing
 /// the objects would get slower without limit.
-async fn largest(objects: &Objects) -> Result<Option<WitnessLine>, WitnessError> {
+async fn largest(objects: &FileObjectStore) -> Result<Option<WitnessLine>, WitnessError> {
     let mut last = None;
     let mut found = 0_u64;
     let mut missing = None;
@@ -118,7 +118,7 @@ mod tests {
             leaf: hash(0),
         };
         for size in 1..=20 {
-            let (mut witness, last) = Witness::open(&place, true).unwrap();
+            let (mut witness, last) = TreeHeadWitness::open(&place, true).unwrap();
             assert_eq!(last, (size > 1).then(|| line(size - 1, 1)));
             witness.append(&[line(size, 1)]).unwrap();
             assert_eq!(witness.append(&[line(size, 1)]), Ok(()));

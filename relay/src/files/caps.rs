@@ -6,11 +6,11 @@ use std::time::Instant;
 
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 
-use crate::throttle::Throttle;
+use crate::throttle::LogThrottle;
 
 /// A limit of the file store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cap {
+pub(super) enum FileLimitKind {
     Size,
     Device,
     Team,
@@ -25,8 +25,8 @@ pub(super) enum Cap {
 
 /// A limit, its use, and what a request would add.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Demand {
-    pub(super) cap: Cap,
+pub(super) struct FileLimitDemand {
+    pub(super) cap: FileLimitKind,
     pub(super) limit: u64,
     pub(super) used: u64,
     pub(super) more: u64,
@@ -34,9 +34,9 @@ pub(super) struct Demand {
 
 /// Counts and logs the requests that find a limit nearly reached.
 #[derive(Debug)]
-pub(crate) struct Warnings([(Cap, AtomicU64, Throttle); 7]);
+pub(crate) struct FileLimitWarnings([(FileLimitKind, AtomicU64, LogThrottle); 7]);
 
-impl Cap {
+impl FileLimitKind {
     /// The limit's name in refusals, logs and metrics.
     pub(super) fn as_str(self) -> &'static str {
         match self {
@@ -52,7 +52,7 @@ impl Cap {
     }
 }
 
-impl Demand {
+impl FileLimitDemand {
     pub(super) fn is_over(&self) -> bool {
         self.wanted() > self.limit
     }
@@ -66,15 +66,15 @@ impl Demand {
     }
 }
 
-impl Warnings {
+impl FileLimitWarnings {
     pub(super) fn new() -> Self {
-        use Cap::{Device, Disk, Person, Team, Total, Transfers, Uploads};
+        use FileLimitKind::{Device, Disk, Person, Team, Total, Transfers, Uploads};
         let caps = [Device, Team, Person, Total, Disk, Uploads, Transfers];
-        Self(caps.map(|cap| (cap, AtomicU64::new(0), Throttle::default())))
+        Self(caps.map(|cap| (cap, AtomicU64::new(0), LogThrottle::default())))
     }
 
     /// Warns if a request needs at least 80% of a limit.
-    pub(super) fn note(&self, demand: Demand, log: &JsonLogger) {
+    pub(super) fn note(&self, demand: FileLimitDemand, log: &JsonLogger) {
         let found = self.0.iter().find(|(cap, ..)| *cap == demand.cap && demand.is_near());
         let Some((cap, count, throttle)) = found else { return };
 

@@ -13,7 +13,7 @@ use messaging_core::limits::TTL_MS;
 use messaging_core::time::Ms;
 
 use super::FileSettings;
-use super::caps::{Cap, Demand};
+use super::caps::{FileLimitDemand, FileLimitKind};
 
 /// How long an unfinished upload may be idle.
 const UNFINISHED_MS: u64 = 24 * 3_600_000;
@@ -31,19 +31,19 @@ const TRANSFERS: (usize, usize) = (12, 128);
 const UPLOADS: u64 = 1_024;
 
 /// A device in its realm.
-pub(crate) type Owner = (Hash, MachineId);
+pub(crate) type StoredFileOwner = (Hash, MachineId);
 
 /// A file's immutable attributes. Its text form names the folder of the file's objects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Name {
+pub(super) struct StoredFileKey {
     pub(super) id: FileId,
     pub(super) layout: Layout,
-    pub(super) owner: Owner,
+    pub(super) owner: StoredFileOwner,
 }
 
 #[derive(Debug)]
-pub(super) struct Entry {
-    pub(super) name: Name,
+pub(super) struct FileIndexEntry {
+    pub(super) name: StoredFileKey,
     pub(super) segments: BTreeSet<u32>,
     /// The cost of the stored segments.
     written: u64,
@@ -52,19 +52,19 @@ pub(super) struct Entry {
 }
 
 #[derive(Debug)]
-pub(super) struct Index {
+pub(super) struct StoredFileIndex {
     settings: FileSettings,
-    files: HashMap<FileId, Entry>,
-    used: HashMap<Owner, u64>,
+    files: HashMap<FileId, FileIndexEntry>,
+    used: HashMap<StoredFileOwner, u64>,
     total: u64,
     /// The part of `total` that is stored.
     written: u64,
     /// The cost of the segments that are being written.
     writing: u64,
-    transfers: Vec<Owner>,
+    transfers: Vec<StoredFileOwner>,
 }
 
-impl Name {
+impl StoredFileKey {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let [id, size, realm, device] = text.split('.').collect::<Vec<_>>()[..] else {
             return None;
@@ -87,13 +87,13 @@ impl Name {
     }
 }
 
-impl fmt::Display for Name {
+impl fmt::Display for StoredFileKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}.{}.{}", self.id, self.layout.0, self.owner.0, self.owner.1)
     }
 }
 
-impl Entry {
+impl FileIndexEntry {
     /// Returns the first missing segment, or the segment count if none is missing.
     pub(super) fn next(&self) -> u32 {
         (0..).find(|segment| !self.segments.contains(segment)).unwrap_or(0)
@@ -110,7 +110,7 @@ impl Entry {
     }
 }
 
-impl Index {
+impl StoredFileIndex {
     pub(super) fn new(settings: &FileSettings) -> Self {
         Self {
             settings: settings.clone(),
@@ -128,7 +128,7 @@ impl Index {
     }
 
     /// Finds a file that has not expired.
-    pub(super) fn get(&self, id: FileId, now: Ms) -> Option<&Entry> {
+    pub(super) fn get(&self, id: FileId, now: Ms) -> Option<&FileIndexEntry> {
         self.files.get(&id).filter(|entry| entry.is_live(now))
     }
 
@@ -138,16 +138,16 @@ impl Index {
     /// is too high.
     pub(super) fn reserve(
         &mut self,
-        name: Name,
+        name: StoredFileKey,
         siblings: Option<&[MachineId]>,
         free: Option<u64>,
         now: Ms,
-    ) -> Result<Vec<Demand>, Demand> {
+    ) -> Result<Vec<FileLimitDemand>, FileLimitDemand> {
         if self.files.contains_key(&name.id) {
             return Ok(Vec::new());
         }
 
-        let is_shared = |(realm, device): &Owner| {
+        let is_shared = |(realm, device): &StoredFileOwner| {
             *realm == name.owner.0 && siblings.is_none_or(|all| all.contains(device))
         };
         let unfinished =
@@ -160,17 +160,32 @@ impl Index {
 
         let more = name.cost();
         let [total, disk] = self.space(free, promised, more);
-        let group = if siblings.is_some() { Cap::Person } else { Cap::Team };
+        let group = if siblings.is_some() { FileLimitKind::Person } else { FileLimitKind::Team };
         let share = if self.settings.team_follows_disk { disk.limit / 2 } else { u64::MAX };
         let demands = [
-            Demand { cap: Cap::Size, limit: self.settings.max_bytes, used: 0, more: name.layout.0 },
-            Demand { cap: Cap::Device, limit: self.settings.device_bytes, used: own, more },
+            FileLimitDemand {
+                cap: FileLimitKind::Size,
+                limit: self.settings.max_bytes,
+                used: 0,
+                more: name.layout.0,
+            },
+            FileLimitDemand {
+                cap: FileLimitKind::Device,
+                limit: self.settings.device_bytes,
+                used: own,
+                more,
+            },
             total,
             disk,
-            Demand { cap: group, limit: self.settings.team_bytes.min(share), used: shared, more },
-            Demand { cap: Cap::Uploads, limit: UPLOADS, used: uploads, more: 1 },
+            FileLimitDemand {
+                cap: group,
+                limit: self.settings.team_bytes.min(share),
+                used: shared,
+                more,
+            },
+            FileLimitDemand { cap: FileLimitKind::Uploads, limit: UPLOADS, used: uploads, more: 1 },
         ];
-        if let Some(over) = demands.into_iter().find(Demand::is_over) {
+        if let Some(over) = demands.into_iter().find(FileLimitDemand::is_over) {
             return Err(over);
         }
 
@@ -181,12 +196,14 @@ impl Index {
     /// Claims the space for a segment until its transfer ends. Returns the claimed bytes.
     pub(super) fn begin_write(
         &mut self,
-        name: &Name,
+        name: &StoredFileKey,
         segment: u32,
         free: Option<u64>,
-    ) -> Result<u64, Demand> {
+    ) -> Result<u64, FileLimitDemand> {
         let more = name.segment_cost(segment);
-        if let Some(over) = self.space(free, self.writing, more).into_iter().find(Demand::is_over) {
+        if let Some(over) =
+            self.space(free, self.writing, more).into_iter().find(FileLimitDemand::is_over)
+        {
             return Err(over);
         }
 
@@ -195,30 +212,26 @@ impl Index {
     }
 
     /// Returns the demands on the total and on the disk. `pending` bytes count as if stored.
-    fn space(&self, free: Option<u64>, pending: u64, more: u64) -> [Demand; 2] {
+    fn space(&self, free: Option<u64>, pending: u64, more: u64) -> [FileLimitDemand; 2] {
         let disk = free.map_or(u64::MAX, |free| free.saturating_add(self.written));
-        [(Cap::Total, self.settings.total_bytes), (Cap::Disk, disk)].map(|(cap, limit)| Demand {
-            cap,
-            limit,
-            used: self.written + pending,
-            more,
-        })
+        [(FileLimitKind::Total, self.settings.total_bytes), (FileLimitKind::Disk, disk)]
+            .map(|(cap, limit)| FileLimitDemand { cap, limit, used: self.written + pending, more })
     }
 
     /// Records a stored segment. A file that was deleted meanwhile is added again as expired.
-    pub(super) fn stored(&mut self, name: Name, segment: u32, now: Ms) {
+    pub(super) fn stored(&mut self, name: StoredFileKey, segment: u32, now: Ms) {
         let entry = self.insert_segment(name, segment);
         entry.written_at = entry.written_at.map(|_| now);
     }
 
     /// Records a segment that was found when listing the store.
-    pub(super) fn restore(&mut self, name: Name, segment: u32, at: Ms) {
+    pub(super) fn restore(&mut self, name: StoredFileKey, segment: u32, at: Ms) {
         let entry = self.insert_segment(name, segment);
         entry.written_at = entry.written_at.max(Some(at));
     }
 
     /// Expires the matching files immediately.
-    pub(super) fn expire(&mut self, which: impl Fn(&Name) -> bool) {
+    pub(super) fn expire(&mut self, which: impl Fn(&StoredFileKey) -> bool) {
         self.files
             .values_mut()
             .filter(|entry| which(&entry.name))
@@ -232,7 +245,7 @@ impl Index {
         }
     }
 
-    pub(super) fn expired(&self, now: Ms) -> Vec<(FileId, Name)> {
+    pub(super) fn expired(&self, now: Ms) -> Vec<(FileId, StoredFileKey)> {
         self.files
             .iter()
             .filter(|(_, entry)| !entry.is_live(now))
@@ -240,12 +253,12 @@ impl Index {
             .collect()
     }
 
-    pub(super) fn owners(&self) -> Vec<Owner> {
+    pub(super) fn owners(&self) -> Vec<StoredFileOwner> {
         self.used.keys().copied().collect()
     }
 
     pub(super) fn remove(&mut self, id: FileId) {
-        let Some(Entry { name, written, .. }) = self.files.remove(&id) else { return };
+        let Some(FileIndexEntry { name, written, .. }) = self.files.remove(&id) else { return };
         self.total -= name.cost();
         self.written -= written;
         if let Some(left) =
@@ -256,7 +269,7 @@ impl Index {
     }
 
     /// Counts one more segment transfer. Returns `false` if too many are in progress.
-    pub(super) fn begin_transfer(&mut self, by: Owner) -> bool {
+    pub(super) fn begin_transfer(&mut self, by: StoredFileOwner) -> bool {
         let has_room = self.transfers.iter().filter(|other| **other == by).count() < TRANSFERS.0
             && self.transfers.len() < TRANSFERS.1;
         if has_room {
@@ -266,19 +279,19 @@ impl Index {
     }
 
     /// Returns the demand of one more transfer on the limit for all devices.
-    pub(super) fn transfer_demand(&self) -> Demand {
+    pub(super) fn transfer_demand(&self) -> FileLimitDemand {
         let used = self.transfers.len() as u64;
-        Demand { cap: Cap::Transfers, limit: TRANSFERS.1 as u64, used, more: 1 }
+        FileLimitDemand { cap: FileLimitKind::Transfers, limit: TRANSFERS.1 as u64, used, more: 1 }
     }
 
-    pub(super) fn end_transfer(&mut self, by: Owner, claimed: u64) {
+    pub(super) fn end_transfer(&mut self, by: StoredFileOwner, claimed: u64) {
         self.writing -= claimed;
         if let Some(at) = self.transfers.iter().position(|other| *other == by) {
             self.transfers.swap_remove(at);
         }
     }
 
-    fn insert_segment(&mut self, name: Name, segment: u32) -> &mut Entry {
+    fn insert_segment(&mut self, name: StoredFileKey, segment: u32) -> &mut FileIndexEntry {
         let entry = self.insert(name);
         if entry.segments.insert(segment) {
             let cost = entry.name.segment_cost(segment);
@@ -288,11 +301,11 @@ impl Index {
         self.insert(name)
     }
 
-    fn insert(&mut self, name: Name) -> &mut Entry {
+    fn insert(&mut self, name: StoredFileKey) -> &mut FileIndexEntry {
         self.files.entry(name.id).or_insert_with(|| {
             self.total += name.cost();
             *self.used.entry(name.owner).or_default() += name.cost();
-            Entry { name, segments: BTreeSet::new(), written: 0, written_at: None }
+            FileIndexEntry { name, segments: BTreeSet::new(), written: 0, written_at: None }
         })
     }
 }

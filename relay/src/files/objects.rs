@@ -12,21 +12,21 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
 
-use super::index::Name;
+use super::index::StoredFileKey;
 use super::{FileStore, s3};
 
 /// The bytes of disk space that stored files must leave free for the database.
 const RESERVE: u64 = 256 << 20;
 
 /// The objects below one prefix.
-pub(crate) struct Objects {
+pub(crate) struct FileObjectStore {
     store: Box<dyn ObjectStore>,
     prefix: Path,
     /// The folder, if the store is one.
     folder: Option<PathBuf>,
 }
 
-impl Objects {
+impl FileObjectStore {
     /// Validates the settings without accessing the store. Returns `None` if storage is off.
     pub(crate) fn open(store: &FileStore) -> Result<Option<Self>, &'static str> {
         Ok(Some(match store {
@@ -79,7 +79,7 @@ impl Objects {
     /// Visits every segment, with the time when it was written. Other objects are left alone.
     pub(super) async fn list(
         &self,
-        mut visit: impl FnMut(Name, u32, Ms),
+        mut visit: impl FnMut(StoredFileKey, u32, Ms),
     ) -> Result<(), &'static str> {
         let mut objects = self.store.list(Some(&self.prefix));
         while let Some(object) = objects.try_next().await.map_err(word)? {
@@ -87,7 +87,7 @@ impl Objects {
                 object.location.prefix_match(&self.prefix).into_iter().flatten().collect();
             if let [name, segment] = &parts[..]
                 && let (Some(name), Ok(segment)) =
-                    (Name::parse(name.as_ref()), segment.as_ref().parse())
+                    (StoredFileKey::parse(name.as_ref()), segment.as_ref().parse())
             {
                 visit(name, segment, Ms::from_i64(object.last_modified.timestamp_millis()));
             }
@@ -98,7 +98,7 @@ impl Objects {
     /// Writes a segment durably.
     pub(super) async fn put(
         &self,
-        name: &Name,
+        name: &StoredFileKey,
         segment: u32,
         bytes: Vec<u8>,
     ) -> Result<(), &'static str> {
@@ -112,13 +112,13 @@ impl Objects {
     /// Reads a segment. `None` if the store has lost it.
     pub(super) async fn get(
         &self,
-        name: &Name,
+        name: &StoredFileKey,
         segment: u32,
     ) -> Result<Option<Bytes>, &'static str> {
         self.read_at(&self.path(name).join(segment.to_string())).await
     }
 
-    pub(super) async fn delete(&self, name: &Name) -> Result<(), &'static str> {
+    pub(super) async fn delete(&self, name: &StoredFileKey) -> Result<(), &'static str> {
         let Some(folder) = &self.folder else {
             let paths =
                 self.store.list(Some(&self.path(name))).map_ok(|object| object.location).boxed();
@@ -182,7 +182,7 @@ impl Objects {
         }
     }
 
-    fn path(&self, name: &Name) -> Path {
+    fn path(&self, name: &StoredFileKey) -> Path {
         self.prefix.clone().join(name.to_string())
     }
 }

@@ -3,7 +3,7 @@
 #[path = "../../../crates/daemon-engine/src/tests/released/recording.rs"]
 mod recording;
 
-use super::{FileSettings, FileStore, Index, Objects};
+use super::{FileObjectStore, FileSettings, FileStore, StoredFileIndex};
 use recording::{ReleasedDataFixture, decrypt};
 
 #[tokio::test]
@@ -20,8 +20,8 @@ async fn the_file_stores_of_f5648666_open_whole() {
 async fn check_files(name: &str, folder: &str) {
     let old = ReleasedDataFixture::of(name);
     let folder = old.copy(folder);
-    let mut index = Index::new(&FileSettings::beside(&folder));
-    let objects = Objects::open(&FileStore::Folder(folder)).unwrap().unwrap();
+    let mut index = StoredFileIndex::new(&FileSettings::beside(&folder));
+    let objects = FileObjectStore::open(&FileStore::Folder(folder)).unwrap().unwrap();
     // Git does not keep the time when a file was written.
     objects.list(|name, segment, _| index.restore(name, segment, old.time())).await.unwrap();
 

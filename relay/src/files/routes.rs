@@ -18,10 +18,10 @@ use messaging_runtime::clock::wall;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::caps::{Cap, Demand};
-use super::index::{Index, Name};
-use super::{Files, Objects, Owner};
-use crate::http::{self, Reply};
+use super::caps::{FileLimitDemand, FileLimitKind};
+use super::index::{StoredFileIndex, StoredFileKey};
+use super::{FileObjectStore, RelayFileService, StoredFileOwner};
+use crate::http::{self, RelayHttpResponse};
 
 /// The timeout for uploading or downloading a segment.
 pub(crate) const SEGMENT_TIME: Duration = Duration::from_secs(300);
@@ -29,45 +29,49 @@ pub(crate) const SEGMENT_TIME: Duration = Duration::from_secs(300);
 /// A request extension that is set after authentication, to extend the socket's timeout to
 /// [`SEGMENT_TIME`].
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Transferring(pub(crate) Arc<AtomicBool>);
+pub(crate) struct TransferActiveFlag(pub(crate) Arc<AtomicBool>);
 
 /// An HTTP status and the code for the `error` field.
-struct Refusal(StatusCode, &'static str);
+struct FileRouteError(StatusCode, &'static str);
 
-const NOT_FOUND: Refusal = Refusal(StatusCode::NOT_FOUND, "not_found");
-const INVALID: Refusal = Refusal(StatusCode::BAD_REQUEST, "invalid_request");
-const BUSY: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "busy");
-const STORAGE: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "storage");
-const FULL: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "full");
-const PAUSED: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "paused");
-const UPLOADS: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "uploads");
+const NOT_FOUND: FileRouteError = FileRouteError(StatusCode::NOT_FOUND, "not_found");
+const INVALID: FileRouteError = FileRouteError(StatusCode::BAD_REQUEST, "invalid_request");
+const BUSY: FileRouteError = FileRouteError(StatusCode::SERVICE_UNAVAILABLE, "busy");
+const STORAGE: FileRouteError = FileRouteError(StatusCode::SERVICE_UNAVAILABLE, "storage");
+const FULL: FileRouteError = FileRouteError(StatusCode::SERVICE_UNAVAILABLE, "full");
+const PAUSED: FileRouteError = FileRouteError(StatusCode::SERVICE_UNAVAILABLE, "paused");
+const UPLOADS: FileRouteError = FileRouteError(StatusCode::SERVICE_UNAVAILABLE, "uploads");
 
 /// A segment in memory, which counts against the transfer limits until it is dropped.
-struct Transfer {
-    files: Arc<Files>,
-    by: Owner,
+struct SegmentTransfer {
+    files: Arc<RelayFileService>,
+    by: StoredFileOwner,
     bytes: Bytes,
     /// The space that is claimed for writing the segment.
     claimed: u64,
 }
 
-impl Files {
+impl RelayFileService {
     /// Answers a request whose path starts with [`PATH`].
-    pub(crate) async fn answer(self: &Arc<Self>, request: Request<Incoming>) -> Reply {
-        let mut reply = self.route(request).await.unwrap_or_else(|Refusal(status, error)| {
-            // Older daemons know only the broader words.
-            let body = match error {
-                "paused" | "uploads" => json!({"error": BUSY.1, "cause": error}),
-                "full" => json!({"error": STORAGE.1, "cause": error}),
-                _ => json!({"error": error}),
-            };
-            http::json(status, body.to_string())
-        });
+    pub(crate) async fn answer(self: &Arc<Self>, request: Request<Incoming>) -> RelayHttpResponse {
+        let mut reply =
+            self.route(request).await.unwrap_or_else(|FileRouteError(status, error)| {
+                // Older daemons know only the broader words.
+                let body = match error {
+                    "paused" | "uploads" => json!({"error": BUSY.1, "cause": error}),
+                    "full" => json!({"error": STORAGE.1, "cause": error}),
+                    _ => json!({"error": error}),
+                };
+                http::json(status, body.to_string())
+            });
         reply.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         reply
     }
 
-    async fn route(self: &Arc<Self>, request: Request<Incoming>) -> Result<Reply, Refusal> {
+    async fn route(
+        self: &Arc<Self>,
+        request: Request<Incoming>,
+    ) -> Result<RelayHttpResponse, FileRouteError> {
         let (head, body) = request.into_parts();
         let target = head
             .uri
@@ -83,8 +87,8 @@ impl Files {
             .await?;
 
         let objects =
-            self.objects.as_ref().ok_or(Refusal(StatusCode::NOT_IMPLEMENTED, "disabled"))?;
-        if let Some(Transferring(flag)) = head.extensions.get() {
+            self.objects.as_ref().ok_or(FileRouteError(StatusCode::NOT_IMPLEMENTED, "disabled"))?;
+        if let Some(TransferActiveFlag(flag)) = head.extensions.get() {
             flag.store(true, Ordering::Relaxed);
         }
         timeout(
@@ -103,7 +107,7 @@ impl Files {
         let segment = rest.strip_prefix('/').and_then(|digits| digits.parse().ok());
         match (head.method, size, segment) {
             (Method::PUT, Some(size), _) => {
-                self.reserve(objects, Name { id, layout: Layout(size), owner: by }).await
+                self.reserve(objects, StoredFileKey { id, layout: Layout(size), owner: by }).await
             }
             (Method::PUT, _, Some(segment)) => self.put(objects, by, id, segment, body).await,
             (Method::GET, _, Some(segment)) => self.get(objects, by, id, segment).await,
@@ -117,10 +121,14 @@ impl Files {
         }
     }
 
-    async fn authenticate(&self, token: &str, request: &str) -> Result<Owner, Refusal> {
+    async fn authenticate(
+        &self,
+        token: &str,
+        request: &str,
+    ) -> Result<StoredFileOwner, FileRouteError> {
         let refused = |status, error| {
             self.counts.unauthorized.fetch_add(1, Ordering::Relaxed);
-            Refusal(status, error)
+            FileRouteError(status, error)
         };
         let token = Token::verify(token, &self.relay_id, request, wall())
             .map_err(|failure| refused(StatusCode::UNAUTHORIZED, failure.code.as_str()))?;
@@ -134,10 +142,15 @@ impl Files {
         }
     }
 
-    async fn reserve(&self, objects: &Objects, name: Name) -> Result<Reply, Refusal> {
+    async fn reserve(
+        &self,
+        objects: &FileObjectStore,
+        name: StoredFileKey,
+    ) -> Result<RelayHttpResponse, FileRouteError> {
         let siblings = self.inbox.siblings(name.owner.1).await.map_err(|_| BUSY)?;
         let now = wall();
-        let reserve = |index: &mut Index, free| index.reserve(name, siblings.as_deref(), free, now);
+        let reserve =
+            |index: &mut StoredFileIndex, free| index.reserve(name, siblings.as_deref(), free, now);
         match self.claim(objects, reserve).await? {
             Ok(demands) => {
                 demands.into_iter().for_each(|demand| self.warnings.note(demand, &self.log))
@@ -153,15 +166,15 @@ impl Files {
     /// Claims space, if necessary after deleting idle uploads. Counts and logs a refusal.
     async fn claim<T>(
         &self,
-        objects: &Objects,
-        claim: impl Fn(&mut Index, Option<u64>) -> Result<T, Demand>,
-    ) -> Result<Result<T, Demand>, Refusal> {
+        objects: &FileObjectStore,
+        claim: impl Fn(&mut StoredFileIndex, Option<u64>) -> Result<T, FileLimitDemand>,
+    ) -> Result<Result<T, FileLimitDemand>, FileRouteError> {
         let attempt = || {
             let free = self.checked(objects.room()).ok_or(STORAGE)?;
             Ok(claim(&mut self.index(), free))
         };
         let mut claimed = attempt()?;
-        if claimed.as_ref().is_err_and(|over| over.cap != Cap::Size) {
+        if claimed.as_ref().is_err_and(|over| over.cap != FileLimitKind::Size) {
             self.index().expire_idle(wall());
             self.delete_expired(objects).await;
             claimed = attempt()?;
@@ -177,12 +190,12 @@ impl Files {
     /// file.
     async fn put(
         self: &Arc<Self>,
-        objects: &Objects,
-        by: Owner,
+        objects: &FileObjectStore,
+        by: StoredFileOwner,
         id: FileId,
         segment: u32,
         body: Incoming,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<RelayHttpResponse, FileRouteError> {
         let (name, is_stored) = self.find(id, segment, |name| name.owner == by)?;
         let mut transfer = self.begin_transfer(by)?;
         let bytes = timeout(SEGMENT_TIME, read_exactly(body, name.layout.sealed_length(segment)))
@@ -191,7 +204,7 @@ impl Files {
             .ok_or(INVALID)?;
         self.counts.bytes_in.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         if !is_stored {
-            let write = |index: &mut Index, free| index.begin_write(&name, segment, free);
+            let write = |index: &mut StoredFileIndex, free| index.begin_write(&name, segment, free);
             transfer.claimed = self.claim(objects, write).await?.map_err(|_| FULL)?;
             self.checked(objects.put(&name, segment, bytes).await).ok_or(STORAGE)?;
             self.index().stored(name, segment, wall());
@@ -206,14 +219,14 @@ impl Files {
 
     async fn get(
         self: &Arc<Self>,
-        objects: &Objects,
-        by: Owner,
+        objects: &FileObjectStore,
+        by: StoredFileOwner,
         id: FileId,
         segment: u32,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<RelayHttpResponse, FileRouteError> {
         let found = self.find(id, segment, |name| name.owner.0 == by.0);
         let (name, true) = found.inspect_err(|_| self.tell_missing())? else {
-            return Err(Refusal(StatusCode::CONFLICT, "incomplete"));
+            return Err(FileRouteError(StatusCode::CONFLICT, "incomplete"));
         };
         let mut transfer = self.begin_transfer(by)?;
         let Some(bytes) = self.checked(objects.get(&name, segment).await).ok_or(STORAGE)? else {
@@ -222,7 +235,7 @@ impl Files {
         };
         transfer.bytes = bytes;
         self.counts.bytes_out.fetch_add(transfer.bytes.len() as u64, Ordering::Relaxed);
-        Ok(Reply::new(Bytes::from_owner(transfer).into()))
+        Ok(RelayHttpResponse::new(Bytes::from_owner(transfer).into()))
     }
 
     /// Returns a file that is visible to the caller, and whether `segment` is stored.
@@ -230,8 +243,8 @@ impl Files {
         &self,
         id: FileId,
         segment: u32,
-        may_know: impl Fn(&Name) -> bool,
-    ) -> Result<(Name, bool), Refusal> {
+        may_know: impl Fn(&StoredFileKey) -> bool,
+    ) -> Result<(StoredFileKey, bool), FileRouteError> {
         let index = self.index();
         let entry = index
             .get(id, wall())
@@ -239,27 +252,39 @@ impl Files {
         entry.map(|entry| (entry.name, entry.segments.contains(&segment))).ok_or(NOT_FOUND)
     }
 
-    fn begin_transfer(self: &Arc<Self>, by: Owner) -> Result<Transfer, Refusal> {
+    fn begin_transfer(
+        self: &Arc<Self>,
+        by: StoredFileOwner,
+    ) -> Result<SegmentTransfer, FileRouteError> {
         let demand = self.index().transfer_demand();
         self.warnings.note(demand, &self.log);
 
         let has_room = self.index().begin_transfer(by);
         has_room
-            .then(|| Transfer { files: Arc::clone(self), by, bytes: Bytes::new(), claimed: 0 })
+            .then(|| SegmentTransfer {
+                files: Arc::clone(self),
+                by,
+                bytes: Bytes::new(),
+                claimed: 0,
+            })
             .ok_or(BUSY)
     }
 }
 
 /// Tells a sender which limit refuses a reservation.
-fn refuse(Demand { cap, limit, used, .. }: Demand) -> Result<Reply, Refusal> {
+fn refuse(
+    FileLimitDemand { cap, limit, used, .. }: FileLimitDemand,
+) -> Result<RelayHttpResponse, FileRouteError> {
     let which = cap.as_str();
     let body = match cap {
-        Cap::Uploads => return Err(UPLOADS),
+        FileLimitKind::Uploads => return Err(UPLOADS),
         // Older daemons know only the code `total_quota`.
-        Cap::Team | Cap::Person => {
+        FileLimitKind::Team | FileLimitKind::Person => {
             json!({"error": "total_quota", "quota": which, "limit": limit, "used": used})
         }
-        Cap::Disk => json!({"error": which, "limit": limit.saturating_sub(used), "used": 0}),
+        FileLimitKind::Disk => {
+            json!({"error": which, "limit": limit.saturating_sub(used), "used": 0})
+        }
         _ => json!({"error": which, "limit": limit, "used": used}),
     };
     Ok(http::json(StatusCode::PAYLOAD_TOO_LARGE, body.to_string()))
@@ -274,13 +299,13 @@ async fn read_exactly(mut body: Incoming, length: usize) -> Option<Vec<u8>> {
     (bytes.len() == length).then_some(bytes)
 }
 
-impl AsRef<[u8]> for Transfer {
+impl AsRef<[u8]> for SegmentTransfer {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl Drop for Transfer {
+impl Drop for SegmentTransfer {
     fn drop(&mut self) {
         self.files.index().end_transfer(self.by, self.claimed);
     }

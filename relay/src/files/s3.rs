@@ -27,7 +27,7 @@ pub(super) fn open(bucket: &str) -> object_store::Result<AmazonS3> {
         .with_retry(retry)
         // Some stores, such as Google's, have no bulk delete.
         .with_disable_bulk_delete(true)
-        .with_http_connector(Egress::default())
+        .with_http_connector(S3HttpConnector::default())
         .build()
 }
 
@@ -38,22 +38,22 @@ fn setting(name: &str, value: &str) -> Option<(AmazonS3ConfigKey, String)> {
 }
 
 #[derive(Clone, Default)]
-struct Egress(TlsTrustStore);
+struct S3HttpConnector(TlsTrustStore);
 
-impl std::fmt::Debug for Egress {
+impl std::fmt::Debug for S3HttpConnector {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Egress")
     }
 }
 
-impl HttpConnector for Egress {
+impl HttpConnector for S3HttpConnector {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(self.clone()))
     }
 }
 
 #[async_trait::async_trait]
-impl HttpService for Egress {
+impl HttpService for S3HttpConnector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let failed = |why: HttpRequestError| {
             HttpError::new(

@@ -9,7 +9,7 @@ use messaging_core::file::DEFAULT_MAX_BYTES;
 use messaging_core::input;
 
 use crate::config::readers::at_least_1;
-use crate::config::{Place, Wrong};
+use crate::config::{RelayConfigError, RelayStorageLocation};
 
 const DEVICE_BYTES: u64 = 20 << 30;
 const TOTAL_BYTES: u64 = 200 << 30;
@@ -68,26 +68,28 @@ impl FileStore {
     /// Returns a relay's file store. Each shard gets its own prefix in shared storage, because a
     /// shard deletes files that it does not know to be complete, and would otherwise delete other
     /// shards' uploads.
-    pub(crate) fn of(given: Option<Self>, place: Place<'_>) -> Self {
+    pub(crate) fn of(given: Option<Self>, place: RelayStorageLocation<'_>) -> Self {
         match (given, place) {
-            (given, Place::Beside(db)) => given.unwrap_or_else(|| FileSettings::beside(db).store),
-            (Some(Self::Folder(folder)), Place::Shared(shard)) => {
+            (given, RelayStorageLocation::Beside(db)) => {
+                given.unwrap_or_else(|| FileSettings::beside(db).store)
+            }
+            (Some(Self::Folder(folder)), RelayStorageLocation::Shared(shard)) => {
                 Self::Folder(folder.join(shard.as_str()))
             }
-            (Some(Self::S3 { bucket, prefix }), Place::Shared(shard)) => {
+            (Some(Self::S3 { bucket, prefix }), RelayStorageLocation::Shared(shard)) => {
                 Self::S3 { bucket, prefix: format!("{prefix}/{}", shard.as_str()) }
             }
-            (None | Some(Self::Off), Place::Shared(_)) => Self::Off,
+            (None | Some(Self::Off), RelayStorageLocation::Shared(_)) => Self::Off,
         }
     }
 }
 
 impl FromStr for FileStore {
-    type Err = Wrong;
+    type Err = RelayConfigError;
 
-    fn from_str(text: &str) -> Result<Self, Wrong> {
-        const RULE: Wrong =
-            Wrong("give a folder, s3://BUCKET/PREFIX without credentials, or `off`");
+    fn from_str(text: &str) -> Result<Self, RelayConfigError> {
+        const RULE: RelayConfigError =
+            RelayConfigError("give a folder, s3://BUCKET/PREFIX without credentials, or `off`");
         let folder = |path: &str| Self::Folder(messaging_runtime::variables::path(path.into()));
         match (input::value(text), input::value(text).split_once("://")) {
             ("", _) => Err(RULE),
@@ -136,7 +138,7 @@ pub(crate) struct FileFlags {
 }
 
 impl FileFlags {
-    pub(crate) fn settings(self, place: Place<'_>) -> FileSettings {
+    pub(crate) fn settings(self, place: RelayStorageLocation<'_>) -> FileSettings {
         FileSettings {
             store: FileStore::of(self.files, place),
             max_bytes: self.max_file_bytes.min(messaging_core::file::MAX_BYTES),

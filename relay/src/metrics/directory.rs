@@ -6,36 +6,40 @@ use messaging_relay_engine::{
 };
 use messaging_runtime::clock;
 
-use super::text::{Kind, Text};
+use super::text::{MetricType, PrometheusTextBuilder};
 use super::{by_word, of, seconds};
 
-pub(super) fn directory(page: &mut Text, counts: &RelayEngineCounters, gauges: &DirectoryGauges) {
-    page.one("directory_epochs_total", Kind::Counter, "Total epochs created.", gauges.epochs);
+pub(super) fn directory(
+    page: &mut PrometheusTextBuilder,
+    counts: &RelayEngineCounters,
+    gauges: &DirectoryGauges,
+) {
+    page.one("directory_epochs_total", MetricType::Counter, "Total epochs created.", gauges.epochs);
     page.one(
         "directory_sth_age_seconds",
-        Kind::Gauge,
+        MetricType::Gauge,
         "How long ago the latest tree head was signed.",
         seconds(clock::wall().since(gauges.signed_at)),
     );
 
-    page.one("directory_persons", Kind::Gauge, "People in the directory.", gauges.persons);
+    page.one("directory_persons", MetricType::Gauge, "People in the directory.", gauges.persons);
     page.one(
         "directory_persons_refused_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Stored logs that did not verify.",
         gauges.refused,
     );
 
     page.each(
         "directory_log_appends_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Entries appended to device logs, by operation.",
         "op",
         by_word(["bind", "attest", "unbind"], &counts.log_appends),
     );
     page.each(
         "directory_erasures_total",
-        Kind::Counter,
+        MetricType::Counter,
         "People erased, by cause.",
         "by",
         [ErasureCause::Person, ErasureCause::Feed, ErasureCause::Dormant]
@@ -43,7 +47,7 @@ pub(super) fn directory(page: &mut Text, counts: &RelayEngineCounters, gauges: &
     );
     page.each(
         "directory_feed_polls_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Responses from the account service's deletion feed.",
         "outcome",
         [
@@ -57,7 +61,7 @@ pub(super) fn directory(page: &mut Text, counts: &RelayEngineCounters, gauges: &
     if let Some(at) = gauges.feed_read_at {
         page.one(
             "directory_feed_last_ok_timestamp_seconds",
-            Kind::Gauge,
+            MetricType::Gauge,
             "Unix time of the last read of the deletion feed; 0 if none since startup.",
             seconds(at.0),
         );
@@ -65,7 +69,7 @@ pub(super) fn directory(page: &mut Text, counts: &RelayEngineCounters, gauges: &
 
     page.each(
         "wake_presentations_total",
-        Kind::Counter,
+        MetricType::Counter,
         "Host wake-ups, by outcome.",
         "outcome",
         [
@@ -87,7 +91,7 @@ mod tests {
     #[test]
     fn a_feed_that_is_followed_says_when_it_last_spoke() {
         let page = |feed_read_at| {
-            let mut page = Text::default();
+            let mut page = PrometheusTextBuilder::default();
             let gauges = DirectoryGauges {
                 epochs: 1,
                 signed_at: Ms(0),

@@ -11,11 +11,11 @@ use tokio::time::{Instant, sleep_until};
 
 /// The delays since the start.
 #[derive(Debug, Default)]
-pub(crate) struct Lag(Mutex<Delays>);
+pub(crate) struct RuntimeLagMonitor(Mutex<LagHistogram>);
 
 /// A histogram of delays, with eight buckets per doubling.
 #[derive(Clone, Debug)]
-pub(crate) struct Delays {
+pub(crate) struct LagHistogram {
     counts: [u64; SIZES],
     count: u64,
     sum: Duration,
@@ -26,7 +26,7 @@ const PERIOD: Duration = Duration::from_millis(20);
 /// The number of buckets: eight per doubling, from 8 µs to more than an hour.
 const SIZES: usize = 8 * 30;
 
-impl Lag {
+impl RuntimeLagMonitor {
     /// Measures the delay of each tick, forever.
     pub(crate) async fn measure(&self) -> std::convert::Infallible {
         loop {
@@ -37,18 +37,18 @@ impl Lag {
     }
 
     /// Returns the delays so far.
-    pub(crate) fn delays(&self) -> Delays {
+    pub(crate) fn delays(&self) -> LagHistogram {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-impl Default for Delays {
+impl Default for LagHistogram {
     fn default() -> Self {
         Self { counts: [0; SIZES], count: 0, sum: Duration::ZERO, longest: Duration::ZERO }
     }
 }
 
-impl Delays {
+impl LagHistogram {
     fn add(&mut self, delay: Duration) {
         if let Some(count) = self.counts.get_mut(size(delay)) {
             *count += 1;
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn a_share_is_never_too_small_and_an_eighth_too_large_at_the_most() {
         for micros in [0, 1, 7, 8, 9, 100, 1_000, 65_535, 1 << 20, 3_600_000_000] {
-            let mut delays = Delays::default();
+            let mut delays = LagHistogram::default();
             let delay = Duration::from_micros(micros);
             delays.add(delay);
             delays.add(Duration::from_secs(4_000));
@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn shares_are_counted_from_the_shortest() {
-        let mut delays = Delays::default();
+        let mut delays = LagHistogram::default();
         assert_eq!(delays.percentile(99), Duration::ZERO);
         for ms in 1..=100 {
             delays.add(Duration::from_millis(ms));

@@ -18,13 +18,13 @@ use messaging_egress::SocketLimiter;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-use super::{Text, Watch};
-use crate::http::{Reply, empty};
+use super::{MetricsSources, PrometheusTextBuilder};
+use crate::http::{RelayHttpResponse, empty};
 
 /// The server for the metrics page.
-pub(crate) struct Listener<'a> {
+pub(crate) struct MetricsListener<'a> {
     listener: &'a TcpListener,
-    watch: Arc<Watch>,
+    watch: Arc<MetricsSources>,
 }
 
 /// The limit on concurrent sockets.
@@ -34,8 +34,8 @@ const STAY: Duration = Duration::from_secs(120);
 /// The timeout for a request's headers.
 const HEAD: Duration = Duration::from_secs(10);
 
-impl<'a> Listener<'a> {
-    pub(crate) fn new(listener: &'a TcpListener, watch: Watch) -> Self {
+impl<'a> MetricsListener<'a> {
+    pub(crate) fn new(listener: &'a TcpListener, watch: MetricsSources) -> Self {
         Self { listener, watch: Arc::new(watch) }
     }
 
@@ -61,7 +61,7 @@ impl<'a> Listener<'a> {
     }
 }
 
-async fn answer_all(stream: TcpStream, watch: Arc<Watch>) {
+async fn answer_all(stream: TcpStream, watch: Arc<MetricsSources>) {
     let service = service_fn(|request| {
         let watch = Arc::clone(&watch);
         async move { Ok::<_, Infallible>(answer(&request, &watch).await) }
@@ -74,7 +74,7 @@ async fn answer_all(stream: TcpStream, watch: Arc<Watch>) {
     let _ = requests.await;
 }
 
-async fn answer<B>(request: &Request<B>, watch: &Watch) -> Reply {
+async fn answer<B>(request: &Request<B>, watch: &MetricsSources) -> RelayHttpResponse {
     if !matches!(
         (request.method(), request.uri().path()),
         (&Method::GET | &Method::HEAD, "/metrics")
@@ -83,7 +83,7 @@ async fn answer<B>(request: &Request<B>, watch: &Watch) -> Reply {
     }
     let mut reply = Response::new(Full::new(Bytes::from(watch.page().await)));
     let headers = reply.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(Text::TYPE));
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(PrometheusTextBuilder::TYPE));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     reply
 }

@@ -8,11 +8,11 @@ use std::fmt::{Display, Write as _};
 
 /// A builder for a metrics page.
 #[derive(Debug, Default)]
-pub(crate) struct Text(String);
+pub(crate) struct PrometheusTextBuilder(String);
 
 /// The type of a metric family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum MetricType {
     /// A value that only increases, from 0 at process start.
     Counter,
     /// A value that can go up and down.
@@ -23,7 +23,7 @@ pub(crate) enum Kind {
     Summary,
 }
 
-impl Kind {
+impl MetricType {
     const fn name(self) -> &'static str {
         match self {
             Self::Counter => "counter",
@@ -34,12 +34,12 @@ impl Kind {
     }
 }
 
-impl Text {
+impl PrometheusTextBuilder {
     /// The content type of a page.
     pub(crate) const TYPE: &'static str = "text/plain; version=0.0.4; charset=utf-8";
 
     /// Begins a family. Its samples must be written next.
-    pub(crate) fn family(&mut self, name: &'static str, kind: Kind, help: &'static str) {
+    pub(crate) fn family(&mut self, name: &'static str, kind: MetricType, help: &'static str) {
         self.line(format_args!("# HELP {name} {help}"));
         self.line(format_args!("# TYPE {name} {}", kind.name()));
     }
@@ -48,7 +48,7 @@ impl Text {
     pub(crate) fn one(
         &mut self,
         name: &'static str,
-        kind: Kind,
+        kind: MetricType,
         help: &'static str,
         value: impl Display,
     ) {
@@ -60,7 +60,7 @@ impl Text {
     pub(crate) fn each<V: Display>(
         &mut self,
         name: &'static str,
-        kind: Kind,
+        kind: MetricType,
         help: &'static str,
         label: &'static str,
         samples: impl IntoIterator<Item = (&'static str, V)>,
@@ -104,10 +104,10 @@ mod tests {
 
     #[test]
     fn families_are_written_as_the_format_says() {
-        let mut text = Text::default();
-        text.one("a_seconds", Kind::Gauge, "An age.", 0.25);
-        text.each("b_total", Kind::Counter, "Things.", "t", [("x", 1), ("y", 0)]);
-        text.family("c", Kind::Gauge, "Two labels.");
+        let mut text = PrometheusTextBuilder::default();
+        text.one("a_seconds", MetricType::Gauge, "An age.", 0.25);
+        text.each("b_total", MetricType::Counter, "Things.", "t", [("x", 1), ("y", 0)]);
+        text.family("c", MetricType::Gauge, "Two labels.");
         text.sample("c", &[("p", "1"), ("q", "2")], 3);
         assert_eq!(
             text.finish(),

@@ -8,7 +8,7 @@ use std::num::NonZeroU16;
 
 /// A message from the peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Message {
+pub(crate) enum WebSocketMessage {
     /// A complete text message.
     Text(String),
     /// A ping, to be answered with the same bytes.
@@ -21,7 +21,7 @@ pub(crate) enum Message {
 
 /// An error after which nothing more can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub(crate) enum WebSocketDecodeError {
     /// A message over the limit.
     TooLarge,
     /// A binary message, text that is not UTF-8, or bytes that are not a valid client frame.
@@ -30,11 +30,11 @@ pub(crate) enum Fault {
 
 /// An incremental decoder for one connection's bytes.
 #[derive(Debug)]
-pub(crate) struct Decoder {
+pub(crate) struct WebSocketDecoder {
     /// The largest message, bytes.
     limit: usize,
     /// The frame being decoded: first its header, then its payload.
-    coming: Coming,
+    coming: FrameDecodeState,
     /// The text so far, when a message has begun.
     text: Option<Vec<u8>>,
     /// The partial payload of a control frame, which may arrive between the fragments of a message.
@@ -42,13 +42,13 @@ pub(crate) struct Decoder {
 }
 
 #[derive(Debug)]
-enum Coming {
+enum FrameDecodeState {
     Head { bytes: [u8; HEAD], have: usize },
-    Payload { frame: Frame, left: usize, mask: [u8; 4] },
+    Payload { frame: IncomingFrameKind, left: usize, mask: [u8; 4] },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Frame {
+enum IncomingFrameKind {
     /// A part of a text message, the last one when `last`.
     Text {
         last: bool,
@@ -65,7 +65,7 @@ const CONTROL: usize = 125;
 /// The most memory to reserve for a message before its bytes arrive.
 const MAX_RESERVE: usize = 16 * 1024;
 
-impl Decoder {
+impl WebSocketDecoder {
     /// Creates a decoder for messages of at most `limit` bytes.
     pub(crate) fn new(limit: usize) -> Self {
         Self { limit, coming: NOTHING, text: None, control: Vec::new() }
@@ -79,11 +79,14 @@ impl Decoder {
     /// Consumes bytes from `input` until a message is complete (`Some`) or the input is exhausted
     /// (`None`).
     ///
-    /// Errors: [`Fault`], after which the stream cannot be decoded.
-    pub(crate) fn decode(&mut self, input: &mut &[u8]) -> Result<Option<Message>, Fault> {
+    /// Errors: [`WebSocketDecodeError`], after which the stream cannot be decoded.
+    pub(crate) fn decode(
+        &mut self,
+        input: &mut &[u8],
+    ) -> Result<Option<WebSocketMessage>, WebSocketDecodeError> {
         loop {
             match &mut self.coming {
-                Coming::Head { bytes, have } => {
+                FrameDecodeState::Head { bytes, have } => {
                     let need = head_len(bytes, *have);
                     if *have < need {
                         let Some((first, rest)) = input.split_first() else { return Ok(None) };
@@ -97,12 +100,12 @@ impl Decoder {
                         self.begin(head)?;
                     }
                 }
-                Coming::Payload { frame, left, mask } => {
+                FrameDecodeState::Payload { frame, left, mask } => {
                     let frame = *frame;
                     let (now, rest) = input.split_at((*left).min(input.len()));
                     *input = rest;
                     let target = match frame {
-                        Frame::Text { .. } => self.text.get_or_insert_default(),
+                        IncomingFrameKind::Text { .. } => self.text.get_or_insert_default(),
                         _ => &mut self.control,
                     };
                     append_unmasked(target, now, mask);
@@ -120,21 +123,21 @@ impl Decoder {
     }
 
     /// Validates a complete header and starts the frame's payload.
-    fn begin(&mut self, head: [u8; HEAD]) -> Result<(), Fault> {
+    fn begin(&mut self, head: [u8; HEAD]) -> Result<(), WebSocketDecodeError> {
         let [first, second, ..] = head;
         let last = first & 0x80 != 0;
         let reserved = first & 0x70;
         let opcode = first & 0x0f;
         let frame = match (opcode, self.text.is_some()) {
-            (0, true) | (1, false) => Frame::Text { last },
-            (8, _) => Frame::Close,
-            (9, _) => Frame::Ping,
-            (10, _) => Frame::Pong,
-            _ => return Err(Fault::Garbage),
+            (0, true) | (1, false) => IncomingFrameKind::Text { last },
+            (8, _) => IncomingFrameKind::Close,
+            (9, _) => IncomingFrameKind::Ping,
+            (10, _) => IncomingFrameKind::Pong,
+            _ => return Err(WebSocketDecodeError::Garbage),
         };
         // No extension was negotiated, and clients must mask their frames.
         if reserved != 0 || second & MASKED == 0 {
-            return Err(Fault::Garbage);
+            return Err(WebSocketDecodeError::Garbage);
         }
         let (length, mask) = match (second & LENGTH, head) {
             (126, [_, _, a, b, m @ .., _, _, _, _, _, _]) => {
@@ -146,34 +149,39 @@ impl Decoder {
             (short, [_, _, m @ .., _, _, _, _, _, _, _, _]) => (u64::from(short), m),
         };
         let length = usize::try_from(length).unwrap_or(usize::MAX);
-        if let Frame::Text { .. } = frame {
+        if let IncomingFrameKind::Text { .. } = frame {
             let text = self.text.get_or_insert_default();
             if length > self.limit.saturating_sub(text.len()) {
-                return Err(Fault::TooLarge);
+                return Err(WebSocketDecodeError::TooLarge);
             }
             text.reserve(length.min(MAX_RESERVE));
         } else if !last || length > CONTROL {
-            return Err(Fault::Garbage);
+            return Err(WebSocketDecodeError::Garbage);
         }
-        self.coming = Coming::Payload { frame, left: length, mask };
+        self.coming = FrameDecodeState::Payload { frame, left: length, mask };
         Ok(())
     }
 
     /// Finishes a frame whose payload is complete. Returns `None` for a non-final fragment.
-    fn end(&mut self, frame: Frame) -> Result<Option<Message>, Fault> {
+    fn end(
+        &mut self,
+        frame: IncomingFrameKind,
+    ) -> Result<Option<WebSocketMessage>, WebSocketDecodeError> {
         Ok(match frame {
-            Frame::Text { last: false } => None,
-            Frame::Text { last: true } => {
+            IncomingFrameKind::Text { last: false } => None,
+            IncomingFrameKind::Text { last: true } => {
                 let text = String::from_utf8(self.text.take().unwrap_or_default());
-                Some(Message::Text(text.map_err(|_| Fault::Garbage)?))
+                Some(WebSocketMessage::Text(text.map_err(|_| WebSocketDecodeError::Garbage)?))
             }
-            Frame::Ping => Some(Message::Ping(std::mem::take(&mut self.control))),
-            Frame::Pong => {
+            IncomingFrameKind::Ping => {
+                Some(WebSocketMessage::Ping(std::mem::take(&mut self.control)))
+            }
+            IncomingFrameKind::Pong => {
                 self.control = Vec::new();
-                Some(Message::Pong)
+                Some(WebSocketMessage::Pong)
             }
-            Frame::Close => {
-                Some(Message::Close(answer_to_close(&std::mem::take(&mut self.control))))
+            IncomingFrameKind::Close => {
+                Some(WebSocketMessage::Close(answer_to_close(&std::mem::take(&mut self.control))))
             }
         })
     }
@@ -196,7 +204,7 @@ fn answer_to_close(payload: &[u8]) -> Option<NonZeroU16> {
     })
 }
 
-const NOTHING: Coming = Coming::Head { bytes: [0; HEAD], have: 0 };
+const NOTHING: FrameDecodeState = FrameDecodeState::Head { bytes: [0; HEAD], have: 0 };
 const MASKED: u8 = 0x80;
 const LENGTH: u8 = 0x7f;
 
@@ -266,8 +274,11 @@ mod tests {
     }
 
     /// Decodes messages until the input ends or a fault occurs.
-    fn read(limit: usize, pieces: &[&[u8]]) -> (Vec<Message>, Option<Fault>) {
-        let mut decoder = Decoder::new(limit);
+    fn read(
+        limit: usize,
+        pieces: &[&[u8]],
+    ) -> (Vec<WebSocketMessage>, Option<WebSocketDecodeError>) {
+        let mut decoder = WebSocketDecoder::new(limit);
         let mut messages = Vec::new();
         for piece in pieces {
             let mut input = *piece;
@@ -284,27 +295,27 @@ mod tests {
     }
 
     #[track_caller]
-    fn fault(bytes: &[u8], expected: Fault) {
+    fn fault(bytes: &[u8], expected: WebSocketDecodeError) {
         assert_eq!(read(100, &[bytes]), (vec![], Some(expected)));
     }
 
     #[test]
     fn the_limit_is_the_size_of_the_message_however_it_is_cut() {
         let text = |length: usize| client(0x81, &vec![b'x'; length]);
-        assert_eq!(read(100, &[&text(100)]).0, [Message::Text("x".repeat(100))]);
-        fault(&text(101), Fault::TooLarge);
+        assert_eq!(read(100, &[&text(100)]).0, [WebSocketMessage::Text("x".repeat(100))]);
+        fault(&text(101), WebSocketDecodeError::TooLarge);
         let parts =
             [client(0x01, &[b'x'; 60]), client(0x00, &[b'x'; 40]), client(0x80, b"")].concat();
-        assert_eq!(read(100, &[&parts]).0, [Message::Text("x".repeat(100))]);
+        assert_eq!(read(100, &[&parts]).0, [WebSocketMessage::Text("x".repeat(100))]);
         let parts = [client(0x01, &[b'x'; 60]), client(0x80, &[b'x'; 41])].concat();
-        fault(&parts, Fault::TooLarge);
+        fault(&parts, WebSocketDecodeError::TooLarge);
         // The header alone causes the fault, and no memory is reserved for bytes that have not
         // arrived.
         fault(
             &[0x81, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4],
-            Fault::TooLarge,
+            WebSocketDecodeError::TooLarge,
         );
-        let mut decoder = Decoder::new(1 << 20);
+        let mut decoder = WebSocketDecoder::new(1 << 20);
         let mut head: &[u8] = &[0x81, 0xff, 0, 0, 0, 0, 0, 0x10, 0, 0, 1, 2, 3, 4];
         assert_eq!(decoder.decode(&mut head), Ok(None));
         assert!(decoder.text.unwrap().capacity() <= MAX_RESERVE);
@@ -318,7 +329,11 @@ mod tests {
         let (messages, none) = read(100, &[&bytes]);
         assert_eq!(
             messages,
-            [Message::Ping(b"?".to_vec()), Message::Pong, Message::Text("ciao".into())]
+            [
+                WebSocketMessage::Ping(b"?".to_vec()),
+                WebSocketMessage::Pong,
+                WebSocketMessage::Text("ciao".into())
+            ]
         );
         assert_eq!(none, None);
     }
@@ -326,10 +341,10 @@ mod tests {
     #[test]
     fn a_close_has_a_code_or_none() {
         let close = |payload: &[u8]| read(100, &[&client(0x88, payload)]).0;
-        assert_eq!(close(b""), [Message::Close(None)]);
-        assert_eq!(close(&[0x03, 0xe8]), [Message::Close(NonZeroU16::new(1000))]);
-        assert_eq!(close(b"\x0f\xa1later"), [Message::Close(NonZeroU16::new(4001))]);
-        let answer = |code| [Message::Close(NonZeroU16::new(code))];
+        assert_eq!(close(b""), [WebSocketMessage::Close(None)]);
+        assert_eq!(close(&[0x03, 0xe8]), [WebSocketMessage::Close(NonZeroU16::new(1000))]);
+        assert_eq!(close(b"\x0f\xa1later"), [WebSocketMessage::Close(NonZeroU16::new(4001))]);
+        let answer = |code| [WebSocketMessage::Close(NonZeroU16::new(code))];
         for forbidden in [0_u16, 999, 1004, 1005, 1006, 1015, 1016, 2999, 5000, 65535] {
             assert_eq!(close(&forbidden.to_be_bytes()), answer(1002), "{forbidden}");
         }
@@ -339,23 +354,26 @@ mod tests {
 
     #[test]
     fn what_a_client_must_not_send_is_garbage() {
-        fault(&frame(0x81, None, b"unmasked"), Fault::Garbage);
-        fault(&client(0x82, b"binary"), Fault::Garbage);
-        fault(&client(0x80, b"goes on with nothing"), Fault::Garbage);
-        fault(&[client(0x01, b"begun"), client(0x81, b"and begun again")].concat(), Fault::Garbage);
-        fault(&client(0xc1, b"compressed"), Fault::Garbage);
-        fault(&client(0x83, b"reserved"), Fault::Garbage);
-        fault(&client(0x8b, b"reserved"), Fault::Garbage);
-        fault(&client(0x09, b"a ping in parts"), Fault::Garbage);
-        fault(&client(0x89, &[0; 126]), Fault::Garbage);
-        fault(&client(0x81, b"\xff\xfe"), Fault::Garbage);
-        fault(&client(0x81, b"\xed\xa0\x80"), Fault::Garbage);
+        fault(&frame(0x81, None, b"unmasked"), WebSocketDecodeError::Garbage);
+        fault(&client(0x82, b"binary"), WebSocketDecodeError::Garbage);
+        fault(&client(0x80, b"goes on with nothing"), WebSocketDecodeError::Garbage);
+        fault(
+            &[client(0x01, b"begun"), client(0x81, b"and begun again")].concat(),
+            WebSocketDecodeError::Garbage,
+        );
+        fault(&client(0xc1, b"compressed"), WebSocketDecodeError::Garbage);
+        fault(&client(0x83, b"reserved"), WebSocketDecodeError::Garbage);
+        fault(&client(0x8b, b"reserved"), WebSocketDecodeError::Garbage);
+        fault(&client(0x09, b"a ping in parts"), WebSocketDecodeError::Garbage);
+        fault(&client(0x89, &[0; 126]), WebSocketDecodeError::Garbage);
+        fault(&client(0x81, b"\xff\xfe"), WebSocketDecodeError::Garbage);
+        fault(&client(0x81, b"\xed\xa0\x80"), WebSocketDecodeError::Garbage);
     }
 
     /// A mock socket that returns fixed bytes and discards writes.
-    struct Held(Cursor<Vec<u8>>);
+    struct DecoderTestSocket(Cursor<Vec<u8>>);
 
-    impl Read for Held {
+    impl Read for DecoderTestSocket {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
             match self.0.read(buffer) {
                 Ok(0) => Err(io::ErrorKind::WouldBlock.into()),
@@ -364,7 +382,7 @@ mod tests {
         }
     }
 
-    impl Write for Held {
+    impl Write for DecoderTestSocket {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             Ok(bytes.len())
         }
@@ -374,29 +392,37 @@ mod tests {
     }
 
     /// Decodes the same bytes with another implementation, up to the first close frame or fault.
-    fn oracle(limit: usize, bytes: Vec<u8>) -> (Vec<Message>, Option<Fault>) {
+    fn oracle(
+        limit: usize,
+        bytes: Vec<u8>,
+    ) -> (Vec<WebSocketMessage>, Option<WebSocketDecodeError>) {
         let config =
             WebSocketConfig::default().max_frame_size(Some(limit)).max_message_size(Some(limit));
-        let mut socket =
-            WebSocket::from_raw_socket(Held(Cursor::new(bytes)), Role::Server, Some(config));
+        let mut socket = WebSocket::from_raw_socket(
+            DecoderTestSocket(Cursor::new(bytes)),
+            Role::Server,
+            Some(config),
+        );
         let mut messages = Vec::new();
         loop {
             match socket.read() {
                 Ok(tungstenite::Message::Text(text)) => {
-                    messages.push(Message::Text(text.as_str().into()))
+                    messages.push(WebSocketMessage::Text(text.as_str().into()))
                 }
-                Ok(tungstenite::Message::Ping(data)) => messages.push(Message::Ping(data.to_vec())),
-                Ok(tungstenite::Message::Pong(_)) => messages.push(Message::Pong),
+                Ok(tungstenite::Message::Ping(data)) => {
+                    messages.push(WebSocketMessage::Ping(data.to_vec()))
+                }
+                Ok(tungstenite::Message::Pong(_)) => messages.push(WebSocketMessage::Pong),
                 Ok(tungstenite::Message::Close(frame)) => {
-                    messages.push(Message::Close(
+                    messages.push(WebSocketMessage::Close(
                         frame.and_then(|frame| NonZeroU16::new(frame.code.into())),
                     ));
                     return (messages, None);
                 }
-                Ok(_) => return (messages, Some(Fault::Garbage)),
-                Err(Error::Capacity(_)) => return (messages, Some(Fault::TooLarge)),
+                Ok(_) => return (messages, Some(WebSocketDecodeError::Garbage)),
+                Err(Error::Capacity(_)) => return (messages, Some(WebSocketDecodeError::TooLarge)),
                 Err(Error::Io(_)) => return (messages, None),
-                Err(_) => return (messages, Some(Fault::Garbage)),
+                Err(_) => return (messages, Some(WebSocketDecodeError::Garbage)),
             }
         }
     }
@@ -439,7 +465,7 @@ mod tests {
             at.sort_unstable();
             let pieces: Vec<&[u8]> = at.windows(2).map(|pair| &bytes[pair[0]..pair[1]]).collect();
             let (mut messages, mut fault) = read(300, &pieces);
-            if let Some(end) = messages.iter().position(|message| matches!(message, Message::Close(_))) {
+            if let Some(end) = messages.iter().position(|message| matches!(message, WebSocketMessage::Close(_))) {
                 messages.truncate(end + 1);
                 fault = None;
             }

@@ -10,15 +10,15 @@ use std::sync::Arc;
 
 /// The queue of one connection's outgoing frames.
 #[derive(Debug, Default)]
-pub(crate) struct Encoder {
-    frames: VecDeque<Frame>,
+pub(crate) struct WebSocketEncoder {
+    frames: VecDeque<OutgoingWebSocketFrame>,
     /// The number of bytes of the first frame that are already written.
     out: usize,
     closed: bool,
 }
 
 #[derive(Debug)]
-enum Frame {
+enum OutgoingWebSocketFrame {
     Text(Arc<str>),
     Control { opcode: u8, payload: Vec<u8> },
 }
@@ -33,15 +33,16 @@ const CLOSE: u8 = 8;
 const PING: u8 = 9;
 const PONG: u8 = 10;
 
-impl Encoder {
+impl WebSocketEncoder {
     /// Queues a text message.
     pub(crate) fn text(&mut self, text: Arc<str>) {
-        self.frames.push_back(Frame::Text(text));
+        self.frames.push_back(OutgoingWebSocketFrame::Text(text));
     }
 
     /// Queues a ping.
     pub(crate) fn ping(&mut self) {
-        self.frames.push_back(Frame::Control { opcode: PING, payload: Vec::new() });
+        self.frames
+            .push_back(OutgoingWebSocketFrame::Control { opcode: PING, payload: Vec::new() });
     }
 
     /// Queues a pong ahead of the waiting texts. Only the latest ping needs an answer.
@@ -49,19 +50,21 @@ impl Encoder {
         // A partly written frame cannot be changed or interrupted.
         let begun = usize::from(self.out > 0);
         let unsent = self.frames.iter_mut().skip(begun).find_map(|frame| match frame {
-            Frame::Control { opcode: PONG, payload } => Some(payload),
+            OutgoingWebSocketFrame::Control { opcode: PONG, payload } => Some(payload),
             _ => None,
         });
         match unsent {
             Some(old) => *old = payload,
-            None => self.frames.insert(begun, Frame::Control { opcode: PONG, payload }),
+            None => {
+                self.frames.insert(begun, OutgoingWebSocketFrame::Control { opcode: PONG, payload })
+            }
         }
     }
 
     /// Queues a close frame with an optional code.
     pub(crate) fn close(&mut self, code: Option<u16>) {
         let payload = code.map_or_else(Vec::new, |code| code.to_be_bytes().to_vec());
-        self.frames.push_back(Frame::Control { opcode: CLOSE, payload });
+        self.frames.push_back(OutgoingWebSocketFrame::Control { opcode: CLOSE, payload });
         self.closed = true;
     }
 
@@ -107,7 +110,7 @@ impl Encoder {
         &self,
         write: &mut impl FnMut(&[IoSlice<'_>]) -> io::Result<usize>,
     ) -> io::Result<usize> {
-        let mut heads = [Head::default(); BATCH];
+        let mut heads = [WebSocketFrameHeader::default(); BATCH];
         for (head, frame) in heads.iter_mut().zip(&self.frames) {
             *head = frame.head();
         }
@@ -134,7 +137,7 @@ impl Encoder {
             if self.out < length {
                 break;
             }
-            if let Frame::Text(text) = first {
+            if let OutgoingWebSocketFrame::Text(text) = first {
                 done += text.len();
             }
             self.out -= length;
@@ -144,7 +147,7 @@ impl Encoder {
     }
 }
 
-impl Frame {
+impl OutgoingWebSocketFrame {
     fn payload(&self) -> &[u8] {
         match self {
             Self::Text(text) => text.as_bytes(),
@@ -152,23 +155,23 @@ impl Frame {
         }
     }
 
-    fn head(&self) -> Head {
+    fn head(&self) -> WebSocketFrameHeader {
         let opcode = match self {
             Self::Text(_) => TEXT,
             Self::Control { opcode, .. } => *opcode,
         };
-        Head::new(opcode, self.payload().len())
+        WebSocketFrameHeader::new(opcode, self.payload().len())
     }
 }
 
 /// A frame header of two, four or ten bytes. A server does not mask.
 #[derive(Clone, Copy, Debug, Default)]
-struct Head {
+struct WebSocketFrameHeader {
     bytes: [u8; 10],
     len: usize,
 }
 
-impl Head {
+impl WebSocketFrameHeader {
     fn new(opcode: u8, length: usize) -> Self {
         const LAST: u8 = 0x80;
         let mut bytes = [0; 10];
@@ -206,7 +209,7 @@ mod tests {
     use tokio_tungstenite::tungstenite::protocol::{Role, WebSocket};
 
     /// Writes to a mock socket that accepts `sizes` bytes at a time, and blocks in between.
-    fn written(encoder: &mut Encoder, sizes: &[usize]) -> (Vec<u8>, usize) {
+    fn written(encoder: &mut WebSocketEncoder, sizes: &[usize]) -> (Vec<u8>, usize) {
         let mut bytes = Vec::new();
         let mut done = 0;
         let mut sizes = sizes.iter().copied().cycle();
@@ -229,15 +232,15 @@ mod tests {
         (bytes, done)
     }
 
-    struct Held(Cursor<Vec<u8>>);
+    struct EncoderTestSocket(Cursor<Vec<u8>>);
 
-    impl Read for Held {
+    impl Read for EncoderTestSocket {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
             self.0.read(buffer)
         }
     }
 
-    impl Write for Held {
+    impl Write for EncoderTestSocket {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             Ok(bytes.len())
         }
@@ -248,7 +251,8 @@ mod tests {
 
     /// Decodes the bytes with another implementation's client.
     fn oracle(bytes: Vec<u8>) -> Vec<Message> {
-        let mut socket = WebSocket::from_raw_socket(Held(Cursor::new(bytes)), Role::Client, None);
+        let mut socket =
+            WebSocket::from_raw_socket(EncoderTestSocket(Cursor::new(bytes)), Role::Client, None);
         std::iter::from_fn(|| socket.read().ok()).collect()
     }
 
@@ -261,13 +265,13 @@ mod tests {
             (65_535, &[0x81, 126, 0xff, 0xff]),
             (65_536, &[0x81, 127, 0, 0, 0, 0, 0, 1, 0, 0]),
         ] {
-            assert_eq!(Head::new(TEXT, length).bytes(), expected);
+            assert_eq!(WebSocketFrameHeader::new(TEXT, length).bytes(), expected);
         }
     }
 
     #[test]
     fn a_pong_goes_before_what_waits_but_never_into_what_has_begun() {
-        let mut encoder = Encoder::default();
+        let mut encoder = WebSocketEncoder::default();
         encoder.text("first".into());
         encoder.text("second".into());
         let mut once = true;
@@ -293,7 +297,7 @@ mod tests {
 
     #[test]
     fn a_socket_that_takes_nothing_is_an_error() {
-        let mut encoder = Encoder::default();
+        let mut encoder = WebSocketEncoder::default();
         encoder.ping();
         assert_eq!(encoder.write(|_| Ok(0)).unwrap_err().kind(), ErrorKind::WriteZero);
     }
@@ -312,7 +316,7 @@ mod tests {
             mut sizes in prop::collection::vec(prop_oneof![Just(0_usize), 1_usize..300, 1_usize..100_000], 0..10),
         ) {
             sizes.push(7_000);
-            let mut encoder = Encoder::default();
+            let mut encoder = WebSocketEncoder::default();
             for text in &texts {
                 encoder.text(text.as_str().into());
             }

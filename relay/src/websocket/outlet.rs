@@ -5,8 +5,8 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::Stream;
-use super::encode::Encoder;
+use super::SharedSocket;
+use super::encode::WebSocketEncoder;
 
 /// The maximum number of text messages moved into the encoder for one write. The rest stay in the
 /// connection's outgoing queue, where they can still be discarded immediately.
@@ -14,37 +14,37 @@ const TEXTS_AT_ONCE: usize = 16;
 
 /// The sending side of a WebSocket.
 #[derive(Debug)]
-pub(crate) struct Outlet {
-    pub(super) stream: Stream,
-    encoder: Mutex<Encoder>,
+pub(crate) struct WebSocketSender {
+    pub(super) stream: SharedSocket,
+    encoder: Mutex<WebSocketEncoder>,
 }
 
 /// Holds the socket's write lock. Messages are dequeued only under this lock, so they are sent in
 /// order whichever thread writes.
-pub(crate) struct Writer<'a> {
-    stream: &'a Stream,
-    pub(super) encoder: MutexGuard<'a, Encoder>,
+pub(crate) struct WebSocketWriteGuard<'a> {
+    stream: &'a SharedSocket,
+    pub(super) encoder: MutexGuard<'a, WebSocketEncoder>,
 }
 
-impl Outlet {
-    pub(super) fn new(stream: Stream) -> Self {
+impl WebSocketSender {
+    pub(super) fn new(stream: SharedSocket) -> Self {
         Self { stream, encoder: Mutex::default() }
     }
 
     /// Takes the write lock, waiting for any other writer.
-    pub(crate) fn writer(&self) -> Writer<'_> {
+    pub(crate) fn writer(&self) -> WebSocketWriteGuard<'_> {
         // Poisoning can be ignored, because a panic ends the process.
         let encoder = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
-        Writer { stream: &self.stream, encoder }
+        WebSocketWriteGuard { stream: &self.stream, encoder }
     }
 
     /// Takes the write lock, or returns `None` if another thread holds it.
-    pub(crate) fn writer_if_free(&self) -> Option<Writer<'_>> {
-        Some(Writer { stream: &self.stream, encoder: self.encoder.try_lock().ok()? })
+    pub(crate) fn writer_if_free(&self) -> Option<WebSocketWriteGuard<'_>> {
+        Some(WebSocketWriteGuard { stream: &self.stream, encoder: self.encoder.try_lock().ok()? })
     }
 }
 
-impl Writer<'_> {
+impl WebSocketWriteGuard<'_> {
     /// Writes the queued frames, then text messages from `next`, until none is left or the socket
     /// would block. Returns `true` if no bytes remain buffered. Calls `wrote` with the total size
     /// in bytes of the messages that each write completed. Does not call `next` once a close frame

@@ -16,19 +16,19 @@ const READS: usize = 8;
 
 /// A socket with an optional TLS session.
 #[derive(Debug)]
-pub(crate) struct Stream {
+pub(crate) struct SharedSocket {
     /// For readiness and shutdown. Data goes through the methods.
     pub(super) tcp: TcpStream,
     tls: Option<Box<Mutex<ServerConnection>>>,
 }
 
-impl From<TcpStream> for Stream {
+impl From<TcpStream> for SharedSocket {
     fn from(tcp: TcpStream) -> Self {
         Self { tcp, tls: None }
     }
 }
 
-impl From<TlsStream<TcpStream>> for Stream {
+impl From<TlsStream<TcpStream>> for SharedSocket {
     fn from(stream: TlsStream<TcpStream>) -> Self {
         let (tcp, mut session) = stream.into_inner();
         session.set_buffer_limit(Some(RECORD));
@@ -36,7 +36,7 @@ impl From<TlsStream<TcpStream>> for Stream {
     }
 }
 
-impl Stream {
+impl SharedSocket {
     /// Appends received bytes to `buffer`; 0 at the end of the stream.
     ///
     /// Errors: `WouldBlock` when nothing is left to read, `Interrupted` when the caller should try again.
@@ -54,13 +54,13 @@ impl Stream {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Err(error) => return Err(error),
             }
-            session.read_tls(&mut Nonblocking(&self.tcp))?;
+            session.read_tls(&mut NonblockingTcpAdapter(&self.tcp))?;
             session.process_new_packets().map_err(io::Error::other)?;
         }
         Err(ErrorKind::Interrupted.into())
     }
 
-    /// Writes some of the bytes. With TLS they may stay buffered until [`Stream::flush`] returns
+    /// Writes some of the bytes. With TLS they may stay buffered until [`SharedSocket::flush`] returns
     /// true.
     pub(super) fn try_write(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
         let Some(mut session) = self.session() else { return self.tcp.try_write_vectored(slices) };
@@ -89,7 +89,7 @@ impl Stream {
 
     fn send(&self, session: &mut ServerConnection) -> io::Result<bool> {
         while session.wants_write() {
-            match session.write_tls(&mut Nonblocking(&self.tcp)) {
+            match session.write_tls(&mut NonblockingTcpAdapter(&self.tcp)) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(_) => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(false),
@@ -105,15 +105,15 @@ impl Stream {
 }
 
 /// An adapter that lets rustls read and write the socket.
-struct Nonblocking<'a>(&'a TcpStream);
+struct NonblockingTcpAdapter<'a>(&'a TcpStream);
 
-impl Read for Nonblocking<'_> {
+impl Read for NonblockingTcpAdapter<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.try_read(buffer)
     }
 }
 
-impl Write for Nonblocking<'_> {
+impl Write for NonblockingTcpAdapter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.try_write(bytes)
     }

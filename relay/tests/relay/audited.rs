@@ -13,8 +13,8 @@ use messaging_wire::directory::{DirAsk, DirReply, SthAsk};
 use messaging_wire::{ClientFrame, RelayFrame};
 use serde_json::Value;
 
-use crate::directory::{DevDirectory, ask, bind, done, hear};
-use crate::harness::{Client, get, now};
+use crate::directory::{DevDirectoryProcess, ask, bind, done, hear};
+use crate::harness::{WebSocketTestClient, get, now};
 
 /// Runs the auditor with these arguments.
 fn audit(folder: &Path, words: &[&str]) -> ExitCode {
@@ -29,7 +29,7 @@ fn audit(folder: &Path, words: &[&str]) -> ExitCode {
 
 #[tokio::test]
 async fn an_auditor_follows_a_directory_from_its_first_epoch_on() {
-    let directory = DevDirectory::start();
+    let directory = DevDirectoryProcess::start();
     let url = format!("ws://{}/v1/connect", directory.relay);
     let (_, _, about) = get(directory.relay, "/.well-known/messaging.json").await;
     let about: Value = serde_json::from_str(&about).unwrap();
@@ -52,7 +52,7 @@ async fn an_auditor_follows_a_directory_from_its_first_epoch_on() {
     let realm = realm.parse().unwrap();
     let act = (&bind("desk"), device.machine(), Authority::Jelly { token });
     let entry = sign_log_entry(&realm, &person, None, act, now(), &device.signing).unwrap();
-    let mut client = Client::try_dial(directory.relay).await.unwrap();
+    let mut client = WebSocketTestClient::try_dial(directory.relay).await.unwrap();
     let RelayFrame::Challenge(challenge) = client.next().await else { panic!("a challenge") };
     let DirReply::SthIs(first) = ask(&mut client, DirAsk::Sth(SthAsk::default())).await else {
         panic!("a head")
@@ -74,7 +74,7 @@ async fn an_auditor_follows_a_directory_from_its_first_epoch_on() {
     assert_eq!(audit(folder, &["compare", mine, theirs]), ExitCode::SUCCESS);
 
     // Another directory on the same host must not be accepted as a continuation of this one.
-    let other = DevDirectory::start();
+    let other = DevDirectoryProcess::start();
     let url = format!("ws://{}/v1/connect", other.relay);
     let words = ["follow", &url, "--once", "--file", mine];
     assert_eq!(audit(folder, &words), ExitCode::FAILURE);

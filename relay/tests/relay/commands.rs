@@ -11,7 +11,9 @@ use messaging_wire::{ClientFrame, RecvAck, RelayFrame};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::harness::{Client, Machine, Team, TestRelay, soon, two_members};
+use crate::harness::{
+    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, soon, two_members,
+};
 use crate::program::program;
 
 fn run(args: &[&str]) -> Output {
@@ -138,7 +140,7 @@ async fn a_copy_is_made_while_the_relay_runs_and_serves_again() {
     assert!(matches!(admin.next().await, RelayFrame::Ack(acked) if acked == later));
 
     let restored = TestRelay::on(folder, |_| {}).await;
-    let mut link = Client::login(&restored, &team.id, &bob.identity).await;
+    let mut link = WebSocketTestClient::login(&restored, &team.id, &bob.identity).await;
     match link.next().await {
         RelayFrame::Deliver(deliver) => assert_eq!(deliver.env["id"], id.to_string()),
         other => panic!("{other:?}"),
@@ -159,18 +161,18 @@ async fn a_relay_from_an_older_copy_repeats_mail_and_lacks_what_came_later() {
     assert!(matches!(link.next().await, RelayFrame::Deliver(_)));
     link.send(&ClientFrame::RecvAck(RecvAck { id, from: Some(team.admin.id()) })).await;
     link.settle().await;
-    let carol = Machine::new("carol", "tower");
+    let carol = RelayTestDevice::new("carol", "tower");
     team.add(&mut admin, &carol).await;
-    let later = Team::found(&relay).await;
+    let later = RelayTestTeam::found(&relay).await;
 
     let restored = TestRelay::on(folder, |_| {}).await;
     // The recipient already has this envelope, and recognizes the duplicate by its id.
-    let mut link = Client::login(&restored, &team.id, &bob.identity).await;
+    let mut link = WebSocketTestClient::login(&restored, &team.id, &bob.identity).await;
     assert!(
         matches!(link.next().await, RelayFrame::Deliver(again) if again.env["id"] == id.to_string())
     );
     // Members have seen a roster entry that the restored relay lacks.
-    let mut admin = Client::login(&restored, &team.id, &team.admin.identity).await;
+    let mut admin = WebSocketTestClient::login(&restored, &team.id, &team.admin.identity).await;
     let (_, env) = team.mail(&team.admin, &bob, "of a later head");
     admin.send(&ClientFrame::Send(env)).await;
     loop {
@@ -181,7 +183,7 @@ async fn a_relay_from_an_older_copy_repeats_mail_and_lacks_what_came_later() {
         }
     }
     for (team, identity) in [(&team.id, &carol.identity), (&later.id, &later.admin.identity)] {
-        let (mut client, challenge) = Client::dial(&restored).await;
+        let (mut client, challenge) = WebSocketTestClient::dial(&restored).await;
         client.hello(&challenge, team, identity).await;
         assert_eq!(client.refused().await, (Code::NotMember, Some(4001)));
     }

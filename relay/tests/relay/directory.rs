@@ -18,14 +18,17 @@ use messaging_core::keys::{Identity, SigningKey};
 use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Now};
 use messaging_dev_issuer::{DevIssuer, IssuerResponseBody, IssuerServiceRequest};
-use messaging_relay::{Config, DirectorySettings, DirectoryStartError, KeyFile, Relay, StartError};
+use messaging_relay::{
+    DirectorySettings, DirectoryStartError, KeyFile, RelayServer, RelayServerConfig,
+    RelayStartError,
+};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::directory::{DirAsk, DirReply, DirRequest, Done, Lookup, PersonsAt, SthAsk};
 use messaging_wire::{ClientFrame, RelayFrame};
 use serde_json::{Value, json};
 
-use crate::harness::{Client, TestRelay, get, http, now};
+use crate::harness::{TestRelay, WebSocketTestClient, get, http, now};
 use crate::program::program;
 
 const RESOURCE: &str = "https://messaging.example";
@@ -46,14 +49,14 @@ pub(crate) fn settings(issuer: &DevIssuer, folder: &Path) -> DirectorySettings {
 }
 
 /// A directory and its issuer.
-struct Directory {
+struct DirectoryServerFixture {
     issuer: DevIssuer,
     relay: TestRelay,
     realm: DirectoryRealm,
     epoch_key: MachineId,
 }
 
-impl Directory {
+impl DirectoryServerFixture {
     async fn start() -> Self {
         let issuer = DevIssuer::start(RESOURCE).await.unwrap();
         let known = json!({"keys": [{
@@ -111,7 +114,7 @@ impl Directory {
 
 /// Builds a device's next entry in its person's log, with a token from the account service.
 fn entry(
-    directory: &Directory,
+    directory: &DirectoryServerFixture,
     account: &str,
     log: &DeviceLog,
     (op, about): (&LogOp, &MachineId),
@@ -131,11 +134,15 @@ pub(crate) fn bind(label: &str) -> LogOp {
 }
 
 /// Sends a request and returns its reply, skipping pushes.
-pub(crate) async fn ask(client: &mut Client, what: DirAsk) -> DirReply {
+pub(crate) async fn ask(client: &mut WebSocketTestClient, what: DirAsk) -> DirReply {
     ask_between_pushes(client, what, &mut false).await
 }
 
-async fn ask_between_pushes(client: &mut Client, ask: DirAsk, changed: &mut bool) -> DirReply {
+async fn ask_between_pushes(
+    client: &mut WebSocketTestClient,
+    ask: DirAsk,
+    changed: &mut bool,
+) -> DirReply {
     let req = Req::parse("r").unwrap();
     client.send(&ClientFrame::Directory(Box::new(DirRequest { req, ask }))).await;
     loop {
@@ -149,7 +156,7 @@ async fn ask_between_pushes(client: &mut Client, ask: DirAsk, changed: &mut bool
     }
 }
 
-pub(crate) async fn done(client: &mut Client, what: DirAsk) -> Done {
+pub(crate) async fn done(client: &mut WebSocketTestClient, what: DirAsk) -> Done {
     match ask(client, what).await {
         DirReply::Ok(done) => done,
         other => panic!("{other:?}"),
@@ -158,13 +165,13 @@ pub(crate) async fn done(client: &mut Client, what: DirAsk) -> Done {
 
 /// Binds a device before `hello`, then connects as it.
 async fn admit(
-    directory: &Directory,
+    directory: &DirectoryServerFixture,
     account: &str,
     log: &mut DeviceLog,
     device: &Identity,
-) -> Client {
+) -> WebSocketTestClient {
     let entry = entry(directory, account, log, (&bind("desk"), device.machine()), device);
-    let (mut client, challenge) = Client::dial(&directory.relay).await;
+    let (mut client, challenge) = WebSocketTestClient::dial(&directory.relay).await;
     let done = done(&mut client, DirAsk::Bind(entry.to_value().unwrap())).await;
     assert_eq!((done.person.as_ref(), done.seq), (Some(log.person()), Some(entry.seq().0)));
     let Authority::Jelly { token } = entry.authority() else { panic!("a token") };
@@ -181,7 +188,7 @@ async fn admit(
 }
 
 /// The saved responses about one person.
-pub(crate) struct Heard {
+pub(crate) struct SavedLookupResponses {
     first: TreeHead,
     sth: TreeHead,
     head: EpochProof,
@@ -191,11 +198,11 @@ pub(crate) struct Heard {
 
 /// Repeats the lookup after each push, until the person's value satisfies `is_there`.
 pub(crate) async fn hear(
-    client: &mut Client,
+    client: &mut WebSocketTestClient,
     person: &HostedPerson,
     first: &TreeHead,
     is_there: impl Fn(&Value) -> bool,
-) -> Heard {
+) -> SavedLookupResponses {
     loop {
         let asked = SthAsk { from: Some(first.size.get()), ..SthAsk::default() };
         let DirReply::SthIs(is) = ask(client, DirAsk::Sth(asked)).await else { panic!("a head") };
@@ -214,7 +221,13 @@ pub(crate) async fn hear(
             let sth = is.sth;
             let head = is.head;
             let consistency = is.consistency;
-            return Heard { first: first.clone(), sth, head, consistency, view: view.clone() };
+            return SavedLookupResponses {
+                first: first.clone(),
+                sth,
+                head,
+                consistency,
+                view: view.clone(),
+            };
         }
         while !changed {
             match client.next().await {
@@ -227,14 +240,14 @@ pub(crate) async fn hear(
 
 #[tokio::test]
 async fn two_devices_are_bound_proven_offline_and_erased() {
-    let directory = Directory::start().await;
+    let directory = DirectoryServerFixture::start().await;
     let person = directory.person("alice");
     let mut log = DeviceLog::new(directory.realm.realm, person.clone());
     let desk = Identity::generate(&mut SystemRandom);
     let phone = Identity::generate(&mut SystemRandom);
 
     // The first tree head exists before any person does.
-    let (mut reader, _) = Client::dial(&directory.relay).await;
+    let (mut reader, _) = WebSocketTestClient::dial(&directory.relay).await;
     let DirReply::SthIs(first) = ask(&mut reader, DirAsk::Sth(SthAsk::default())).await else {
         panic!("a head")
     };
@@ -282,7 +295,7 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
     let heads: DirAsk =
         DirAsk::Heads(serde_json::from_value(json!({"persons": [person]})).unwrap());
     // Reconnect, because a connection without a `hello` times out while the epochs are made.
-    let (mut reader, _) = Client::dial(&directory.relay).await;
+    let (mut reader, _) = WebSocketTestClient::dial(&directory.relay).await;
     let DirReply::HeadsAre(gone) = ask(&mut reader, heads).await else { panic!("heads") };
     assert_eq!(gone.persons[0]["tombstone"], json!(true));
 
@@ -293,10 +306,10 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
     assert!(page.get("relay_frames_out_total{t=\"dir.ok\"}") >= 4.0);
 
     // The saved proofs still verify after the issuer and the relay have stopped.
-    let Directory { issuer, relay, .. } = directory;
+    let DirectoryServerFixture { issuer, relay, .. } = directory;
     drop((issuer, reader));
     relay.ask_to_stop().ended().await;
-    let Heard { first, sth, head, consistency, view } = heard;
+    let SavedLookupResponses { first, sth, head, consistency, view } = heard;
     adopt_tree_head(&realm.realm, &pinned, Some(&first), &sth, consistency.as_ref(), &[]).unwrap();
     let mut kept = KeptHeads::new();
     kept.keep(&first);
@@ -313,7 +326,7 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
 
 #[tokio::test]
 async fn an_issuer_that_is_down_is_no_verdict_on_a_token() {
-    let directory = Directory::start().await;
+    let directory = DirectoryServerFixture::start().await;
     let device = Identity::generate(&mut SystemRandom);
     let person = directory.person("alice");
     let log = DeviceLog::new(directory.realm.realm, person);
@@ -324,7 +337,7 @@ async fn an_issuer_that_is_down_is_no_verdict_on_a_token() {
     });
     let act = bind("desk");
     let entry = entry(&directory, "alice", &log, (&act, device.machine()), &device);
-    let (mut client, _) = Client::dial(&directory.relay).await;
+    let (mut client, _) = WebSocketTestClient::dial(&directory.relay).await;
     let req = Req::parse("r").unwrap();
     let bind = DirAsk::Bind(entry.to_value().unwrap());
     client.send(&ClientFrame::Directory(Box::new(DirRequest { req, ask: bind }))).await;
@@ -336,20 +349,20 @@ async fn an_issuer_that_is_down_is_no_verdict_on_a_token() {
 
 #[tokio::test]
 async fn a_database_behind_its_witness_does_not_start() {
-    let Directory { issuer, relay, .. } = Directory::start().await;
+    let DirectoryServerFixture { issuer, relay, .. } = DirectoryServerFixture::start().await;
     let id = relay.id.clone();
     let (folder, _) = relay.ask_to_stop().ended().await;
     let start = async |db: &str| {
-        let mut config = Config::loopback(folder.path().join(db));
+        let mut config = RelayServerConfig::loopback(folder.path().join(db));
         // The realm's id is derived from the origin, so another origin would be another directory.
         config.relay_id = Some(id.parse().unwrap());
         config.directory = Some(settings(&issuer, folder.path()));
-        Relay::start(config, JsonLogger::to(LogSeverity::Error, std::io::sink())).await
+        RelayServer::start(config, JsonLogger::to(LogSeverity::Error, std::io::sink())).await
     };
     let again = start("relay.db").await.unwrap();
     again.serve(async {}).await.unwrap();
     match start("new.db").await {
-        Err(StartError::Directory(DirectoryStartError::BehindWitness {
+        Err(RelayStartError::Directory(DirectoryStartError::BehindWitness {
             held: 0,
             witnessed,
             ..
@@ -361,14 +374,14 @@ async fn a_database_behind_its_witness_does_not_start() {
 }
 
 /// A `dev-directory` process on free ports. The test must stop it.
-pub(crate) struct DevDirectory {
+pub(crate) struct DevDirectoryProcess {
     child: Child,
     pub(crate) relay: SocketAddr,
     issuer: SocketAddr,
     pub(crate) issuer_url: String,
 }
 
-impl DevDirectory {
+impl DevDirectoryProcess {
     pub(crate) fn start() -> Self {
         let mut child =
             program().args(["dev-directory", "--port", "0", "--issuer-port", "0"]).spawn().unwrap();
@@ -407,7 +420,7 @@ impl DevDirectory {
 
 #[tokio::test]
 async fn a_directory_for_trying_is_one_command() {
-    let directory = DevDirectory::start();
+    let directory = DevDirectoryProcess::start();
     let (status, _, about) = get(directory.relay, "/.well-known/messaging.json").await;
     let about: Value = serde_json::from_str(&about).unwrap();
     assert_eq!((status, about["issuer"].as_str().unwrap()), (200, &*directory.issuer_url));

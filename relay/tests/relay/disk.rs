@@ -22,11 +22,14 @@ use messaging_wire::{ClientFrame, RecvAck, RelayFrame};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::harness::{Client, Machine, Reached, Team, TestRelay, get, soon, two_members};
-use crate::metrics::Page;
+use crate::harness::{
+    ConnectableRelay, RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, get, soon,
+    two_members,
+};
+use crate::metrics::ParsedMetricsPage;
 
 /// The program, running in a folder that may be a mount that only it sees.
-struct Running {
+struct DiskTestRelay {
     child: Child,
     address: SocketAddr,
     metrics: SocketAddr,
@@ -36,13 +39,13 @@ struct Running {
     _folder: TempDir,
 }
 
-impl Reached for Running {
+impl ConnectableRelay for DiskTestRelay {
     fn reached_at(&self) -> SocketAddr {
         self.address
     }
 }
 
-impl Running {
+impl DiskTestRelay {
     /// Starts the relay on a 64 MiB tmpfs, after running the command `first` in its folder. Returns
     /// `None` if this user may not mount.
     fn on_a_small_disk(first: &str) -> Option<Self> {
@@ -116,8 +119,8 @@ impl Running {
         tokio::time::timeout(Duration::from_secs(60), waited).await.expect(why);
     }
 
-    async fn page(&self) -> Page {
-        Page::read(&get(self.metrics, "/metrics").await.2)
+    async fn page(&self) -> ParsedMetricsPage {
+        ParsedMetricsPage::read(&get(self.metrics, "/metrics").await.2)
     }
 
     /// Returns the log up to the store's recovery. That line may arrive after `/readyz` has changed.
@@ -152,7 +155,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for DiskTestRelay {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
@@ -160,26 +163,26 @@ impl Drop for Running {
 }
 
 /// Devices that send mail to an offline device.
-struct Load {
-    team: Team,
-    absent: Machine,
+struct DiskTestLoad {
+    team: RelayTestTeam,
+    absent: RelayTestDevice,
     stop: Arc<AtomicBool>,
-    senders: Vec<tokio::task::JoinHandle<Sent>>,
+    senders: Vec<tokio::task::JoinHandle<DiskTestSendResult>>,
 }
 
 /// The outcome of one sender's mail.
 #[derive(Default)]
-struct Sent {
+struct DiskTestSendResult {
     acked: BTreeSet<Ulid>,
     refused: usize,
 }
 
-impl Load {
-    async fn begin(relay: &Running) -> Self {
-        let mut team = Team::found(relay).await;
-        let mut admin = Client::login(relay, &team.id, &team.admin.identity).await;
-        let absent = Machine::new("bob", "desk");
-        let writers = ["carol", "diana", "ellen"].map(|name| Machine::new(name, "laptop"));
+impl DiskTestLoad {
+    async fn begin(relay: &DiskTestRelay) -> Self {
+        let mut team = RelayTestTeam::found(relay).await;
+        let mut admin = WebSocketTestClient::login(relay, &team.id, &team.admin.identity).await;
+        let absent = RelayTestDevice::new("bob", "desk");
+        let writers = ["carol", "diana", "ellen"].map(|name| RelayTestDevice::new(name, "laptop"));
         for machine in writers.iter().chain([&absent]) {
             team.add(&mut admin, machine).await;
         }
@@ -189,14 +192,14 @@ impl Load {
             // Sign in advance, so that the disk is the bottleneck.
             let mail: Vec<(Ulid, Value)> =
                 (0..550).map(|_| team.mail(&writer, &absent, &"x".repeat(3_000))).collect();
-            let client = Client::login(relay, &team.id, &writer.identity).await;
+            let client = WebSocketTestClient::login(relay, &team.id, &writer.identity).await;
             senders.push(tokio::spawn(write(client, mail, Arc::clone(&stop))));
         }
         Self { team, absent, stop, senders }
     }
 
     /// Stops sending, and checks that the relay's files contain every acknowledged envelope.
-    async fn end(self, relay: Running) -> usize {
+    async fn end(self, relay: DiskTestRelay) -> usize {
         self.stop.store(true, Ordering::Relaxed);
         let mut acked = BTreeSet::new();
         let mut refused = 0;
@@ -207,7 +210,8 @@ impl Load {
         }
         assert!(refused > 0, "the broken disk was met");
         let relay = relay.crash().await;
-        let mut link = Client::login(&relay, &self.team.id, &self.absent.identity).await;
+        let mut link =
+            WebSocketTestClient::login(&relay, &self.team.id, &self.absent.identity).await;
         let count = acked.len();
         let mut seen = BTreeSet::new();
         while !acked.is_empty() {
@@ -223,8 +227,12 @@ impl Load {
 }
 
 /// Sends envelopes one at a time, and resends refused ones as clients do.
-async fn write(mut client: Client, mail: Vec<(Ulid, Value)>, stop: Arc<AtomicBool>) -> Sent {
-    let mut sent = Sent::default();
+async fn write(
+    mut client: WebSocketTestClient,
+    mail: Vec<(Ulid, Value)>,
+    stop: Arc<AtomicBool>,
+) -> DiskTestSendResult {
+    let mut sent = DiskTestSendResult::default();
     for (id, envelope) in mail {
         loop {
             if stop.load(Ordering::Relaxed) {
@@ -272,10 +280,10 @@ fn fill(path: &Path) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_refuses_says_so_and_is_over_when_there_is_room() {
-    let Some(relay) = Running::on_a_small_disk("true") else {
+    let Some(relay) = DiskTestRelay::on_a_small_disk("true") else {
         return skip("this user may not mount a file system");
     };
-    let load = Load::begin(&relay).await;
+    let load = DiskTestLoad::begin(&relay).await;
     relay.says(200, "true").await;
     let filler = relay.inside.join("filler");
     fill(&filler);
@@ -308,11 +316,11 @@ async fn a_start_on_a_full_disk_serves_what_is_there_and_recovers() {
         "cp {} relay.db && {{ cat /dev/zero > filler 2>/dev/null || true; }}",
         seed.display()
     );
-    let Some(relay) = Running::on_a_small_disk(&first) else {
+    let Some(relay) = DiskTestRelay::on_a_small_disk(&first) else {
         return skip("this user may not mount a file system");
     };
     relay.says(503, "store_failing").await;
-    let mut link = Client::login(&relay, &team.id, &bob.identity).await;
+    let mut link = WebSocketTestClient::login(&relay, &team.id, &bob.identity).await;
     let RelayFrame::Deliver(deliver) = link.next().await else { panic!("what waits is delivered") };
     assert_eq!(deliver.head().unwrap().id, id);
     fs::remove_file(relay.inside.join("filler")).unwrap();
@@ -324,8 +332,8 @@ async fn a_start_on_a_full_disk_serves_what_is_there_and_recovers() {
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deleted_database_is_noticed_and_written_again_with_everything_in_it() {
-    let relay = Running::on_this_disk();
-    let load = Load::begin(&relay).await;
+    let relay = DiskTestRelay::on_this_disk();
+    let load = DiskTestLoad::begin(&relay).await;
     relay.says(200, "true").await;
     for suffix in ["", "-wal", "-shm"] {
         fs::remove_file(relay.db(suffix)).unwrap();
@@ -346,8 +354,8 @@ async fn a_deleted_database_is_noticed_and_written_again_with_everything_in_it()
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_becomes_read_only_is_a_state_too() {
-    let relay = Running::on_this_disk();
-    let load = Load::begin(&relay).await;
+    let relay = DiskTestRelay::on_this_disk();
+    let load = DiskTestLoad::begin(&relay).await;
     relay.says(200, "true").await;
     let files = [relay.db(""), relay.db("-wal")];
     let set = |flag| {

@@ -18,7 +18,7 @@ use messaging_core::roster::{self, Live, Member, Op, Role, Roster};
 use messaging_core::seal::{SealRequest, seal};
 use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Ms;
-use messaging_relay::{Broken, Config, GenesisPolicy, Relay};
+use messaging_relay::{GenesisPolicy, RelayServer, RelayServerConfig, UnexpectedExitError};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::{Challenge, ClientFrame, CloseCode, Hello, RelayFrame, RosterAppend};
@@ -35,7 +35,7 @@ use tokio_tungstenite::{
     Connector, MaybeTlsStream, WebSocketStream, connect_async, connect_async_tls_with_config,
 };
 
-use crate::metrics::Page;
+use crate::metrics::ParsedMetricsPage;
 
 /// The timeout for any wait. It is long enough for any machine, so reaching it fails the test.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -53,7 +53,7 @@ pub(crate) fn now() -> Ms {
 }
 
 /// A relay that clients can connect to.
-pub(crate) trait Reached {
+pub(crate) trait ConnectableRelay {
     fn reached_at(&self) -> SocketAddr;
 
     /// The client's TLS settings, when the relay terminates TLS.
@@ -62,7 +62,7 @@ pub(crate) trait Reached {
     }
 }
 
-impl Reached for TestRelay {
+impl ConnectableRelay for TestRelay {
     fn reached_at(&self) -> SocketAddr {
         self.address
     }
@@ -76,7 +76,7 @@ pub(crate) struct TestRelay {
     pub(crate) db: PathBuf,
     folder: TempDir,
     stop: oneshot::Sender<()>,
-    served: JoinHandle<Result<(), Broken>>,
+    served: JoinHandle<Result<(), UnexpectedExitError>>,
     lines: mpsc::Receiver<String>,
 }
 
@@ -86,20 +86,20 @@ impl TestRelay {
         Self::with(|_| {}).await
     }
 
-    pub(crate) async fn with(adjust: impl FnOnce(&mut Config)) -> Self {
+    pub(crate) async fn with(adjust: impl FnOnce(&mut RelayServerConfig)) -> Self {
         Self::on(TempDir::new().unwrap(), adjust).await
     }
 
     /// Starts a relay on `relay.db` in `folder`, creating it if needed.
-    pub(crate) async fn on(folder: TempDir, adjust: impl FnOnce(&mut Config)) -> Self {
+    pub(crate) async fn on(folder: TempDir, adjust: impl FnOnce(&mut RelayServerConfig)) -> Self {
         let db = folder.path().join("relay.db");
-        let mut config = Config::loopback(db.clone());
+        let mut config = RelayServerConfig::loopback(db.clone());
         config.genesis = GenesisPolicy::Any;
         config.metrics = Some("127.0.0.1:0".parse().unwrap());
         adjust(&mut config);
         let (sender, lines) = mpsc::channel();
-        let log = JsonLogger::to(LogSeverity::Debug, Lines(sender));
-        let relay = Relay::start(config, log).await.unwrap();
+        let log = JsonLogger::to(LogSeverity::Debug, TestLogWriter(sender));
+        let relay = RelayServer::start(config, log).await.unwrap();
         let address = relay.address();
         let id = relay.relay_id().to_owned();
         let metrics = relay.metrics_address().unwrap();
@@ -111,9 +111,9 @@ impl TestRelay {
     }
 
     /// Asks the relay to stop.
-    pub(crate) fn ask_to_stop(self) -> Stopping {
+    pub(crate) fn ask_to_stop(self) -> StoppingTestRelay {
         self.stop.send(()).unwrap();
-        Stopping { folder: self.folder, served: self.served, lines: self.lines }
+        StoppingTestRelay { folder: self.folder, served: self.served, lines: self.lines }
     }
 
     /// Restarts the relay on the same store. Its clients must have disconnected, because shutdown
@@ -124,11 +124,11 @@ impl TestRelay {
     }
 
     /// Fetches the current metrics.
-    pub(crate) async fn metrics(&self) -> Page {
+    pub(crate) async fn metrics(&self) -> ParsedMetricsPage {
         let (status, head, body) = get(self.metrics, "/metrics").await;
         assert_eq!(status, 200);
         assert!(head.contains("content-type: text/plain; version=0.0.4"), "{head}");
-        Page::read(&body)
+        ParsedMetricsPage::read(&body)
     }
 
     /// Waits until a sample has this value.
@@ -158,13 +158,13 @@ impl TestRelay {
 }
 
 /// A relay that was asked to stop.
-pub(crate) struct Stopping {
+pub(crate) struct StoppingTestRelay {
     folder: TempDir,
-    served: JoinHandle<Result<(), Broken>>,
+    served: JoinHandle<Result<(), UnexpectedExitError>>,
     lines: mpsc::Receiver<String>,
 }
 
-impl Stopping {
+impl StoppingTestRelay {
     /// Waits for the relay to stop, and returns its folder and its log.
     pub(crate) async fn ended(self) -> (TempDir, Vec<Value>) {
         soon(self.served).await.unwrap().unwrap();
@@ -174,9 +174,9 @@ impl Stopping {
 }
 
 /// A log writer that sends each line to a channel.
-struct Lines(mpsc::Sender<String>);
+struct TestLogWriter(mpsc::Sender<String>);
 
-impl std::io::Write for Lines {
+impl std::io::Write for TestLogWriter {
     fn write(&mut self, line: &[u8]) -> std::io::Result<usize> {
         let _ = self.0.send(String::from_utf8(line.to_vec()).unwrap());
         Ok(line.len())
@@ -211,11 +211,11 @@ pub(crate) async fn get(address: SocketAddr, path: &str) -> (u16, String, String
 }
 
 /// A client on a WebSocket.
-pub(crate) struct Client {
+pub(crate) struct WebSocketTestClient {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
 }
 
-impl Client {
+impl WebSocketTestClient {
     /// Connects, or returns the HTTP status if the relay refuses the upgrade.
     pub(crate) async fn try_dial(address: SocketAddr) -> Result<Self, u16> {
         Self::dial_for(address, &[]).await
@@ -240,7 +240,7 @@ impl Client {
     }
 
     /// Connects with or without TLS, as the relay needs.
-    pub(crate) async fn try_reach(relay: &impl Reached) -> Result<Self, Box<Error>> {
+    pub(crate) async fn try_reach(relay: &impl ConnectableRelay) -> Result<Self, Box<Error>> {
         let connector = relay.tls().map(Connector::Rustls);
         let scheme = if connector.is_some() { "wss" } else { "ws" };
         let url = format!("{scheme}://{}/v1/connect", relay.reached_at());
@@ -249,7 +249,7 @@ impl Client {
     }
 
     /// Connects and reads the challenge.
-    pub(crate) async fn dial(relay: &impl Reached) -> (Self, Challenge) {
+    pub(crate) async fn dial(relay: &impl ConnectableRelay) -> (Self, Challenge) {
         let mut client = Self::try_reach(relay).await.unwrap();
         match client.next().await {
             RelayFrame::Challenge(challenge) => (client, challenge),
@@ -258,7 +258,11 @@ impl Client {
     }
 
     /// Connects as a device of a team and reads the welcome.
-    pub(crate) async fn login(relay: &impl Reached, team: &Hash, identity: &Identity) -> Self {
+    pub(crate) async fn login(
+        relay: &impl ConnectableRelay,
+        team: &Hash,
+        identity: &Identity,
+    ) -> Self {
         let (mut client, challenge) = Self::dial(relay).await;
         client.hello(&challenge, team, identity).await;
         match client.next().await {
@@ -351,13 +355,13 @@ impl Client {
 }
 
 /// One of a person's devices.
-pub(crate) struct Machine {
+pub(crate) struct RelayTestDevice {
     pub(crate) identity: Identity,
     pub(crate) person: RosterPerson,
     pub(crate) label: Label,
 }
 
-impl Machine {
+impl RelayTestDevice {
     pub(crate) fn new(person: &str, label: &str) -> Self {
         Self {
             identity: Identity::generate(&mut SystemRandom),
@@ -390,18 +394,18 @@ impl Machine {
 }
 
 /// A team as its admin knows it.
-pub(crate) struct Team {
+pub(crate) struct RelayTestTeam {
     pub(crate) id: Hash,
     pub(crate) roster: Roster,
-    pub(crate) admin: Machine,
+    pub(crate) admin: RelayTestDevice,
 }
 
-impl Team {
+impl RelayTestTeam {
     /// Creates a team at a relay.
-    pub(crate) async fn found(relay: &impl Reached) -> Self {
-        let admin = Machine::new("alice", "laptop");
+    pub(crate) async fn found(relay: &impl ConnectableRelay) -> Self {
+        let admin = RelayTestDevice::new("alice", "laptop");
         let entry = Self::genesis(&admin);
-        let (mut client, _) = Client::dial(relay).await;
+        let (mut client, _) = WebSocketTestClient::dial(relay).await;
         match client.append(&entry).await {
             RelayFrame::RosterOk(ok) => assert_eq!(ok.head.seq, 0),
             other => panic!("{other:?}"),
@@ -411,7 +415,7 @@ impl Team {
         Self { id: *roster.team_id().unwrap(), roster, admin }
     }
 
-    pub(crate) fn genesis(admin: &Machine) -> Value {
+    pub(crate) fn genesis(admin: &RelayTestDevice) -> Value {
         let name = TeamName::parse("Team").unwrap();
         roster::sign_genesis(&name, &admin.member(Role::Admin), now(), &admin.identity.signing)
             .unwrap()
@@ -427,7 +431,7 @@ impl Team {
     }
 
     /// Appends an entry through the admin's link.
-    pub(crate) async fn append(&mut self, admin: &mut Client, op: &Op) -> Value {
+    pub(crate) async fn append(&mut self, admin: &mut WebSocketTestClient, op: &Op) -> Value {
         let entry = self.entry(op);
         match admin.append(&entry).await {
             RelayFrame::RosterOk(ok) => {
@@ -439,7 +443,11 @@ impl Team {
         entry
     }
 
-    pub(crate) async fn add(&mut self, admin: &mut Client, machine: &Machine) -> Value {
+    pub(crate) async fn add(
+        &mut self,
+        admin: &mut WebSocketTestClient,
+        machine: &RelayTestDevice,
+    ) -> Value {
         self.append(admin, &Op::MemberAdd { member: machine.member(Role::Member) }).await
     }
 
@@ -447,7 +455,7 @@ impl Team {
     pub(crate) async fn invite(
         &mut self,
         relay: &TestRelay,
-        admin: &mut Client,
+        admin: &mut WebSocketTestClient,
         person: &str,
     ) -> InviteTicket {
         let person = RosterPerson::parse(person).unwrap();
@@ -461,15 +469,20 @@ impl Team {
     }
 
     /// Builds an envelope from one device to another.
-    pub(crate) fn mail(&self, from: &Machine, to: &Machine, text: &str) -> (Ulid, Value) {
+    pub(crate) fn mail(
+        &self,
+        from: &RelayTestDevice,
+        to: &RelayTestDevice,
+        text: &str,
+    ) -> (Ulid, Value) {
         self.mail_as(random::ulid(now(), &mut SystemRandom), from, to, text)
     }
 
     pub(crate) fn mail_as(
         &self,
         id: Ulid,
-        from: &Machine,
-        to: &Machine,
+        from: &RelayTestDevice,
+        to: &RelayTestDevice,
         text: &str,
     ) -> (Ulid, Value) {
         let head = self.roster.head().unwrap();
@@ -501,12 +514,14 @@ impl Team {
 }
 
 /// Creates a team with its admin and one other member, both online.
-pub(crate) async fn two_members(relay: &impl Reached) -> (Team, Client, Machine, Client) {
-    let mut team = Team::found(relay).await;
-    let mut admin = Client::login(relay, &team.id, &team.admin.identity).await;
-    let bob = Machine::new("bob", "desk");
+pub(crate) async fn two_members(
+    relay: &impl ConnectableRelay,
+) -> (RelayTestTeam, WebSocketTestClient, RelayTestDevice, WebSocketTestClient) {
+    let mut team = RelayTestTeam::found(relay).await;
+    let mut admin = WebSocketTestClient::login(relay, &team.id, &team.admin.identity).await;
+    let bob = RelayTestDevice::new("bob", "desk");
     team.add(&mut admin, &bob).await;
-    let link = Client::login(relay, &team.id, &bob.identity).await;
+    let link = WebSocketTestClient::login(relay, &team.id, &bob.identity).await;
     match admin.next().await {
         RelayFrame::Peer(peer) => assert_eq!((peer.machine, peer.online), (bob.id(), true)),
         other => panic!("{other:?}"),

@@ -17,7 +17,10 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::harness::{Client, Machine, Team, TestRelay, code_of, get, now, soon, two_members};
+use crate::harness::{
+    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, code_of, get, now, soon,
+    two_members,
+};
 
 const UPGRADE: &str = "GET /v1/connect HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
                        sec-websocket-version: 13\r\nsec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
@@ -125,7 +128,7 @@ async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
         ("an endless number", format!(r#"{{"t":"ping","x":1e{}}}"#, "9".repeat(30_000))),
         ("half a text", r#"{"t":"ping""#.to_owned()),
     ] {
-        let (mut client, _) = Client::dial(&relay).await;
+        let (mut client, _) = WebSocketTestClient::dial(&relay).await;
         client.send_text(text).await;
         assert_eq!(
             client.refused().await,
@@ -135,7 +138,7 @@ async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
     }
 
     // A frame that is just within the limits is accepted, however many members it has.
-    let (mut client, _) = Client::dial(&relay).await;
+    let (mut client, _) = WebSocketTestClient::dial(&relay).await;
     for text in [format!(r#"{{"t":"ping","x":{}}}"#, deep(31)), format!(r#"{{"t":"ping"{wide}}}"#)]
     {
         assert!(text.len() <= PRE_AUTH_FRAME_BYTES);
@@ -185,13 +188,13 @@ async fn what_is_no_websocket_message_closes_with_4002() {
 async fn a_hello_is_good_for_one_challenge_of_one_relay() {
     let relay = TestRelay::start().await;
     let other = TestRelay::start().await;
-    let team = Team::found(&relay).await;
-    let (mut first, challenge) = Client::dial(&relay).await;
+    let team = RelayTestTeam::found(&relay).await;
+    let (mut first, challenge) = WebSocketTestClient::dial(&relay).await;
     let hello = Hello::sign(&challenge, &team.id, now(), &team.admin.identity.signing).unwrap();
     let hello = ClientFrame::Hello(hello);
     // Replay a captured `hello` on another connection, before and after its real use.
     for _ in 0..2 {
-        let (mut thief, _) = Client::dial(&relay).await;
+        let (mut thief, _) = WebSocketTestClient::dial(&relay).await;
         thief.send(&hello).await;
         assert_eq!(thief.refused().await, (Code::BadSignature, code_of(CloseCode::AuthFailed)));
         first.settle().await;
@@ -204,7 +207,7 @@ async fn a_hello_is_good_for_one_challenge_of_one_relay() {
     );
     // A member that connected to another relay signed that relay's origin, so forwarding a
     // challenge through it does not work.
-    let (mut thief, mut challenge) = Client::dial(&relay).await;
+    let (mut thief, mut challenge) = WebSocketTestClient::dial(&relay).await;
     challenge.relay.clone_from(&other.id);
     thief.hello(&challenge, &team.id, &team.admin.identity).await;
     assert_eq!(thief.refused().await, (Code::BadSignature, code_of(CloseCode::AuthFailed)));
@@ -214,7 +217,7 @@ async fn a_hello_is_good_for_one_challenge_of_one_relay() {
 async fn nobody_writes_in_anothers_name() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, mut link) = two_members(&relay).await;
-    let mallory = Machine::new("mallory", "box");
+    let mallory = RelayTestDevice::new("mallory", "box");
 
     let (_, theirs) = team.mail(&team.admin, &bob, "said by alice");
     let (_, foreign) = team.mail(&mallory, &team.admin, "said by nobody here");
@@ -333,7 +336,7 @@ async fn no_label_and_no_line_of_the_log_holds_what_a_peer_chose() {
     // The first pong is that of the marked ping.
     link.settle().await;
     link.settle().await;
-    let (mut stranger, _) = Client::dial(&relay).await;
+    let (mut stranger, _) = WebSocketTestClient::dial(&relay).await;
     stranger.send_text(format!(r#"{{"t":"hello","team":"{MARK}"}}"#)).await;
     assert_eq!(stranger.refused().await.0, Code::InvalidRequest);
     let path = format!("/{MARK}?{MARK}={MARK}");

@@ -1,7 +1,7 @@
 //! HTTP on the relay's address.
 //! Spec: §7 "HTTP", checklist 7.1–7.3
 
-use crate::harness::{Client, TestRelay, get, http};
+use crate::harness::{TestRelay, WebSocketTestClient, get, http};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -119,9 +119,9 @@ async fn a_full_gate_answers_503() {
         config.trusted_proxies = vec!["127.0.0.0/8".parse().unwrap()];
     })
     .await;
-    let (first, _) = Client::dial(&relay).await;
-    let (_second, _) = Client::dial(&relay).await;
-    assert_eq!(Client::try_dial(relay.address).await.err(), Some(503));
+    let (first, _) = WebSocketTestClient::dial(&relay).await;
+    let (_second, _) = WebSocketTestClient::dial(&relay).await;
+    assert_eq!(WebSocketTestClient::try_dial(relay.address).await.err(), Some(503));
     assert_eq!(relay.event("conn.preauth_full")["scope"], "address");
 
     // Behind a trusted proxy, the limit applies to the client's address and not the proxy's.
@@ -148,7 +148,7 @@ async fn a_full_gate_answers_503() {
     // The slot is released when its connection closes.
     drop(first);
     crate::harness::soon(async {
-        while Client::try_dial(relay.address).await.is_err() {
+        while WebSocketTestClient::try_dial(relay.address).await.is_err() {
             tokio::time::sleep(crate::harness::POLL).await;
         }
     })

@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::harness::{Client, Team, TestRelay, soon, two_members};
+use crate::harness::{RelayTestTeam, TestRelay, WebSocketTestClient, soon, two_members};
 
 const UPGRADE: &[u8] =
     b"GET /v1/connect HTTP/1.1\r\nhost: x\r\nconnection: upgrade\r\nupgrade: websocket\r\n\
@@ -26,7 +26,7 @@ async fn a_silent_connection_is_pinged_and_then_dropped() {
     })
     .await;
     // A client that answers pings stays connected, and receives many of them.
-    let (mut alive, _) = Client::dial(&relay).await;
+    let (mut alive, _) = WebSocketTestClient::dial(&relay).await;
     for _ in 0..15 {
         assert!(matches!(alive.next_message().await, Some(Message::Ping(_))));
     }
@@ -60,15 +60,15 @@ async fn a_reader_that_stops_is_dropped_and_the_others_are_served() {
 #[tokio::test]
 async fn a_client_that_asks_for_much_and_dies_leaves_nothing_behind() {
     let relay = TestRelay::with(|config| config.limits.frames_per_minute = 1_000_000).await;
-    let team = Team::found(&relay).await;
+    let team = RelayTestTeam::found(&relay).await;
     for _ in 0..200 {
-        let mut client = Client::login(&relay, &team.id, &team.admin.identity).await;
+        let mut client = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
         for _ in 0..20 {
             client.send_text(r#"{"t":"roster.sync","req":"r"}"#).await;
         }
         drop(client);
     }
-    let mut client = Client::login(&relay, &team.id, &team.admin.identity).await;
+    let mut client = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
     client.send(&ClientFrame::Ping(Default::default())).await;
     assert!(matches!(client.next().await, RelayFrame::Pong(None)));
 }

@@ -6,23 +6,23 @@ use messaging_core::ids::Ulid;
 use messaging_wire::{ClientFrame, RecvAck, RelayFrame};
 use serde_json::{Value, json};
 
-use crate::harness::{Client, Machine, TestRelay, two_members};
+use crate::harness::{RelayTestDevice, TestRelay, WebSocketTestClient, two_members};
 
-async fn acked(client: &mut Client, id: Ulid) {
+async fn acked(client: &mut WebSocketTestClient, id: Ulid) {
     match client.next().await {
         RelayFrame::Ack(acked) => assert_eq!(acked, id),
         other => panic!("{other:?}"),
     }
 }
 
-async fn delivered(client: &mut Client) -> Value {
+async fn delivered(client: &mut WebSocketTestClient) -> Value {
     match client.next().await {
         RelayFrame::Deliver(deliver) => deliver.env,
         other => panic!("{other:?}"),
     }
 }
 
-async fn take(client: &mut Client, from: &Machine, id: Ulid) {
+async fn take(client: &mut WebSocketTestClient, from: &RelayTestDevice, id: Ulid) {
     client.send(&ClientFrame::RecvAck(RecvAck { id, from: Some(from.id()) })).await;
 }
 
@@ -38,7 +38,7 @@ async fn mail_is_acked_delivered_whole_and_deleted_once_taken() {
     link.settle().await;
 
     // The envelope was acknowledged, so a new connection has nothing waiting.
-    let mut again = Client::login(&relay, &team.id, &bob.identity).await;
+    let mut again = WebSocketTestClient::login(&relay, &team.id, &bob.identity).await;
     again.settle().await;
 
     // An identical resend is acked again but not delivered again. Different content with the same
@@ -81,7 +81,7 @@ async fn unknown_members_travel_and_are_covered_by_the_signature() {
 async fn refusals_name_the_envelope() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, _link) = two_members(&relay).await;
-    let stranger = Machine::new("mallory", "box");
+    let stranger = RelayTestDevice::new("mallory", "box");
     for (envelope, code) in [
         (team.mail(&bob, &team.admin, "from another").1, Code::Forbidden),
         (team.mail(&team.admin, &stranger, "to a stranger").1, Code::NotMember),
@@ -122,7 +122,7 @@ async fn a_queue_outlives_the_relay_and_comes_in_order() {
 
     drop(admin);
     let relay = relay.restart().await;
-    let mut link = Client::login(&relay, &team.id, &bob.identity).await;
+    let mut link = WebSocketTestClient::login(&relay, &team.id, &bob.identity).await;
     for (id, envelope) in &mail {
         assert_eq!(&delivered(&mut link).await, envelope);
         take(&mut link, &team.admin, *id).await;

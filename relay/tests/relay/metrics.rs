@@ -8,17 +8,17 @@ use messaging_core::code::Code;
 use messaging_relay_engine::NotReadyReason;
 use messaging_wire::RelayFrame;
 
-use crate::harness::{Client, TestRelay, get, http, two_members};
+use crate::harness::{TestRelay, WebSocketTestClient, get, http, two_members};
 
 /// A parsed metrics page. The parser is stricter than a scraper's.
 #[derive(Debug)]
-pub(crate) struct Page {
+pub(crate) struct ParsedMetricsPage {
     pub(crate) samples: BTreeMap<String, f64>,
     /// Families with their types.
     pub(crate) families: BTreeMap<String, String>,
 }
 
-impl Page {
+impl ParsedMetricsPage {
     pub(crate) fn read(text: &str) -> Self {
         assert!(text.ends_with('\n'));
         let mut page = Self { samples: BTreeMap::new(), families: BTreeMap::new() };
@@ -148,7 +148,7 @@ async fn what_happens_is_counted() {
     assert!(matches!(admin.next().await, RelayFrame::Ack(_)));
     admin.send_text(r#"{"t":"no.such.frame"}"#).await;
     admin.settle().await;
-    let (_greeting, _) = Client::dial(&relay).await;
+    let (_greeting, _) = WebSocketTestClient::dial(&relay).await;
     let page = relay.metrics().await;
     for (series, value) in [
         ("relay_connections{state=\"auth\"}", 2.0),

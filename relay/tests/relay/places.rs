@@ -9,7 +9,7 @@ use messaging_wire::{Challenge, RelayFrame};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::harness::{Client, Team, TestRelay};
+use crate::harness::{RelayTestTeam, TestRelay, WebSocketTestClient};
 
 /// Strips `/s/<place>` from a request's path and proxies the connection to that relay.
 async fn hand_on(mut client: TcpStream, places: [SocketAddr; 2]) {
@@ -26,9 +26,10 @@ async fn hand_on(mut client: TcpStream, places: [SocketAddr; 2]) {
     let _ = copy_bidirectional(&mut client, &mut relay).await;
 }
 
-async fn dial(origin: &str, place: usize) -> (Client, Challenge) {
-    let mut client =
-        Client::dial_url(&format!("{origin}/s/{place}/v1/connect"), &[]).await.unwrap();
+async fn dial(origin: &str, place: usize) -> (WebSocketTestClient, Challenge) {
+    let mut client = WebSocketTestClient::dial_url(&format!("{origin}/s/{place}/v1/connect"), &[])
+        .await
+        .unwrap();
     match client.next().await {
         RelayFrame::Challenge(challenge) => (client, challenge),
         other => panic!("{other:?}"),
@@ -39,7 +40,7 @@ async fn dial(origin: &str, place: usize) -> (Client, Challenge) {
 async fn the_path_of_an_address_chooses_among_relays_of_one_origin() {
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let origin = format!("ws://{}", proxy.local_addr().unwrap());
-    let named = |config: &mut messaging_relay::Config| {
+    let named = |config: &mut messaging_relay::RelayServerConfig| {
         config.relay_id = Some(origin.parse().unwrap());
     };
     let relays = [TestRelay::with(named).await, TestRelay::with(named).await];
@@ -50,7 +51,7 @@ async fn the_path_of_an_address_chooses_among_relays_of_one_origin() {
         }
     });
     for (own, other) in [(0, 1), (1, 0)] {
-        let team = Team::found(&relays[own]).await;
+        let team = RelayTestTeam::found(&relays[own]).await;
         let (mut client, challenge) = dial(&origin, own).await;
         assert_eq!(challenge.relay, origin, "clients compare the origin, which has no path");
         client.hello(&challenge, &team.id, &team.admin.identity).await;

@@ -3,13 +3,13 @@
 
 use messaging_wire::{ClientFrame, CloseCode, RelayFrame};
 
-use crate::harness::{Client, Team, TestRelay, code_of, get, two_members};
+use crate::harness::{RelayTestTeam, TestRelay, WebSocketTestClient, code_of, get, two_members};
 
 #[tokio::test]
 async fn connections_are_closed_with_1001_and_the_store_is_whole() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, mut link) = two_members(&relay).await;
-    let (mut greeting, _) = Client::dial(&relay).await;
+    let (mut greeting, _) = WebSocketTestClient::dial(&relay).await;
     let (id, envelope) = team.mail(&team.admin, &bob, "last words");
     admin.send(&ClientFrame::Send(envelope)).await;
     assert!(matches!(admin.next().await, RelayFrame::Ack(acked) if acked == id));
@@ -29,8 +29,8 @@ async fn connections_are_closed_with_1001_and_the_store_is_whole() {
 #[tokio::test]
 async fn while_it_stops_it_says_so_and_takes_nobody() {
     let relay = TestRelay::start().await;
-    let team = Team::found(&relay).await;
-    let mut client = Client::login(&relay, &team.id, &team.admin.identity).await;
+    let team = RelayTestTeam::found(&relay).await;
+    let mut client = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
     let address = relay.address;
     let stopping = relay.ask_to_stop();
     // The close has arrived and is not answered yet: the relay waits for this client.
@@ -40,7 +40,7 @@ async fn while_it_stops_it_says_so_and_takes_nobody() {
     assert_eq!(status, 503);
     assert!(body.ends_with(r#""stopping"]}"#), "{body}");
     assert_eq!(get(address, "/healthz").await.0, 200);
-    assert_eq!(Client::try_dial(address).await.err(), Some(503));
+    assert_eq!(WebSocketTestClient::try_dial(address).await.err(), Some(503));
     drop(client);
     stopping.ended().await;
 }
@@ -51,7 +51,7 @@ async fn a_stopped_relay_starts_again_where_it_was() {
     let (team, admin, _bob, link) = two_members(&relay).await;
     drop((admin, link));
     let relay = relay.restart().await;
-    let (mut admin, challenge) = Client::dial(&relay).await;
+    let (mut admin, challenge) = WebSocketTestClient::dial(&relay).await;
     admin.hello(&challenge, &team.id, &team.admin.identity).await;
     assert!(
         matches!(admin.next().await, RelayFrame::Welcome(welcome) if Some(&welcome.head) == team.roster.head().as_ref())
@@ -61,13 +61,13 @@ async fn a_stopped_relay_starts_again_where_it_was() {
 #[tokio::test]
 async fn a_stop_takes_less_than_ten_seconds_whoever_is_connected() {
     let relay = TestRelay::start().await;
-    let team = Team::found(&relay).await;
+    let team = RelayTestTeam::found(&relay).await;
     // These clients never read, so they neither see nor answer the close frame.
     let mut deaf = Vec::new();
     for _ in 0..3 {
-        deaf.push(Client::dial(&relay).await);
+        deaf.push(WebSocketTestClient::dial(&relay).await);
     }
-    let member = Client::login(&relay, &team.id, &team.admin.identity).await;
+    let member = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
     let idle = tokio::net::TcpStream::connect(relay.address).await.unwrap();
     let asked = std::time::Instant::now();
     let (_folder, log) = relay.ask_to_stop().ended().await;

@@ -12,7 +12,9 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 
-use crate::harness::{Client, Machine, Team, TestRelay, code_of, get, soon, two_members};
+use crate::harness::{
+    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, code_of, get, soon, two_members,
+};
 
 /// Returns a ping of exactly `bytes` bytes.
 fn ping_of(bytes: usize) -> String {
@@ -22,7 +24,7 @@ fn ping_of(bytes: usize) -> String {
 }
 
 /// Sends an envelope. Returns `None` if it is acknowledged, or else the error code.
-async fn sent(client: &mut Client, envelope: &Value) -> Option<Code> {
+async fn sent(client: &mut WebSocketTestClient, envelope: &Value) -> Option<Code> {
     client.send(&ClientFrame::Send(envelope.clone())).await;
     match answer(client).await {
         RelayFrame::Ack(_) => None,
@@ -32,7 +34,7 @@ async fn sent(client: &mut Client, envelope: &Value) -> Option<Code> {
 }
 
 /// Reads the next reply, skipping pushed frames.
-async fn answer(client: &mut Client) -> RelayFrame {
+async fn answer(client: &mut WebSocketTestClient) -> RelayFrame {
     loop {
         match client.next().await {
             RelayFrame::Deliver(_) | RelayFrame::Peer(_) | RelayFrame::Roster(_) => {}
@@ -46,11 +48,11 @@ const LIMITED: Option<Code> = Some(Code::RateLimited);
 #[tokio::test]
 async fn connections_in_total() {
     let relay = TestRelay::with(|config| config.limits.connections = 1).await;
-    let mut team = Team::found(&relay).await;
-    let mut admin = Client::login(&relay, &team.id, &team.admin.identity).await;
-    let bob = Machine::new("bob", "desk");
+    let mut team = RelayTestTeam::found(&relay).await;
+    let mut admin = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
+    let bob = RelayTestDevice::new("bob", "desk");
     team.add(&mut admin, &bob).await;
-    let (mut late, challenge) = Client::dial(&relay).await;
+    let (mut late, challenge) = WebSocketTestClient::dial(&relay).await;
     late.hello(&challenge, &team.id, &bob.identity).await;
     assert_eq!(late.refused().await, (Code::RateLimited, code_of(CloseCode::Full)));
     assert_eq!(relay.event("auth.refused")["code"], "rate_limited");
@@ -59,7 +61,7 @@ async fn connections_in_total() {
     assert_eq!(page.get(r#"relay_connections_refused_total{reason="full"}"#), 1.0);
     assert_eq!(page.get(r#"relay_auth_failures_total{code="rate_limited"}"#), 1.0);
     // A newer connection from the same device replaces the old one, so it is accepted.
-    let _newer = Client::login(&relay, &team.id, &team.admin.identity).await;
+    let _newer = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
     assert_eq!(admin.close_code().await, code_of(CloseCode::Replaced));
     assert_eq!(relay.event("conn.closed")["code"], 4004);
 }
@@ -94,7 +96,8 @@ async fn connections_before_hello() {
     })
     .await;
 
-    let dial = async |forwarded: &[&str]| Client::dial_for(relay.address, forwarded).await;
+    let dial =
+        async |forwarded: &[&str]| WebSocketTestClient::dial_for(relay.address, forwarded).await;
     let _held = [
         dial(&["203.0.113.9"]).await.unwrap(),
         dial(&["2001:db8:1:2::1"]).await.unwrap(),
@@ -134,14 +137,14 @@ async fn connections_before_hello() {
 #[tokio::test]
 async fn a_header_from_a_peer_that_is_no_proxy_is_not_believed() {
     let relay = TestRelay::with(|config| config.preauth_per_address = 1).await;
-    let _held = Client::dial_for(relay.address, &["192.0.2.1"]).await.unwrap();
-    assert_eq!(Client::dial_for(relay.address, &["192.0.2.2"]).await.err(), Some(503));
+    let _held = WebSocketTestClient::dial_for(relay.address, &["192.0.2.1"]).await.unwrap();
+    assert_eq!(WebSocketTestClient::dial_for(relay.address, &["192.0.2.2"]).await.err(), Some(503));
 }
 
 #[tokio::test]
 async fn frames_before_hello() {
     let relay = TestRelay::start().await;
-    let (mut client, _) = Client::dial(&relay).await;
+    let (mut client, _) = WebSocketTestClient::dial(&relay).await;
     for _ in 0..8 {
         client.settle().await;
     }
@@ -153,7 +156,7 @@ async fn frames_before_hello() {
 #[tokio::test]
 async fn time_until_hello() {
     let relay = TestRelay::with(|config| config.limits.hello_timeout_ms = 50).await;
-    let (mut client, _) = Client::dial(&relay).await;
+    let (mut client, _) = WebSocketTestClient::dial(&relay).await;
     assert_eq!(client.refused().await, (Code::Expired, code_of(CloseCode::AuthFailed)));
     assert_eq!(relay.event("auth.refused")["code"], "expired");
     relay.shows(r#"relay_auth_failures_total{code="expired"}"#, 1.0).await;
@@ -164,7 +167,7 @@ async fn time_until_hello() {
 async fn the_size_of_a_frame() {
     let relay = TestRelay::start().await;
     let (_team, _admin, _bob, mut link) = two_members(&relay).await;
-    let (mut greeting, _) = Client::dial(&relay).await;
+    let (mut greeting, _) = WebSocketTestClient::dial(&relay).await;
     for (client, most) in [(&mut greeting, PRE_AUTH_FRAME_BYTES), (&mut link, FRAME_BYTES)] {
         for bytes in [most - 1, most] {
             client.send_text(ping_of(bytes)).await;
@@ -196,7 +199,7 @@ async fn frames_and_bytes_a_minute() {
     assert!(
         matches!(link.next().await, RelayFrame::Error(error) if error.code == Code::RateLimited)
     );
-    let mut link = Client::login(&relay, &team.id, &bob.identity).await;
+    let mut link = WebSocketTestClient::login(&relay, &team.id, &bob.identity).await;
     assert_eq!(sent(&mut link, &envelope).await, LIMITED);
     relay.shows("relay_rate_limited_total", 3.0).await;
     relay.shows(r#"relay_nacks_total{code="rate_limited"}"#, 2.0).await;
@@ -236,18 +239,19 @@ async fn envelopes_and_bytes_for_one_recipient() {
     let size = envelope.to_string().len() as u64;
     let most = size * 4 + size / 2;
     let relay = TestRelay::with(|config| config.limits.queue_bytes_per_machine = most).await;
-    let mut team = Team::found(&relay).await;
-    let mut admin = Client::login(&relay, &team.id, &team.admin.identity).await;
-    let others = ["carol", "diana", "ellen", "fiona"].map(|name| Machine::new(name, "laptop"));
-    let bob = Machine::new("bob", "desk");
+    let mut team = RelayTestTeam::found(&relay).await;
+    let mut admin = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
+    let others =
+        ["carol", "diana", "ellen", "fiona"].map(|name| RelayTestDevice::new(name, "laptop"));
+    let bob = RelayTestDevice::new("bob", "desk");
     for machine in others.iter().chain([&bob]) {
         team.add(&mut admin, machine).await;
     }
-    let mail = |from: &Machine| team.mail(from, &bob, "waits").1;
+    let mail = |from: &RelayTestDevice| team.mail(from, &bob, "waits").1;
     assert_eq!(sent(&mut admin, &mail(&team.admin)).await, None);
     assert_eq!(sent(&mut admin, &mail(&team.admin)).await, LIMITED, "more than a quarter");
     for (n, other) in others.iter().enumerate() {
-        let mut link = Client::login(&relay, &team.id, &other.identity).await;
+        let mut link = WebSocketTestClient::login(&relay, &team.id, &other.identity).await;
         let expected = if n < 3 { None } else { LIMITED };
         assert_eq!(sent(&mut link, &mail(other)).await, expected, "{n}");
     }
@@ -340,9 +344,10 @@ async fn teams_in_total_and_of_one_address() {
             config.limits.team_creates_per_hour = an_hour;
         })
         .await;
-        Team::found(&relay).await;
-        let (mut client, _) = Client::dial(&relay).await;
-        let refused = client.append(&Team::genesis(&Machine::new("mallory", "desk"))).await;
+        RelayTestTeam::found(&relay).await;
+        let (mut client, _) = WebSocketTestClient::dial(&relay).await;
+        let refused =
+            client.append(&RelayTestTeam::genesis(&RelayTestDevice::new("mallory", "desk"))).await;
         assert!(matches!(&refused, RelayFrame::Nack(nack) if nack.code == code), "{refused:?}");
         relay.shows(&format!(r#"relay_nacks_total{{code="{}"}}"#, code.as_str()), 1.0).await;
     }

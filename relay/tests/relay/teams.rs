@@ -9,7 +9,9 @@ use messaging_core::roster::{Op, Role, Roster};
 use messaging_relay::GenesisPolicy;
 use messaging_wire::{ClientFrame, CloseCode, Join, RelayFrame, RosterSync};
 
-use crate::harness::{Client, Machine, Team, TestRelay, code_of, now, two_members};
+use crate::harness::{
+    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, code_of, now, two_members,
+};
 
 #[track_caller]
 fn nacked(frame: RelayFrame, code: Code) {
@@ -21,17 +23,20 @@ fn nacked(frame: RelayFrame, code: Code) {
 
 #[tokio::test]
 async fn a_team_is_founded_only_where_and_by_whom_it_is_allowed() {
-    let admin = Machine::new("alice", "laptop");
+    let admin = RelayTestDevice::new("alice", "laptop");
     let closed =
         TestRelay::with(|config| config.genesis = GenesisPolicy::Machines(BTreeSet::new())).await;
-    let (mut client, _) = Client::dial(&closed).await;
-    nacked(client.append(&Team::genesis(&admin)).await, Code::Forbidden);
+    let (mut client, _) = WebSocketTestClient::dial(&closed).await;
+    nacked(client.append(&RelayTestTeam::genesis(&admin)).await, Code::Forbidden);
 
     let mine = BTreeSet::from([admin.id()]);
     let relay = TestRelay::with(|config| config.genesis = GenesisPolicy::Machines(mine)).await;
-    let (mut client, _) = Client::dial(&relay).await;
-    nacked(client.append(&Team::genesis(&Machine::new("bob", "desk"))).await, Code::Forbidden);
-    let genesis = Team::genesis(&admin);
+    let (mut client, _) = WebSocketTestClient::dial(&relay).await;
+    nacked(
+        client.append(&RelayTestTeam::genesis(&RelayTestDevice::new("bob", "desk"))).await,
+        Code::Forbidden,
+    );
+    let genesis = RelayTestTeam::genesis(&admin);
     assert!(matches!(client.append(&genesis).await, RelayFrame::RosterOk(_)));
     nacked(client.append(&genesis).await, Code::RosterConflict);
 }
@@ -39,12 +44,12 @@ async fn a_team_is_founded_only_where_and_by_whom_it_is_allowed() {
 #[tokio::test]
 async fn a_ticket_lets_a_machine_read_the_chain_join_and_connect() {
     let relay = TestRelay::start().await;
-    let mut team = Team::found(&relay).await;
-    let mut admin = Client::login(&relay, &team.id, &team.admin.identity).await;
+    let mut team = RelayTestTeam::found(&relay).await;
+    let mut admin = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
     let ticket = team.invite(&relay, &mut admin, "bob").await;
-    let bob = Machine::new("bob", "desk");
+    let bob = RelayTestDevice::new("bob", "desk");
 
-    let (mut client, challenge) = Client::dial(&relay).await;
+    let (mut client, challenge) = WebSocketTestClient::dial(&relay).await;
     let join = Join {
         req: Req::parse("join").unwrap(),
         team: team.id,
@@ -74,7 +79,7 @@ async fn a_ticket_lets_a_machine_read_the_chain_join_and_connect() {
     );
 
     // The proof is bound to its connection, and an invite can be used only once.
-    let (mut other, _) = Client::dial(&relay).await;
+    let (mut other, _) = WebSocketTestClient::dial(&relay).await;
     other.send(&ClientFrame::Join(join)).await;
     assert!(
         matches!(other.next().await, RelayFrame::Nack(nack) if nack.code == Code::InviteInvalid)
@@ -84,10 +89,10 @@ async fn a_ticket_lets_a_machine_read_the_chain_join_and_connect() {
 #[tokio::test]
 async fn pages_hold_256_entries_and_say_when_there_is_more() {
     let relay = TestRelay::with(|config| config.limits.frames_per_minute = 100_000).await;
-    let mut team = Team::found(&relay).await;
-    let mut admin = Client::login(&relay, &team.id, &team.admin.identity).await;
+    let mut team = RelayTestTeam::found(&relay).await;
+    let mut admin = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
     for n in 0..300 {
-        let machine = Machine::new(&format!("p{n}"), "m");
+        let machine = RelayTestDevice::new(&format!("p{n}"), "m");
         team.add(&mut admin, &machine).await;
     }
     let req = Req::parse("sync").unwrap();
@@ -105,7 +110,7 @@ async fn pages_hold_256_entries_and_say_when_there_is_more() {
 async fn a_removed_member_gets_its_own_entry_and_4003_and_stays_out() {
     let relay = TestRelay::start().await;
     let (mut team, mut admin, bob, mut link) = two_members(&relay).await;
-    let carol = Machine::new("carol", "desk");
+    let carol = RelayTestDevice::new("carol", "desk");
     team.add(&mut admin, &carol).await;
     assert!(matches!(link.next().await, RelayFrame::Roster(_)));
     let entry = team.append(&mut admin, &Op::MemberRemove { machine: bob.id() }).await;
@@ -115,7 +120,7 @@ async fn a_removed_member_gets_its_own_entry_and_4003_and_stays_out() {
     }
     assert_eq!(link.close_code().await, code_of(CloseCode::Removed));
     assert!(matches!(admin.next().await, RelayFrame::Peer(peer) if !peer.online));
-    let (mut again, challenge) = Client::dial(&relay).await;
+    let (mut again, challenge) = WebSocketTestClient::dial(&relay).await;
     again.hello(&challenge, &team.id, &bob.identity).await;
     assert_eq!(again.refused().await, (Code::NotMember, code_of(CloseCode::AuthFailed)));
 }
@@ -124,7 +129,7 @@ async fn a_removed_member_gets_its_own_entry_and_4003_and_stays_out() {
 async fn a_member_may_not_append_what_only_an_admin_may() {
     let relay = TestRelay::start().await;
     let (team, _admin, bob, mut link) = two_members(&relay).await;
-    let op = Op::MemberAdd { member: Machine::new("eve", "box").member(Role::Member) };
+    let op = Op::MemberAdd { member: RelayTestDevice::new("eve", "box").member(Role::Member) };
     let entry = team.roster.sign_next(&op, now(), &bob.identity.signing).unwrap();
     nacked(link.append(&entry).await, Code::Forbidden);
     let own = team.entry(&op);

@@ -17,17 +17,17 @@ use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::harness::{Client, Reached, TestRelay, get, soon, two_members};
+use crate::harness::{ConnectableRelay, TestRelay, WebSocketTestClient, get, soon, two_members};
 use crate::program::program;
 
 /// A self-signed certificate for 127.0.0.1 and its key.
-struct Pair {
+struct TestCertAndKey {
     cert: String,
     key: String,
     der: CertificateDer<'static>,
 }
 
-impl Pair {
+impl TestCertAndKey {
     fn new() -> Self {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let cert = made.cert.pem();
@@ -40,20 +40,20 @@ impl Pair {
     }
 
     /// Returns the relay at `address`, as reached by a client that trusts only this certificate.
-    fn at(&self, address: SocketAddr) -> Trusted {
+    fn at(&self, address: SocketAddr) -> TlsTestEndpoint {
         let mut roots = RootCertStore::empty();
         roots.add(self.der.clone()).unwrap();
         let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-        Trusted { address, config: Arc::new(config) }
+        TlsTestEndpoint { address, config: Arc::new(config) }
     }
 }
 
-struct Trusted {
+struct TlsTestEndpoint {
     address: SocketAddr,
     config: Arc<ClientConfig>,
 }
 
-impl Reached for Trusted {
+impl ConnectableRelay for TlsTestEndpoint {
     fn reached_at(&self) -> SocketAddr {
         self.address
     }
@@ -82,7 +82,7 @@ const BOTH: [&str; 4] = ["--tls-cert", "relay.crt", "--tls-key", "relay.key"];
 #[tokio::test]
 async fn small_and_large_mail_crosses_tls_and_a_stop_closes_with_1001() {
     let folder = TempDir::new().unwrap();
-    let pair = Pair::new();
+    let pair = TestCertAndKey::new();
     let files = pair.save(folder.path());
     let relay = TestRelay::on(folder, |config| config.tls = Some(files)).await;
     assert_eq!(relay.id, format!("wss://{}", relay.address));
@@ -103,13 +103,13 @@ async fn small_and_large_mail_crosses_tls_and_a_stop_closes_with_1001() {
 #[tokio::test]
 async fn without_tls_only_health_checks_are_answered() {
     let folder = TempDir::new().unwrap();
-    let files = Pair::new().save(folder.path());
+    let files = TestCertAndKey::new().save(folder.path());
     let relay = TestRelay::on(folder, |config| config.tls = Some(files)).await;
     assert_eq!(get(relay.address, "/healthz").await.0, 200);
     assert_eq!(get(relay.address, "/readyz").await.0, 200);
     let (status, _, body) = get(relay.address, "/.well-known/messaging.json").await;
     assert!(status == 400 && body.contains("wss://"), "{status} {body}");
-    assert_eq!(Client::try_dial(relay.address).await.err(), Some(400));
+    assert_eq!(WebSocketTestClient::try_dial(relay.address).await.err(), Some(400));
 }
 
 /// Opens a socket and sends `bytes`, then waits until the relay closes it.
@@ -122,7 +122,7 @@ async fn dropped_after(address: SocketAddr, bytes: &[u8]) {
 #[tokio::test]
 async fn a_silent_or_unfinished_handshake_times_out() {
     let folder = TempDir::new().unwrap();
-    let files = Pair::new().save(folder.path());
+    let files = TestCertAndKey::new().save(folder.path());
     let relay = TestRelay::on(folder, |config| {
         config.tls = Some(files);
         config.timings.request = Duration::from_millis(50);
@@ -135,7 +135,7 @@ async fn a_silent_or_unfinished_handshake_times_out() {
 #[tokio::test]
 async fn handshakes_count_against_the_limit_before_login() {
     let folder = TempDir::new().unwrap();
-    let pair = Pair::new();
+    let pair = TestCertAndKey::new();
     let files = pair.save(folder.path());
     let relay = TestRelay::on(folder, |config| {
         config.tls = Some(files);
@@ -151,12 +151,12 @@ async fn handshakes_count_against_the_limit_before_login() {
     }
     assert_eq!(relay.event("conn.preauth_full")["scope"], "address");
     let trusted = pair.at(relay.address);
-    soon(async { while Client::try_reach(&trusted).await.is_err() {} }).await;
+    soon(async { while WebSocketTestClient::try_reach(&trusted).await.is_err() {} }).await;
 }
 
 #[test]
 fn pem_is_read_as_people_save_it() {
-    let Pair { cert, key, .. } = Pair::new();
+    let TestCertAndKey { cert, key, .. } = TestCertAndKey::new();
     let utf16 = |text: &str| -> Vec<u8> {
         format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()
     };
@@ -184,8 +184,8 @@ fn pem_is_read_as_people_save_it() {
 
 #[test]
 fn a_bad_file_stops_the_start_and_is_named_with_its_cause() {
-    let Pair { cert, key, .. } = Pair::new();
-    let other = Pair::new();
+    let TestCertAndKey { cert, key, .. } = TestCertAndKey::new();
+    let other = TestCertAndKey::new();
     let encrypted = key.replace("PRIVATE", "ENCRYPTED PRIVATE");
     let no_cert = key.replace("PRIVATE KEY", "CERTIFICATE");
     let no_key = cert.replace("CERTIFICATE", "PRIVATE KEY");
@@ -224,9 +224,9 @@ fn a_bad_file_stops_the_start_and_is_named_with_its_cause() {
 }
 
 /// A process that ends with the test.
-struct Running(Child);
+struct KillOnDropChild(Child);
 
-impl Drop for Running {
+impl Drop for KillOnDropChild {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -236,11 +236,11 @@ impl Drop for Running {
 #[tokio::test]
 async fn sighup_reloads_the_certificate_and_a_failed_reload_keeps_the_old_one() {
     let folder = TempDir::new().unwrap();
-    let old = Pair::new();
-    let new = Pair::new();
+    let old = TestCertAndKey::new();
+    let new = TestCertAndKey::new();
     old.save(folder.path());
     let mut command = relay_in(folder.path(), &BOTH);
-    let mut relay = Running(command.args(["--genesis-allow", "any"]).spawn().unwrap());
+    let mut relay = KillOnDropChild(command.args(["--genesis-allow", "any"]).spawn().unwrap());
     let mut log = BufReader::new(relay.0.stderr.take().unwrap())
         .lines()
         .map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
@@ -262,11 +262,11 @@ async fn sighup_reloads_the_certificate_and_a_failed_reload_keeps_the_old_one() 
     save(folder.path(), &new.cert, &old.key);
     let line = reload();
     assert_eq!([&line["event"], &line["error"]], ["tls.reload_failed", "key_mismatch"]);
-    assert!(Client::try_reach(&old.at(address)).await.is_ok());
+    assert!(WebSocketTestClient::try_reach(&old.at(address)).await.is_ok());
 
     new.save(folder.path());
     assert_eq!(reload()["event"], "tls.reloaded");
-    assert!(Client::try_reach(&new.at(address)).await.is_ok());
-    assert!(Client::try_reach(&old.at(address)).await.is_err());
+    assert!(WebSocketTestClient::try_reach(&new.at(address)).await.is_ok());
+    assert!(WebSocketTestClient::try_reach(&old.at(address)).await.is_err());
     connected.settle().await;
 }

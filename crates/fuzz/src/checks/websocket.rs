@@ -4,8 +4,8 @@ use std::io::{self, Cursor, ErrorKind, Read, Write};
 
 use tungstenite::protocol::{Role, WebSocket};
 
-use crate::websocket::decode::{Decoder, Fault, Message};
-use crate::websocket::encode::Encoder;
+use crate::websocket::decode::{WebSocketDecodeError, WebSocketDecoder, WebSocketMessage};
+use crate::websocket::encode::WebSocketEncoder;
 
 /// The input is a read size, a message limit in units of 4 bytes, and a client's stream.
 pub(super) fn codec(input: &[u8]) -> bool {
@@ -17,29 +17,47 @@ pub(super) fn codec(input: &[u8]) -> bool {
 
     // The library sets no such limit, so it may read further.
     let mut expected = library(stream, Role::Server);
-    if fault == Some(Fault::TooLarge) {
+    if fault == Some(WebSocketDecodeError::TooLarge) {
         expected.truncate(messages.len());
     }
-    let before_close: Vec<_> =
-        messages.into_iter().take_while(|message| !matches!(message, Message::Close(_))).collect();
+    let before_close: Vec<_> = messages
+        .into_iter()
+        .take_while(|message| !matches!(message, WebSocketMessage::Close(_)))
+        .collect();
     let (ours, our_rest) = before_close.split_at(before_close.len().min(expected.len()));
     let (theirs, their_rest) = expected.split_at(ours.len());
     assert_eq!(ours, theirs);
     // Both refuse a fragmented message that is binary or not UTF-8, but at different fragments. One of them may therefore
     // read more control frames. Such a message starts with the byte 1 (text) or 2 (binary).
     assert!(our_rest.is_empty() || stream.contains(&1));
-    assert!(their_rest.is_empty() || (stream.contains(&2) && fault == Some(Fault::Garbage)));
-    assert!(!our_rest.iter().chain(their_rest).any(|message| matches!(message, Message::Text(_))));
+    assert!(
+        their_rest.is_empty()
+            || (stream.contains(&2) && fault == Some(WebSocketDecodeError::Garbage))
+    );
+    assert!(
+        !our_rest
+            .iter()
+            .chain(their_rest)
+            .any(|message| matches!(message, WebSocketMessage::Text(_)))
+    );
 
     let mut texts = before_close.clone();
-    texts.retain(|message| matches!(message, Message::Text(_)));
-    assert!(texts.iter().all(|text| matches!(text, Message::Text(text) if text.len() <= limit)));
+    texts.retain(|message| matches!(message, WebSocketMessage::Text(_)));
+    assert!(
+        texts
+            .iter()
+            .all(|text| matches!(text, WebSocketMessage::Text(text) if text.len() <= limit))
+    );
     assert_eq!(library(&encode(&texts, step), Role::Client), texts);
     !before_close.is_empty()
 }
 
-fn decode(stream: &[u8], step: usize, limit: usize) -> (Vec<Message>, Option<Fault>) {
-    let mut decoder = Decoder::new(0);
+fn decode(
+    stream: &[u8],
+    step: usize,
+    limit: usize,
+) -> (Vec<WebSocketMessage>, Option<WebSocketDecodeError>) {
+    let mut decoder = WebSocketDecoder::new(0);
     decoder.set_limit(limit);
     let mut messages = Vec::new();
     for mut piece in stream.chunks(step) {
@@ -56,11 +74,11 @@ fn decode(stream: &[u8], step: usize, limit: usize) -> (Vec<Message>, Option<Fau
 }
 
 /// Writes the texts to a socket that accepts `step` bytes at a time, and adds a pong whenever it is full.
-fn encode(texts: &[Message], step: usize) -> Vec<u8> {
-    let mut encoder = Encoder::default();
+fn encode(texts: &[WebSocketMessage], step: usize) -> Vec<u8> {
+    let mut encoder = WebSocketEncoder::default();
     let mut unsent = 0;
     for message in texts {
-        if let Message::Text(text) = message {
+        if let WebSocketMessage::Text(text) = message {
             encoder.text(text.as_str().into());
             unsent += text.len();
         }
@@ -85,7 +103,7 @@ fn encode(texts: &[Message], step: usize) -> Vec<u8> {
 }
 
 /// Returns the messages that `tungstenite` reads before a close, a binary message or an error. A client skips pongs.
-fn library(stream: &[u8], role: Role) -> Vec<Message> {
+fn library(stream: &[u8], role: Role) -> Vec<WebSocketMessage> {
     let config = tungstenite::protocol::WebSocketConfig::default()
         .read_buffer_size(4096)
         .max_frame_size(Some(stream.len()));
@@ -94,10 +112,10 @@ fn library(stream: &[u8], role: Role) -> Vec<Message> {
     let mut messages = Vec::new();
     loop {
         messages.push(match socket.read() {
-            Ok(tungstenite::Message::Text(text)) => Message::Text(text.to_string()),
-            Ok(tungstenite::Message::Ping(payload)) => Message::Ping(payload.into()),
+            Ok(tungstenite::Message::Text(text)) => WebSocketMessage::Text(text.to_string()),
+            Ok(tungstenite::Message::Ping(payload)) => WebSocketMessage::Ping(payload.into()),
             Ok(tungstenite::Message::Pong(_)) if role == Role::Client => continue,
-            Ok(tungstenite::Message::Pong(_)) => Message::Pong,
+            Ok(tungstenite::Message::Pong(_)) => WebSocketMessage::Pong,
             _ => return messages,
         });
     }

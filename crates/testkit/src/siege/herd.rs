@@ -15,7 +15,7 @@ use messaging_core::backoff::Backoff;
 use messaging_core::ids::{Hash, MachineId, Ulid};
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
-use messaging_relay::{Config, GenesisPolicy};
+use messaging_relay::{GenesisPolicy, RelayServerConfig};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::{RelayFrame, text};
 use tokio::sync::oneshot;
@@ -159,12 +159,12 @@ async fn fill(
     mail: usize,
     rng: &mut SeededRandom,
 ) -> Result<(Hash, ExpectedDeliveries), LoadgenError> {
-    let mut config = Config::loopback(db.to_owned());
+    let mut config = RelayServerConfig::loopback(db.to_owned());
     config.genesis = GenesisPolicy::Any;
     config.limits.frames_per_minute = 1 << 40;
     config.limits.bytes_per_minute = 1 << 50;
     let relay =
-        messaging_relay::Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)).await?;
+        messaging_relay::RelayServer::start(config, JsonLogger::stderr(LogSeverity::Warn)).await?;
     let url = format!("{}/v1/connect", relay.relay_id());
     let (stop, stopped) = oneshot::channel::<()>();
     let served = tokio::spawn(relay.serve(async move {

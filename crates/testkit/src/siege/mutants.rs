@@ -28,7 +28,7 @@ use messaging_core::realm::Anchor;
 use messaging_core::relay_auth::Challenge;
 use messaging_core::seal::{self, PresenceRequest};
 use messaging_core::testing::SeededRandom;
-use messaging_relay::{Broken, Config};
+use messaging_relay::{RelayServerConfig, UnexpectedExitError};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_wire::{CONNECT_PATH, RelayFrame, text};
 use tokio::sync::oneshot;
@@ -139,7 +139,7 @@ struct FuzzedRelay {
     url: String,
     address: SocketAddr,
     stop: oneshot::Sender<()>,
-    served: JoinHandle<Result<(), Broken>>,
+    served: JoinHandle<Result<(), UnexpectedExitError>>,
 }
 
 /// Runs a plan.
@@ -251,11 +251,12 @@ impl FrameFuzzReport {
 }
 
 impl FuzzedRelay {
-    async fn start(mut config: Config) -> Result<Self, LoadgenError> {
+    async fn start(mut config: RelayServerConfig) -> Result<Self, LoadgenError> {
         config.limits.frames_per_minute = 1 << 40;
         config.limits.bytes_per_minute = 1 << 50;
         let relay =
-            messaging_relay::Relay::start(config, JsonLogger::stderr(LogSeverity::Error)).await?;
+            messaging_relay::RelayServer::start(config, JsonLogger::stderr(LogSeverity::Error))
+                .await?;
         let (stop, stopped) = oneshot::channel::<()>();
         Ok(Self {
             url: format!("{}{CONNECT_PATH}", relay.relay_id()),

@@ -11,7 +11,7 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::json;
 
 use super::unusable_database;
-use crate::commands::Refusal;
+use crate::commands::RelayCommandError;
 use crate::commands::answer::table;
 
 const SOON: &str = "It holds within a minute. Then check it with `messaging-relay people`, because any well-formed id is accepted.";
@@ -19,7 +19,7 @@ const LOOK_UP: &str =
     "find the id with `messaging-relay people`, or `messaging-relay issuer accounts`";
 
 #[derive(Debug, Subcommand)]
-pub(super) enum Maintain {
+pub(super) enum IssuerAdminCommand {
     /// List the accounts
     Accounts {
         /// Print the result as JSON
@@ -56,8 +56,8 @@ pub(super) enum Maintain {
     },
 }
 
-impl Maintain {
-    pub(super) fn run(self, records: &IssuerDatabase) -> Result<String, Refusal> {
+impl IssuerAdminCommand {
+    pub(super) fn run(self, records: &IssuerDatabase) -> Result<String, RelayCommandError> {
         let now = clock::wall();
         let device = |text: &str| input::value(text).parse::<MachineId>().ok();
         match self {
@@ -74,7 +74,7 @@ impl Maintain {
             }
             Self::CutOff { device: given } => {
                 let id = device(&given).ok_or_else(|| {
-                    Refusal::usage(
+                    RelayCommandError::usage(
                         "this is not a device's id",
                         "find it with `messaging-relay people`",
                     )
@@ -102,7 +102,7 @@ impl Maintain {
     }
 }
 
-fn list(records: &IssuerDatabase, is_json: bool) -> Result<String, Refusal> {
+fn list(records: &IssuerDatabase, is_json: bool) -> Result<String, RelayCommandError> {
     let mut objects = Vec::new();
     let mut rows = Vec::new();
     for one in records.accounts().map_err(unusable_database)? {
@@ -125,7 +125,7 @@ fn list(records: &IssuerDatabase, is_json: bool) -> Result<String, Refusal> {
 
 /// Finds an account by id or email address. A complete, well-formed id is accepted even if it is
 /// unknown, because a database restored from a backup lacks the newest accounts.
-fn find(records: &IssuerDatabase, given: &str) -> Result<AccountId, Refusal> {
+fn find(records: &IssuerDatabase, given: &str) -> Result<AccountId, RelayCommandError> {
     let given = input::value(given);
     let mut accounts = records.accounts().map_err(unusable_database)?;
     accounts.retain(|one| one.id.as_str() == given || one.email.eq_ignore_ascii_case(given));
@@ -135,10 +135,10 @@ fn find(records: &IssuerDatabase, given: &str) -> Result<AccountId, Refusal> {
         [] => AccountId::parse(given)
             .ok()
             .filter(is_whole)
-            .ok_or_else(|| Refusal::failed("there is no such account", LOOK_UP)),
+            .ok_or_else(|| RelayCommandError::failed("there is no such account", LOOK_UP)),
         several => {
             let ids = Vec::from_iter(several.iter().map(|one| one.id.as_str())).join(", ");
-            Err(Refusal::failed(
+            Err(RelayCommandError::failed(
                 format!("several accounts have this email address: {ids}"),
                 "give an id; `messaging-relay people` shows the address beside the newest",
             ))

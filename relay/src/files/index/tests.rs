@@ -4,8 +4,8 @@ use messaging_core::file::{Hex, SEGMENT_BYTES};
 
 use super::*;
 
-fn name(id: u8, segments: u64, device: u8) -> Name {
-    Name {
+fn name(id: u8, segments: u64, device: u8) -> StoredFileKey {
+    StoredFileKey {
         id: Hex([id; 16]),
         layout: Layout(segments * SEGMENT_BYTES),
         owner: (Hash::from_bytes(&[0; 32]), MachineId::from_bytes(&[device; 32])),
@@ -16,7 +16,7 @@ fn name(id: u8, segments: u64, device: u8) -> Name {
 fn a_team_or_a_person_cannot_take_all_room_and_idle_uploads_give_theirs_up() {
     let settings =
         FileSettings { team_bytes: 2 * SEGMENT_BYTES, ..FileSettings::beside("x".as_ref()) };
-    let mut index = Index::new(&settings);
+    let mut index = StoredFileIndex::new(&settings);
     let mut refusal = |name, siblings: Option<&[MachineId]>| {
         index.reserve(name, siblings, None, Ms(0)).err().map_or("", |over| over.cap.as_str())
     };
@@ -25,7 +25,10 @@ fn a_team_or_a_person_cannot_take_all_room_and_idle_uploads_give_theirs_up() {
     assert_eq!(refusal(third, Some(&[first.owner.1, second.owner.1])), "person_quota");
     assert_eq!(refusal(third, Some(&[first.owner.1])), "");
     assert_eq!(
-        refusal(Name { owner: (Hash::from_bytes(&[1; 32]), first.owner.1), ..name(4, 2, 1) }, None),
+        refusal(
+            StoredFileKey { owner: (Hash::from_bytes(&[1; 32]), first.owner.1), ..name(4, 2, 1) },
+            None
+        ),
         ""
     );
 
@@ -40,7 +43,7 @@ fn a_team_or_a_person_cannot_take_all_room_and_idle_uploads_give_theirs_up() {
 #[test]
 fn each_limit_refuses_until_older_files_expire() {
     let [max_bytes, device_bytes, total_bytes] = [2, 3, 5].map(|segments| segments * SEGMENT_BYTES);
-    let mut index = Index::new(&FileSettings {
+    let mut index = StoredFileIndex::new(&FileSettings {
         max_bytes,
         device_bytes,
         total_bytes,
@@ -79,20 +82,20 @@ fn each_limit_refuses_until_older_files_expire() {
     // deletes it.
     index.stored(whole, 0, Ms(9));
     assert_eq!(
-        (index.expired(Ms(9)), Name::parse(&whole.to_string())),
+        (index.expired(Ms(9)), StoredFileKey::parse(&whole.to_string())),
         (vec![(whole.id, whole)], Some(whole))
     );
 }
 
 /// Returns a file of a device that is alone in its team.
-fn of_team(team: u8, id: u8, segments: u64) -> Name {
+fn of_team(team: u8, id: u8, segments: u64) -> StoredFileKey {
     let name = name(id, segments, team);
-    Name { owner: (Hash::from_bytes(&[team; 32]), name.owner.1), ..name }
+    StoredFileKey { owner: (Hash::from_bytes(&[team; 32]), name.owner.1), ..name }
 }
 
 #[test]
 fn a_team_gets_half_of_the_real_disk_however_much_it_has_stored() {
-    let mut index = Index::new(&FileSettings::beside("x".as_ref()));
+    let mut index = StoredFileIndex::new(&FileSettings::beside("x".as_ref()));
     let half = name(1, 20, 1);
     index.reserve(half, None, Some(40 * SEGMENT_BYTES), Ms(0)).unwrap();
 
@@ -100,17 +103,22 @@ fn a_team_gets_half_of_the_real_disk_however_much_it_has_stored() {
         index.stored(half, segment, Ms(0));
         let free = u64::from(39 - segment) * SEGMENT_BYTES;
         let over = index.reserve(name(2, 1, 2), None, Some(free), Ms(0)).unwrap_err();
-        assert_eq!((over.cap, over.limit), (Cap::Team, 20 * SEGMENT_BYTES));
+        assert_eq!((over.cap, over.limit), (FileLimitKind::Team, 20 * SEGMENT_BYTES));
     }
-    assert_eq!(index.reserve(name(2, 1, 2), None, Some(0), Ms(0)).unwrap_err().cap, Cap::Disk);
+    assert_eq!(
+        index.reserve(name(2, 1, 2), None, Some(0), Ms(0)).unwrap_err().cap,
+        FileLimitKind::Disk
+    );
 }
 
 #[test]
 fn reservations_take_no_room_from_other_teams_or_persons() {
     let room = 40 * SEGMENT_BYTES;
     for (total_bytes, free) in [(room, None), (u64::MAX, Some(room))] {
-        let mut index =
-            Index::new(&FileSettings { total_bytes, ..FileSettings::beside("x".as_ref()) });
+        let mut index = StoredFileIndex::new(&FileSettings {
+            total_bytes,
+            ..FileSettings::beside("x".as_ref())
+        });
         for number in 1..10 {
             let file = of_team(number, number, 20);
             index.reserve(file, None, free, Ms(0)).unwrap();
@@ -127,18 +135,18 @@ fn reservations_take_no_room_from_other_teams_or_persons() {
 fn overlapping_reservations_never_write_past_the_total_or_the_disk() {
     let settings =
         FileSettings { total_bytes: SEGMENT_BYTES, ..FileSettings::beside("x".as_ref()) };
-    let mut index = Index::new(&settings);
+    let mut index = StoredFileIndex::new(&settings);
     let [first, second] = [1, 2].map(|team| of_team(team, team, 1));
     for file in [first, second] {
         index.reserve(file, None, None, Ms(0)).unwrap();
     }
-    assert_eq!(index.begin_write(&first, 0, Some(1)).unwrap_err().cap, Cap::Disk);
+    assert_eq!(index.begin_write(&first, 0, Some(1)).unwrap_err().cap, FileLimitKind::Disk);
 
     let writing = index.begin_write(&first, 0, None).unwrap();
-    assert_eq!(index.begin_write(&second, 0, None).unwrap_err().cap, Cap::Total);
+    assert_eq!(index.begin_write(&second, 0, None).unwrap_err().cap, FileLimitKind::Total);
     index.stored(first, 0, Ms(0));
     index.end_transfer(first.owner, writing);
-    assert_eq!(index.begin_write(&second, 0, None).unwrap_err().cap, Cap::Total);
+    assert_eq!(index.begin_write(&second, 0, None).unwrap_err().cap, FileLimitKind::Total);
 
     index.remove(first.id);
     assert_eq!(index.begin_write(&second, 0, None), Ok(SEGMENT_BYTES));
@@ -146,12 +154,16 @@ fn overlapping_reservations_never_write_past_the_total_or_the_disk() {
 
 #[test]
 fn a_device_has_a_limited_number_of_unfinished_uploads() {
-    let mut index = Index::new(&FileSettings::beside("x".as_ref()));
-    let file = |number: u64| Name { id: Hex(u128::from(number).to_be_bytes()), ..name(0, 1, 1) };
+    let mut index = StoredFileIndex::new(&FileSettings::beside("x".as_ref()));
+    let file =
+        |number: u64| StoredFileKey { id: Hex(u128::from(number).to_be_bytes()), ..name(0, 1, 1) };
     for number in 0..UPLOADS {
         index.reserve(file(number), None, None, Ms(0)).unwrap();
     }
-    assert_eq!(index.reserve(file(UPLOADS), None, None, Ms(0)).unwrap_err().cap, Cap::Uploads);
+    assert_eq!(
+        index.reserve(file(UPLOADS), None, None, Ms(0)).unwrap_err().cap,
+        FileLimitKind::Uploads
+    );
     index.reserve(name(9, 1, 2), None, None, Ms(0)).unwrap();
 
     index.stored(file(0), 0, Ms(0));

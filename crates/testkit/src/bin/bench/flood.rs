@@ -17,7 +17,7 @@ use messaging_core::json;
 use messaging_core::roster::{Member, Roster};
 use messaging_core::testing::SeededRandom;
 use messaging_daemon_engine::identity::IdentityFile;
-use messaging_relay::{Config, GenesisPolicy, Relay};
+use messaging_relay::{GenesisPolicy, RelayServer, RelayServerConfig};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::SqlStore;
 use messaging_testkit::party::{LoadgenError, SimTeamDevice, login, mail};
@@ -100,13 +100,14 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<FloodBenchReport, Loa
     let executable = std::env::current_exe()?;
     let threads =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
-    let mut config = Config::loopback(folder.join("relay.db"));
+    let mut config = RelayServerConfig::loopback(folder.join("relay.db"));
     config.genesis = GenesisPolicy::Any;
     config.limits.frames_per_minute = 1 << 40;
     config.limits.bytes_per_minute = 1 << 50;
     config.limits.queue_per_sender = 1 << 40;
     config.limits.queue_per_machine = 1 << 40;
-    let served = threads.block_on(Relay::start(config, JsonLogger::stderr(LogSeverity::Warn)))?;
+    let served =
+        threads.block_on(RelayServer::start(config, JsonLogger::stderr(LogSeverity::Warn)))?;
     let url = format!("{}/v1/connect", served.relay_id());
     let (stop, stopped) = oneshot::channel::<()>();
     let relay = threads.spawn(served.serve(async move {

@@ -14,7 +14,7 @@ use messaging_core::keys::{Identity, SigningKey};
 use messaging_core::random;
 use messaging_core::relay_auth::{Challenge, DirReadProof, HostedHello};
 use messaging_core::testing::SeededRandom;
-use messaging_relay::{Config, DirectorySettings, KeyFile};
+use messaging_relay::{DirectorySettings, KeyFile, RelayServerConfig};
 use messaging_wire::directory::{DirReply, REQUESTS};
 use messaging_wire::{ClientFrame, RelayFrame};
 use serde_json::{Value, json};
@@ -60,7 +60,7 @@ pub(super) async fn found(
 ) -> Result<(FuzzedRelay, FuzzedDirectory), LoadgenError> {
     let service = FuzzAccountService::start().await?;
     let epoch_key = SigningKey::from_seed(&random::bytes(rng));
-    let mut config = Config::loopback(folder.join("directory.db"));
+    let mut config = RelayServerConfig::loopback(folder.join("directory.db"));
     config.directory = Some(DirectorySettings {
         issuer: service.url.clone(),
         resource: RESOURCE.to_owned(),

@@ -9,7 +9,7 @@ use messaging_core::realm::Anchor;
 use messaging_core::relay_auth::Challenge;
 use messaging_core::roster::{Op, Roster};
 use messaging_core::testing::SeededRandom;
-use messaging_relay::{Config, GenesisPolicy};
+use messaging_relay::{GenesisPolicy, RelayServerConfig};
 use messaging_wire::{ClientFrame, Hello, RosterAppend, text};
 use serde_json::json;
 
@@ -26,7 +26,7 @@ pub(super) async fn found(
     folder: &Path,
     rng: &mut SeededRandom,
 ) -> Result<(FuzzedRelay, FuzzedTeam), LoadgenError> {
-    let mut config = Config::loopback(folder.join("teams.db"));
+    let mut config = RelayServerConfig::loopback(folder.join("teams.db"));
     config.genesis = GenesisPolicy::Any;
     let target = FuzzedRelay::start(config).await?;
     let machines: Vec<SimTeamDevice> =

@@ -9,7 +9,7 @@ use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::methods::Method;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::prompt;
 
 /// Who may run a command.

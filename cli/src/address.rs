@@ -19,7 +19,7 @@ use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
 use messaging_ipc::shapes::{Binding, Person, Relation};
 
 use crate::context::DaemonLink;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::line;
 
 /// A recipient as it was typed.

@@ -17,7 +17,7 @@ use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::Part;
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The next step after `too_large`.
 pub(crate) const SMALLER: &str =

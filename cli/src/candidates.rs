@@ -7,7 +7,7 @@ use std::io::{IsTerminal as _, Write as _};
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
 
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// Refuses a script, whose only candidate may be another one at its next run.
 pub(crate) fn require_terminal(verb: &str) -> Result<(), CliError> {

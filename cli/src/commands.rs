@@ -21,6 +21,7 @@ mod export;
 mod grant;
 mod group;
 mod help;
+mod home_files;
 mod hook;
 mod identity;
 mod inbox;
@@ -34,7 +35,6 @@ mod mailbox;
 mod man;
 mod notices;
 mod offer;
-mod own_files;
 mod people;
 mod phone;
 mod plan;
@@ -47,6 +47,7 @@ mod search;
 mod send;
 mod sent;
 mod setup;
+mod shortcuts;
 mod snapshot;
 mod spawn;
 mod startup;
@@ -57,7 +58,6 @@ mod team;
 mod team_archive;
 pub(crate) mod ui;
 mod uninstall;
-mod verbs;
 mod version;
 mod watch;
 mod web;
@@ -66,7 +66,7 @@ mod workers;
 use clap::{Args as _, Subcommand};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::program::SiblingProgramsFn;
 use crate::render::CliOutput;
 use workers::WorkerApiClient;
@@ -90,9 +90,9 @@ pub(crate) enum CliCommand {
     Deny(request::DenyArgs),
     Diff(workers::DiffArgs),
     Merge(workers::MergeArgs),
-    Log(verbs::LogArgs),
-    Wait(verbs::WaitArgs),
-    Stop(verbs::StopArgs),
+    Log(shortcuts::LogArgs),
+    Wait(shortcuts::WaitArgs),
+    Stop(shortcuts::StopArgs),
     Inbox(inbox::InboxArgs),
     Read(read::ReadArgs),
     Reply(reply::ReplyArgs),
@@ -175,9 +175,9 @@ impl CliCommand {
         ("deny", request::DenyArgs::augment_args),
         ("diff", workers::DiffArgs::augment_args),
         ("merge", workers::MergeArgs::augment_args),
-        ("log", verbs::LogArgs::augment_args),
-        ("wait", verbs::WaitArgs::augment_args),
-        ("stop", verbs::StopArgs::augment_args),
+        ("log", shortcuts::LogArgs::augment_args),
+        ("wait", shortcuts::WaitArgs::augment_args),
+        ("stop", shortcuts::StopArgs::augment_args),
         ("inbox", inbox::InboxArgs::augment_args),
         ("read", read::ReadArgs::augment_args),
         ("reply", reply::ReplyArgs::augment_args),

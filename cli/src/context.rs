@@ -22,7 +22,7 @@ use serde_json::Value;
 use tokio::sync::OnceCell;
 
 use crate::environment::CliEnvironment;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::globals::GlobalArgs;
 use crate::render::{self, KeyValueList};
 use crate::screen::OutputSettings;

@@ -1,12 +1,12 @@
 //! The demo: real programs, a team of two, one encrypted message, and what the relay saw of it.
 //! Spec: §11
 
-mod household;
 mod people;
-mod scene;
-mod story;
-mod tap;
-mod teller;
+mod printer;
+mod processes;
+mod recording_proxy;
+mod script;
+mod ui_scenario;
 mod websocket;
 
 use std::time::Duration;
@@ -16,11 +16,11 @@ use messaging_runtime::stop::TerminationSignals;
 
 use crate::commands::ui;
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::CliOutput;
-use household::DemoProcesses;
-use teller::DemoPrinter;
+use printer::DemoPrinter;
+use processes::DemoProcesses;
 
 /// Runs the demo once. Even if it ends early, its programs are stopped and its folder is deleted.
 pub(crate) async fn run(
@@ -32,7 +32,7 @@ pub(crate) async fn run(
     let mut endings = TerminationSignals::listen();
     let mut teller = DemoPrinter::new(context, pause);
     let told = tokio::select! {
-        told = story::tell(&mut household, &mut teller) => told,
+        told = script::tell(&mut household, &mut teller) => told,
         () = endings.next() => Err(CliError {
             exit: CliExitCode::Interrupted,
             ..CliError::new(Code::Internal, "the demo was interrupted").next("run it again.")
@@ -62,8 +62,9 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     let mut endings = TerminationSignals::listen();
     let alice = context.with_home(household.path().join("alice"));
     let show = async {
-        let scene =
-            context.step("setting the scene", scene::UiDemoScenario::set(&mut household)).await?;
+        let scene = context
+            .step("setting the scene", ui_scenario::UiDemoScenario::set(&mut household))
+            .await?;
         let playing = tokio::spawn(scene.play());
         let shown = ui::open(&alice).await;
         playing.abort();

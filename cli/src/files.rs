@@ -15,7 +15,7 @@ use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::line;
 use crate::screen::OutputSettings;
 

@@ -12,7 +12,7 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::scalars::SessionKey;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// Whether a method's result can have a sender's text.
 pub(crate) const fn may_return_text(method: Method) -> bool {

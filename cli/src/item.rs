@@ -16,7 +16,7 @@ use messaging_ipc::scalars::{Count, List, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem, TaskRole};
 
 use crate::context::DaemonLink;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// An item reference as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@
 //! `address` and `body` parse a message's recipient and content.
 //! # What is shown
 //! `render` formats tables, facts, times and JSON, and `qr` draws QR codes. `screen` describes the
-//! terminal, and `prompt` and `progress` write to stderr. `fault`, `remedy` and `exit` define
+//! terminal, and `prompt` and `progress` write to stderr. `error`, `remedy` and `exit` define
 //! errors, next steps and exit statuses. `reference` generates pages from the help.
 #![forbid(unsafe_code)]
 
@@ -29,8 +29,8 @@ mod context;
 mod control;
 mod demo;
 mod environment;
+mod error;
 mod exit;
-mod fault;
 mod files;
 mod globals;
 mod groups;

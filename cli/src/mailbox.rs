@@ -19,7 +19,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::{access, files};
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The mailbox that is used when none is named.
 pub(crate) const DEFAULT: &str = "cli";

@@ -5,7 +5,7 @@ use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 
 use messaging_runtime::terminal::{EchoOffGuard, KEYBOARD, discard_typed};
 
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render;
 use crate::screen;
 

@@ -1,8 +1,8 @@
 //! Results as text: tables, facts, times, JSON.
 //! Spec: §11
 
-mod facts;
 mod json;
+mod key_value;
 mod table;
 mod time;
 
@@ -13,8 +13,8 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::exit::CliExitCode;
-pub(crate) use facts::KeyValueList;
 pub(crate) use json::json;
+pub(crate) use key_value::KeyValueList;
 pub(crate) use table::{OutputTable, TableCell};
 pub(crate) use time::{date, since, stamp, until, when};
 

@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use tokio::process::Command;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 pub(crate) use route::TailscaleRoute;
 use route::TailscaleServeConfig;
 

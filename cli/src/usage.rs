@@ -9,8 +9,8 @@ use std::num::ParseIntError;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use messaging_core::code::Failure;
 
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::program;
 
 /// Prints help, the version, or a usage error.

@@ -12,7 +12,7 @@ use messaging_worker::WorkerRunRecord;
 
 use super::{CliRecipient, check_known};
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 
 impl CliRecipient {
     /// Parses an agent's address, or the short name of one of the person's own.

@@ -8,7 +8,7 @@ mod peek;
 mod read;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// List your agents and read their conversations

@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Call a daemon method and print its result

@@ -12,7 +12,7 @@ use messaging_ipc::results::device::ApproveAsk;
 use messaging_ipc::scalars::Sas;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::input::PastedInput;
 use crate::prompt;
 use crate::render::{CliOutput, KeyValueList};

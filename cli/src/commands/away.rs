@@ -7,7 +7,7 @@ use messaging_ipc::params::activity::SetAway;
 use serde_json::json;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Make Codex windows and headless runs wait for your answer to a permission prompt

@@ -15,7 +15,7 @@ use messaging_ipc::scalars::{Count, Room};
 use messaging_ipc::shapes::{ConversationKind, ConversationView};
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Create and manage group chats

@@ -20,7 +20,7 @@ use crate::address::CliRecipient;
 use crate::commands::status::counted;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::screen::TextStyle;
 use transcript::ChatRenderer;

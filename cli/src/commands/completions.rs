@@ -3,7 +3,7 @@
 
 use clap::ValueEnum;
 
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::shell_completion;
 

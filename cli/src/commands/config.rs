@@ -13,7 +13,7 @@ pub(in crate::commands) use check::{ConfigCheckOutcome, examine};
 pub(in crate::commands) use file::ConfigFile;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Show, change and check the daemon's settings

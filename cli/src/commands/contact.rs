@@ -6,7 +6,7 @@ pub(in crate::commands) mod list;
 mod request;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// List agents and people with their addresses, and request contact

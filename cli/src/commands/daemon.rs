@@ -13,7 +13,7 @@ mod stop;
 mod uninstall;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Start, stop and inspect this device's daemon

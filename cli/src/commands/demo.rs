@@ -7,7 +7,7 @@ use clap::ValueEnum;
 
 use crate::context::CliContext;
 use crate::demo;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Run a local demo: two agents exchange an encrypted message and a task

@@ -9,7 +9,7 @@ mod remove;
 mod status;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Add, list and remove your devices

@@ -10,7 +10,7 @@ use super::send::MessageArgs;
 use crate::address::{CliRecipient, or_teammate};
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Send or read direct messages

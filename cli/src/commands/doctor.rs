@@ -21,8 +21,8 @@ use serde_json::{Value, json};
 
 use super::status::StatusCommandData;
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::pager;
 use crate::render::CliOutput;
 use crate::screen::{OutputSettings, TextStyle};

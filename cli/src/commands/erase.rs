@@ -10,7 +10,7 @@ use messaging_ipc::shapes::LoginState;
 use super::login::{POLL_TIMEOUT, signed_in};
 use super::status::counted;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::prompt;
 use crate::render::{CliOutput, KeyValueList};
 

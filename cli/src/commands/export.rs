@@ -28,8 +28,8 @@ use serde_json::json;
 
 use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::CliOutput;
 use crate::{complete, input};
 use folder::{ExportFileWriter, ExportFolder};

@@ -8,7 +8,7 @@ mod set;
 mod simple;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Allow, trust, mute or block people and channels

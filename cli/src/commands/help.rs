@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::program;
 use crate::render::CliOutput;
 

@@ -6,7 +6,7 @@ mod rotate_enc;
 pub(in crate::commands) mod show;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Show and manage this device's keys

@@ -13,7 +13,7 @@ use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
 use crate::commands::status::{person_counts, waiting_note};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell, line, when};
 use crate::screen::TextStyle;

@@ -14,7 +14,7 @@ use messaging_ipc::shapes::{Binding, DeviceStatus};
 use super::inviter::InvitingDevice;
 use super::login::{DeviceLabelArgs, enter, who_i_am};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::qr;
 use crate::render::{CliOutput, KeyValueList, line, until};
 use crate::screen::{self, OutputSettings};

@@ -25,7 +25,7 @@ pub(in crate::commands) use sign_in::{POLL_TIMEOUT, signed_in, who_i_am};
 use super::status::cause_now;
 use super::team;
 use crate::context::CliContext;
-use crate::fault::{CliError, ELSEWHERE};
+use crate::error::{CliError, ELSEWHERE};
 use crate::render::CliOutput;
 
 /// Sign in to a key directory through a browser

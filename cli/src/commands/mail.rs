@@ -6,7 +6,7 @@ mod search;
 use clap::Subcommand;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Search your agents' mail on this device

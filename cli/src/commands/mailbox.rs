@@ -5,7 +5,7 @@ mod list;
 mod remove;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Manage the mailboxes that you use from a terminal

@@ -8,7 +8,7 @@ use std::process::{Command as Process, Stdio};
 use serde_json::json;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::pager;
 use crate::program::{self, SiblingProgramsFn};
 use crate::reference;

@@ -10,7 +10,7 @@ use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, line};
 
 /// List, watch and acknowledge notifications

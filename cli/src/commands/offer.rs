@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Let your other devices start workers on this one

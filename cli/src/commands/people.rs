@@ -5,7 +5,7 @@ mod search;
 mod show;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Search for people and show their details

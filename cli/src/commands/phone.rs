@@ -7,7 +7,7 @@ use messaging_web::{WebListenAddress, WebSettings};
 
 use super::web;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::tailscale::{TailscaleCli, TailscaleRoute};
 

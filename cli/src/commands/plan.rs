@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::prompt;
 
 /// Shows the plan and asks for confirmation. If standard input is a pipe that carried the ticket,

@@ -20,7 +20,7 @@ use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, Kinship, StageAt, Ta
 use super::task;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, KeyValueList, behind, cut, line, stamp, when};

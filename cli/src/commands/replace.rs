@@ -9,7 +9,7 @@ use messaging_ipc::results::identity::Replaced;
 
 use super::login::{POLL_TIMEOUT, signed_in, who_i_am};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Replace this device's keys

@@ -14,7 +14,7 @@ use messaging_ipc::shapes::InboxStage;
 use super::send::{MailOrTask, MessageArgs};
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 

@@ -8,7 +8,7 @@ mod list;
 mod show;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 pub(super) use decide::{AllowArgs, DenyArgs};
 

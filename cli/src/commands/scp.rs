@@ -11,7 +11,7 @@ use messaging_scp::{ScpProtocolRevision, ScpServerOptions, ScpStartError};
 use serde_json::{Value, json};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 

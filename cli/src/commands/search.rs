@@ -12,7 +12,7 @@ use crate::address::CliRecipient;
 use crate::commands::chat::transcript::author;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// Search your chat messages

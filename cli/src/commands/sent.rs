@@ -13,7 +13,7 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::EntryCursor;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::screen::TextStyle;

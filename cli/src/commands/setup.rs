@@ -17,7 +17,7 @@ use messaging_worker::WorkerHarness;
 use serde_json::{Value, json};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{self, CliOutput};
 
 /// Add the messaging tools to a coding harness, or remove them

@@ -22,7 +22,7 @@ use serde_json::json;
 
 use super::workers::{self, WorkerApiClient};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{self, CliOutput};
 use crate::{access, body, complete, input};
 

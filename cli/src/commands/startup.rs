@@ -12,7 +12,7 @@ use messaging_worker::offer::OffersFile;
 use crate::commands::daemon::service::DaemonUserService;
 use crate::commands::setup::path_of;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::{control, render};
 
 /// The plan for starting the daemon.

@@ -22,7 +22,7 @@ use messaging_ipc::shapes::{
 use serde_json::{Value, json};
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, since, until, when};
 use crate::screen::{OutputSettings, TextStyle};
 

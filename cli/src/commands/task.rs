@@ -11,7 +11,7 @@ pub(in crate::commands) mod show;
 mod wait;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Give agents tasks, follow them and cancel them

@@ -1,9 +1,9 @@
 //! `messaging tau`: an address in the tau network. See `docs/users/tau.md`.
 //! Spec: §11
 
-mod answerers;
 mod contacts;
 mod messages;
+mod responders;
 mod servers;
 mod setup;
 
@@ -15,7 +15,7 @@ use messaging_tau_hub::{TauEnvironment, TauNode};
 
 use crate::commands::config::file::ConfigFile;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Exchange encrypted messages with anybody who has a tau address
@@ -144,7 +144,7 @@ pub(crate) enum TauCommand {
     ///
     /// See also: messaging tau auto-reply
     #[command(verbatim_doc_comment)]
-    Expose(answerers::TauExposeArgs),
+    Expose(responders::TauExposeArgs),
     /// Choose a command that answers your contacts' messages
     ///
     /// The command gets the protocol's prompt on standard input, and its output is the reply. You still get every message.
@@ -155,7 +155,7 @@ pub(crate) enum TauCommand {
     ///
     /// See also: messaging tau expose, messaging tau set
     #[command(verbatim_doc_comment)]
-    AutoReply(answerers::TauAutoReplyArgs),
+    AutoReply(responders::TauAutoReplyArgs),
     /// Change a tau setting
     ///
     /// The keys are enabled, name, auto_reply, max_hops, max_auto_replies_per_hour, public_note, link and

@@ -28,7 +28,7 @@ use messaging_ipc::results::team;
 use messaging_ipc::shapes::Member;
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Create or join a team, and manage its members and its relay

@@ -15,10 +15,10 @@ use messaging_runtime::files as disk;
 use super::startup::DaemonStartupPlan;
 use super::status::failure_now;
 use crate::commands::config::ConfigFile;
-use crate::commands::own_files::HomeFileInventory;
+use crate::commands::home_files::HomeFileInventory;
 use crate::context::{CliContext, DaemonLink};
 use crate::control;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 pub(super) const DATABASE: &str = "messaging.db";
 pub(super) const LOG: &str = "messaging.db-wal";

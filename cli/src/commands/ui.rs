@@ -10,8 +10,8 @@ use messaging_ipc::shapes::A2aObject;
 use messaging_ui::{TuiExitReason, TuiOptions};
 
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 

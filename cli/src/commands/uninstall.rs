@@ -21,12 +21,12 @@ use serde_json::{Value, json};
 
 use super::config::ConfigFile;
 use super::daemon::service::DaemonUserService;
+use super::home_files::HomeFileInventory;
 use super::offer;
-use super::own_files::HomeFileInventory;
 use super::setup::{describe, path_of, places, word};
 use crate::context::CliContext;
 use crate::control;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{self, CliOutput};
 use crate::tailscale::{self, TailscaleRoute};

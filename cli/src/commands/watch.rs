@@ -6,7 +6,7 @@ use messaging_actions::watch::{OverviewChange, OverviewWatcher};
 use messaging_runtime::clock::wall;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, LocalTimeFormatter, stamp};
 
 /// Print each change that `messaging ui` shows as one line, for scripts and status bars

@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep};
 
 use super::phone::PhoneArgs;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::tailscale::{self, TailscaleRoute};

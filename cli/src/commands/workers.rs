@@ -23,7 +23,7 @@ use serde_json::json;
 
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 pub(super) use caller::WorkerApiClient;
 pub(super) use merge::{DiffArgs, MergeArgs};

@@ -15,7 +15,7 @@ use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The polling interval while a daemon starts.
 const POLL: Duration = Duration::from_millis(25);

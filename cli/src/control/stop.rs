@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::lock::{is_alive, locked_pid};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The timeout for the daemon's response to a stop request.
 const ANSWER: Duration = Duration::from_secs(10);

@@ -18,9 +18,9 @@ use messaging_ipc::shapes::{A2aObject, HeldAsk, Part, RequestView, TaskOrMessage
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::story::{DemoParticipant, POLL, STEP_TIMEOUT, broken, late};
-use super::teller::DemoPrinter;
-use crate::fault::CliError;
+use super::printer::DemoPrinter;
+use super::script::{DemoParticipant, POLL, STEP_TIMEOUT, broken, late};
+use crate::error::CliError;
 
 /// Bob's chat message to Alice.
 const LINE: &str = "Shipped. Your agent asks good questions.";

@@ -9,7 +9,7 @@ use messaging_core::input::{self, DurationError};
 use messaging_core::peer_text::one_line;
 use messaging_core::time::Ms;
 
-use crate::fault::CliError;
+use crate::error::CliError;
 
 const FORMS: &str = "a date such as 2026-01-31, a time such as \"2026-01-31 12:00\" or \
                      2026-01-31T12:00:00Z, or a duration such as 12h, 7d or 2w";

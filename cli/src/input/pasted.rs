@@ -9,7 +9,7 @@ use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::{AdmitCard, InviteTicket, TeamCard, TextForm};
 use messaging_ipc::scalars::Secret;
 
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::prompt;
 
 /// Each kind's prefix, its name, and the command that reads it.

@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// List the files in which your running agents have uncommitted work

@@ -12,7 +12,7 @@ use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::Activity;
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::screen::OutputSettings;
 use crate::untrusted;

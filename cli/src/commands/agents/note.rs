@@ -9,7 +9,7 @@ use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::WorkState;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, KeyValueList};
 

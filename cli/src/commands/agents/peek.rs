@@ -14,7 +14,7 @@ use messaging_ipc::shapes::{Activity, TurnRole};
 
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, KeyValueList, when};
 use crate::untrusted;

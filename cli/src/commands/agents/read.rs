@@ -17,7 +17,7 @@ use self::transcript::AgentTranscriptEntry;
 use crate::address::CliRecipient;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// Show an agent's conversations, or the messages in one

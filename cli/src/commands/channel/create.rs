@@ -11,7 +11,7 @@ use messaging_ipc::scalars::List;
 use crate::address::{self, channel};
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Create a channel and add people to it

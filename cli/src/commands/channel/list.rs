@@ -5,7 +5,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_ipc::results::conv::Conversations;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// List the channels that you are in

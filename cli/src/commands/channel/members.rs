@@ -13,7 +13,7 @@ use messaging_ipc::scalars::List;
 use crate::address::{self, channel};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Add people to a channel

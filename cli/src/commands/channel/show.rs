@@ -9,7 +9,7 @@ use messaging_ipc::shapes::ConversationView;
 use crate::address::channel;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, when};
 use crate::screen::OutputSettings;
 

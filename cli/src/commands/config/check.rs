@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 
 use super::keys::SettingName;
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::CliOutput;
 
 /// Validate a configuration file without starting the daemon

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::keys::SettingName;
 use crate::commands::setup::{describe, path_of};
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The settings file of a home.
 pub(in crate::commands) struct ConfigFile<'a> {

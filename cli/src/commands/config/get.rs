@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::file::ConfigFile;
 use super::keys::SettingName;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{self, CliOutput};
 
 /// Print one setting, a group of settings, or all settings

@@ -5,7 +5,7 @@ use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::config::{AllowedSettingValues, DaemonConfig, SETTINGS, SettingSpec};
 use serde_json::Value;
 
-use crate::fault::CliError;
+use crate::error::CliError;
 
 const HOSTS: &str = "wake.hosts";
 

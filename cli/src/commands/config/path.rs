@@ -4,7 +4,7 @@
 use serde_json::json;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Print the path of the configuration file

@@ -11,7 +11,7 @@ use super::file::ConfigFile;
 use super::get::shown;
 use super::keys::SettingName;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Change a setting

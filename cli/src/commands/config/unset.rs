@@ -4,7 +4,7 @@
 use super::file::ConfigFile;
 use super::keys::SettingName;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Reset a setting to its default

@@ -9,7 +9,7 @@ use messaging_ipc::params::people::OnePerson;
 use crate::address::CliRecipient;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Refresh the permissions that a contact has given you

@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
 
 use crate::commands::agents::list::{finished, left_out};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::screen::{OutputSettings, TextStyle};
 

@@ -16,7 +16,7 @@ use messaging_ipc::shapes::Part;
 
 use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 use crate::{body, complete};

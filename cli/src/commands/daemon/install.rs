@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::service::{DaemonUserService, ServiceManager};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Start the daemon at login, through systemd, launchd or the Startup folder

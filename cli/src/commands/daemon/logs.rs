@@ -15,7 +15,7 @@ use messaging_runtime::files::number_and_links;
 use serde_json::{Map, Value};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, stamp};
 use crate::screen::{OutputSettings, TextStyle};
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::context::CliContext;
 use crate::control;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Repair a damaged database while the daemon is stopped

@@ -6,8 +6,8 @@ use std::time::Duration;
 use crate::commands::config::examine;
 use crate::context::CliContext;
 use crate::control;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::CliOutput;
 
 /// Stop the daemon if it is running, and start this version's daemon

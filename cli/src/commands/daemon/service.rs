@@ -17,7 +17,7 @@ use messaging_runtime::program::lasting_path;
 
 use crate::context::CliContext;
 use crate::environment::CliEnvironment;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// A service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

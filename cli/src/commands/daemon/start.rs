@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::control::{self, DaemonStartOutcome};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Start the daemon in the background, unless it is already running

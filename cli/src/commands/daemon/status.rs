@@ -3,7 +3,7 @@
 
 use crate::commands::status::StatusCommandData;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Show the daemon's status, without unread counts

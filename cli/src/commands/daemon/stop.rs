@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::control::{self, DaemonStopOutcome};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Stop the daemon and wait for it to exit

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::service::{DaemonUserService, ServiceManager};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Remove the service file that `messaging daemon install` wrote

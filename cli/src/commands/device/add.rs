@@ -17,8 +17,8 @@ use crate::commands::approve::ApproveArgs;
 use crate::commands::inviter;
 use crate::commands::team::{self, host::RelayAddressArgs};
 use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::{self, CliOutput};
 
 const MINUTES: u64 = 15;

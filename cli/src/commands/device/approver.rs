@@ -13,7 +13,7 @@ use super::remove::{DeviceIdOrLabel, find};
 use crate::commands::inviter::approver_sentence;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Choose which of your other devices may answer this device's permission prompts

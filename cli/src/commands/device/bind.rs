@@ -8,7 +8,7 @@ use messaging_ipc::shapes::DeviceKind;
 
 use crate::commands::login::{DeviceLabelArgs, POLL_TIMEOUT};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::prompt;
 use crate::render::{CliOutput, KeyValueList};
 

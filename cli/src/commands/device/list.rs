@@ -6,7 +6,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{DeviceView, RemovalReason, Vouch};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::screen::TextStyle;
 

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{DeviceView, RealmKind};
 use crate::commands::login::{POLL_TIMEOUT, signed_in};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, date};
 
 /// Remove a device from your account

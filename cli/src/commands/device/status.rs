@@ -8,7 +8,7 @@ use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
 
 use crate::commands::approve::kind;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, when};
 use crate::screen::{OutputSettings, TextStyle};
 

@@ -17,7 +17,7 @@ use messaging_worker::offer::OffersFile;
 use super::DoctorCheck;
 use crate::commands::config::{ConfigCheckOutcome, examine};
 use crate::control::{is_alive, locked_pid};
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The number of bytes examined at the end of the log.
 const LOG_TAIL: usize = 262_144;

@@ -16,7 +16,7 @@ use crate::commands::setup::{
     SetupArgs, fault, path_of, permissions, places, too_old, version, word,
 };
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// Shows one plan, and applies it. Returns false if the person declines.
 pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {

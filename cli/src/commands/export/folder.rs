@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use messaging_runtime::files;
 use sha2::{Digest as _, Sha256};
 
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The folder of an export.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use messaging_ipc::results::archive::Held;
 use serde_json::{Value, json};
 
 use super::folder::{ExportFileWriter, ExportManifestEntry};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{self, stamp};
 
 /// The content of `manifest.json`.

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Content, Direction};
 use serde_json::{Map, Value};
 
 use super::at;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// A formatter of mbox messages.
 #[derive(Debug)]

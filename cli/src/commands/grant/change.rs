@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{Ask, GrantView};
 
 use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, line};
 
 /// Reads the current grant for `whom`, applies `change`, previews the result, asks for

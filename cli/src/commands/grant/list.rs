@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel, GrantSubject, GrantView};
 use crate::address::CliRecipient;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, date, when};
 
 /// List the permissions that you have granted, newest first

@@ -7,7 +7,7 @@ use messaging_ipc::params::consent::ListGrants;
 
 use super::list::{GrantLevels, subject};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 
 /// List the permissions that have lapsed

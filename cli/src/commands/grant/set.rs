@@ -9,8 +9,8 @@ use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel};
 use super::change;
 use crate::complete;
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::CliOutput;
 
 /// Allow or refuse messages from a person or a channel's members

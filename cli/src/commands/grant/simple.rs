@@ -12,7 +12,7 @@ use super::change;
 use crate::address::own_person;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Revoke all your grants for a person or a channel

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::context::CliContext;
 use crate::control;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Move this device's private keys between identity.json and the keychain of macOS or a Linux desktop

@@ -5,7 +5,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, until};
 
 /// Rotate this device's encryption key now

@@ -9,7 +9,7 @@ use messaging_ipc::params::Nothing;
 use serde_json::json;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList};
 
 /// Show this device's public keys

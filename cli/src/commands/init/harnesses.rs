@@ -12,7 +12,7 @@ use crate::commands::setup::{
     SetupArgs, describe, on_path, path_of, permissions, places, too_old, version, word,
 };
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::KeyValueList;
 use crate::screen::TextStyle;
 

@@ -19,7 +19,7 @@ use crate::commands::startup::DaemonStartupPlan;
 use crate::commands::team;
 use crate::commands::team_archive::{is_stranded, refusal};
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::input::PastedInput;
 use crate::{control, render};
 

@@ -28,7 +28,7 @@ use crate::commands::team_archive::{
 };
 use crate::context::CliContext;
 use crate::control;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 const STAGING: &str = "joining";
 const COMMITTED: &str = "joined";

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{RealmKind, RelayState};
 
 use crate::commands::setup::path_of;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::KeyValueList;
 
 /// Joins this home to a directory, unless it is already in it. Returns false if the person

@@ -13,7 +13,7 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{LoginPurpose, LoginStart, LoginState};
 
 use crate::context::{AGAIN, CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::remedy;
 use crate::render::{KeyValueList, until};
 use crate::screen::OutputSettings;

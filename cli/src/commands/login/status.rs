@@ -8,8 +8,8 @@ use messaging_ipc::shapes::{LoginPurpose, LoginState};
 
 use super::sign_in::{POLL_TIMEOUT, facts, look, next, purpose, who_i_am};
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::{CliOutput, KeyValueList};
 use crate::screen::TextStyle;
 

@@ -11,7 +11,7 @@ use messaging_ipc::shapes::Direction;
 
 use crate::address::CliRecipient;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::{complete, input};
 

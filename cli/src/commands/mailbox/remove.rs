@@ -9,7 +9,7 @@ use messaging_ipc::params::KeyOnly;
 
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 

@@ -9,7 +9,7 @@ use messaging_ipc::scalars::{Count, List, Str};
 
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Acknowledge notifications, removing them from the list

@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::commands::status::waiting_note;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::screen::TextStyle;
 

@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::commands::status::{person_counts, waiting_note};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, LocalTimeFormatter, behind, line, stamp};
 use crate::screen::{OutputSettings, TextStyle};
 

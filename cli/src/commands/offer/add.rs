@@ -22,7 +22,7 @@ use messaging_worker::{PlannedWorktree, WorkerHarness, worktrees};
 
 use crate::commands::{doctor, spawn, workers};
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 const MAX_OFFERS: usize = 16;

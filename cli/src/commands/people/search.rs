@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{Person, Relation};
 
 use crate::address;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Find people by the start of their name, or by full email address

@@ -14,7 +14,7 @@ use crate::commands::contact::list::asked;
 use crate::commands::device;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, date, when};
 use crate::screen::{OutputSettings, TextStyle};
 

@@ -12,7 +12,7 @@ use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::item::PendingRequestRef;
 use crate::render::CliOutput;
 use crate::screen::OutputSettings;

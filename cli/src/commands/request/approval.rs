@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::answer::RequestAnswerOptions;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{self, CliOutput, KeyValueList, TableCell, behind, until, when};
 use crate::screen::{self, OutputSettings};
 

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::RequestView;
 
 use super::answer::{RequestAnswerOptions, RequestSelectionArgs};
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::item::PendingRequestRef;
 use crate::render::CliOutput;
 use crate::{candidates, complete};

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 
 use crate::commands::read;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, behind, when};
 
 /// List the requests that are waiting for your approval

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{HeldAsk, RequestView};
 use crate::commands::{read, task};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::item::PendingRequestRef;
 use crate::render::{CliOutput, KeyValueList, behind, until, when};
 use crate::screen::OutputSettings;

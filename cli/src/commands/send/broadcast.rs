@@ -20,8 +20,8 @@ use super::{
     CHECK_SENT, MailOrTask, MessageArgs, WAIT, follow, if_unknown, one, printable, report,
 };
 use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 

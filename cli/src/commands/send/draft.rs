@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{MessageArgs, printable};
 use crate::body::{CliMessageParts, OutgoingMessageBody};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The validated options of a message to an agent.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use messaging_ipc::scalars::{Room, Target};
 
 use crate::address::or_teammate;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The maximum number of running agents listed in an unknown-agent error.
 const AGENTS: usize = 5;

@@ -12,7 +12,7 @@ use super::list::word;
 use crate::commands::send;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::item::{MailboxItemRef, is_elsewhere};
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;

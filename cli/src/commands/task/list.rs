@@ -20,7 +20,7 @@ use super::authors::TaskTextFencer;
 use crate::address::CliRecipient;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
 use crate::screen::TextStyle;

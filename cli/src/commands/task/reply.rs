@@ -16,8 +16,8 @@ use messaging_worker::offer;
 
 use crate::commands::send;
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;

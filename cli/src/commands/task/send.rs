@@ -5,7 +5,7 @@ use messaging_core::ids::Ulid;
 
 use crate::commands::send::{MailOrTask, MessageArgs};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Give an agent a task

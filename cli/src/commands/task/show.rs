@@ -25,7 +25,7 @@ use super::list::word;
 use crate::commands::read::attachments;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::item::{MailboxItemRef, is_elsewhere};
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, KeyValueList, behind, cut, when};

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{address, open};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell};
 use crate::{body, untrusted};
 

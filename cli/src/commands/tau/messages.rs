@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::{address, open};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, behind, when};
 use crate::screen::TextStyle;
 use crate::{body, untrusted};
@@ -82,7 +82,7 @@ impl TauLogArgs {
 fn target(text: &str) -> Result<(Address, Option<Sub>), CliError> {
     match (address(text), input::value(text).rsplit_once('/')) {
         (Err(_), Some((host, sub))) if Address::typed(host).is_ok() => {
-            Ok((address(host)?, Some(super::answerers::sub(sub)?)))
+            Ok((address(host)?, Some(super::responders::sub(sub)?)))
         }
         (whole, _) => Ok((whole?, None)),
     }

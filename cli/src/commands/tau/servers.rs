@@ -12,7 +12,7 @@ use messaging_tau_hub::{TauHubError, TauHubOptions};
 use messaging_tau_spine::SpineServerFlags;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 
 /// `EX_UNAVAILABLE` of sysexits.h.

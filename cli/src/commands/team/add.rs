@@ -6,7 +6,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::team::Add as Params;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Add a device to the team as a member, using its device card

@@ -5,7 +5,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Discard the keys that were prepared for joining or creating a team

@@ -6,7 +6,7 @@ use messaging_ipc::error::NO_RELAY;
 use serde_json::json;
 
 use crate::context::CliContext;
-use crate::fault::{ADD_A_RELAY, CliError};
+use crate::error::{ADD_A_RELAY, CliError};
 use crate::render::CliOutput;
 
 /// Print the team card, which identifies the team and its relay and is not secret

@@ -9,8 +9,8 @@ use messaging_ipc::results::team::Claimed;
 use messaging_ipc::scalars::Count;
 
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::{CliOutput, KeyValueList};
 
 /// Finish joining a team after an admin has added this device

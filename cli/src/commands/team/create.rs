@@ -8,7 +8,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::team::{Create as Params, WithKey};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList};
 
 /// Create a team on a relay, with this device as its first admin

@@ -20,7 +20,7 @@ use serde_json::json;
 use crate::commands::config::ConfigFile;
 use crate::commands::setup::path_of;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList};
 use crate::tailscale::{self, PendingTailscaleRoute, TailscaleCli, TailscaleRoute};
 

@@ -11,7 +11,7 @@ use messaging_ipc::scalars::Count;
 
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, until};
 
 /// Create an invite ticket that lets one device of a person join the team

@@ -9,8 +9,8 @@ use messaging_ipc::params::team::Join as Params;
 
 use crate::commands::inviter::InvitingDevice;
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::input::PastedInput;
 use crate::render::{CliOutput, KeyValueList};
 

@@ -8,7 +8,7 @@ use messaging_ipc::params::team::OneMachine;
 
 use crate::commands::{setup, team_archive};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Remove this device from the team

@@ -6,7 +6,7 @@ use messaging_ipc::shapes::Member;
 
 use crate::commands::status::{ADD_AN_ADMIN, role};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, until, when};
 use crate::screen::TextStyle;
 

@@ -7,7 +7,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::team::{Pair as Params, WithKey};
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Ask to join a team without a ticket, by printing a device card for an admin

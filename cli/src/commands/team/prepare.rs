@@ -5,7 +5,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList};
 
 /// Generate this device's keys before creating a team, so that a relay can allow the device

@@ -8,7 +8,7 @@ use messaging_ipc::params::team::OneMachine;
 use super::TeamDeviceRef;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Revoke another device's encryption key, if you suspect that it was stolen

@@ -10,7 +10,7 @@ use messaging_ipc::results::team::RelaySet;
 use messaging_ipc::shapes::RelayState;
 
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{self, CliOutput};
 
 const CONNECTING: &str = "connecting to the relay";

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::{TeamDeviceRef, place};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Remove a device from the team, or a person with all their devices

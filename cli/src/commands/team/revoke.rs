@@ -9,7 +9,7 @@ use messaging_ipc::params::team::Revoke as Params;
 
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Revoke an invite, so that its ticket no longer works

@@ -10,7 +10,7 @@ use messaging_ipc::params::team::SetRole as Params;
 use super::TeamDeviceRef;
 use crate::complete;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Change a device's role to admin or member

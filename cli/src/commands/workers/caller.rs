@@ -24,8 +24,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::text::WAITING;
 use crate::context::{AGAIN, CliContext, DaemonLink};
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 

@@ -14,8 +14,8 @@ use serde_json::json;
 use super::WorkerApiClient;
 use super::review::{ended_worktree, fenced, here};
 use crate::context::CliContext;
+use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::fault::CliError;
 use crate::render::CliOutput;
 
 /// What is left of a worker.

@@ -20,7 +20,7 @@ use super::WorkerApiClient;
 use crate::commands::send::{MailOrTask, MessageArgs};
 use crate::commands::spawn;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::{access, prompt};
 

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{WorkerApiClient, text};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// A worker in the JSON list.

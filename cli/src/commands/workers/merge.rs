@@ -19,7 +19,7 @@ use super::review::{
 };
 use super::{WorkerApiClient, follow_up};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::screen::{OutputSettings, TextStyle};
 use crate::{access, complete, prompt};

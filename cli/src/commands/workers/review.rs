@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::WorkerApiClient;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// Prints a worker's log, and with `follow` every later line until the worker ends.

@@ -16,7 +16,7 @@ use messaging_ipc::shapes::{ConvEntry, Direction};
 
 use super::transcript;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::CliOutput;
 
 /// The entries that were seen, each with the time of its last change.

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use crate::commands::read::attachments;
 use crate::commands::task::list::word;
 use crate::context::DaemonLink;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{OutputTable, TableCell, behind, line, when};
 use crate::screen::{OutputSettings, TextStyle};
 

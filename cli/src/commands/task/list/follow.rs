@@ -17,7 +17,7 @@ use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole, TaskStatus};
 use super::{CliTaskFilter, TaskTextFencer, table, word};
 use crate::commands::task::show::piece;
 use crate::context::{CliContext, DaemonLink};
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, LocalTimeFormatter, behind, cut, line, stamp};
 use crate::screen::{OutputSettings, TextStyle};

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
 use messaging_core::{input, url};
 
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::{prompt, render};
 
 const PORT: u16 = 8_443;

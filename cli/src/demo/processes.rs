@@ -14,7 +14,7 @@ use messaging_core::json;
 use messaging_runtime::{files, local, process, program};
 use tokio::time::{Instant, sleep};
 
-use crate::fault::CliError;
+use crate::error::CliError;
 
 /// The timeout for a program to become ready, or to exit when asked.
 const PROCESS_TIMEOUT: Duration = Duration::from_secs(15);

@@ -14,7 +14,7 @@ use serde_json::json;
 
 use super::{address, open};
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, line};
 
 const COMMAND_RISK: &str = "Their text is its input, and its output goes back without your review. Use a command that has no tools.";

@@ -26,11 +26,11 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::{Map, Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::household::DemoProcesses;
 use super::people;
-use super::tap::{RecordedFrames, RecordingProxy};
-use super::teller::DemoPrinter;
-use crate::fault::CliError;
+use super::printer::DemoPrinter;
+use super::processes::DemoProcesses;
+use super::recording_proxy::{RecordedFrames, RecordingProxy};
+use crate::error::CliError;
 use crate::render;
 
 /// The timeout of one step of the demo.

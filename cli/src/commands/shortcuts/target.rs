@@ -16,7 +16,7 @@ use crate::address::{self, CliRecipient};
 use crate::candidates;
 use crate::commands::workers::WorkerApiClient;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::item::{self, MailboxItemRef};
 
 /// What a name stands for.

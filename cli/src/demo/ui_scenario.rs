@@ -10,10 +10,10 @@ use messaging_ipc::shapes::{InboxItem, TaskOrMessage};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::household::DemoProcesses;
-use super::story::{POLL, STEP_TIMEOUT};
-use super::tap::RecordingProxy;
-use crate::fault::CliError;
+use super::processes::DemoProcesses;
+use super::recording_proxy::RecordingProxy;
+use super::script::{POLL, STEP_TIMEOUT};
+use crate::error::CliError;
 
 /// How long a scripted agent works on a task.
 const WORK: Duration = Duration::from_secs(2);

@@ -3,7 +3,7 @@
 //!
 //! Each expands to a longer command, which is then parsed and admitted as if it had been typed.
 
-mod subject;
+mod target;
 
 use std::ffi::OsString;
 
@@ -12,9 +12,9 @@ use clap_complete::ArgValueCompleter;
 use super::CliCommand;
 use super::workers::WorkerApiClient;
 use crate::context::CliContext;
-use crate::fault::CliError;
+use crate::error::CliError;
 use crate::{access, complete, program, usage};
-use subject::CommandTarget;
+use target::CommandTarget;
 
 /// Show what an agent or a worker did, a task, or a chat
 ///
@@ -74,7 +74,7 @@ impl LogArgs {
         let caller = WorkerApiClient::usual(context).await?;
         let name = match self.name {
             Some(name) => name,
-            None => subject::only_agent(context, &caller).await?,
+            None => target::only_agent(context, &caller).await?,
         };
 
         let line = match CommandTarget::find(context, &caller, &name).await? {
@@ -112,11 +112,11 @@ async fn expand_job(
     let caller = WorkerApiClient::usual(context).await?;
     let named = match name {
         Some(name) => CommandTarget::find(context, &caller, &name).await?,
-        None => subject::only_job(&caller, verb, None).await?,
+        None => target::only_job(&caller, verb, None).await?,
     };
     let job = match named {
         CommandTarget::Agent { address, .. } => {
-            subject::only_job(&caller, verb, Some(&address)).await?
+            target::only_job(&caller, verb, Some(&address)).await?
         }
         other => other,
     };

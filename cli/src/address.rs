@@ -339,7 +339,7 @@ pub(crate) async fn own_person(link: &DaemonLink<'_>) -> Result<PersonId, CliErr
     }
     Err(match link.call::<call::DeviceStatus>(&Nothing {}).await {
         Ok(device) if device.binding == Binding::Removed => {
-            CliError::new(Code::NoIdentity, messaging_actions::words::REMOVED)
+            CliError::new(Code::NoIdentity, messaging_actions::wording::REMOVED)
                 .next("see `messaging status`.")
         }
         _ => CliError::new(Code::NoIdentity, "this device is not set up, so \"me\" cannot be used"),

@@ -282,7 +282,7 @@ fn headers(context: &CliContext, names: &DisplayNames, item: &InboxItem) -> KeyV
 /// Lists the non-text parts, one per line, numbered by position.
 pub(in crate::commands) fn attachments(screen: &OutputSettings, message: &A2aObject) -> String {
     let mut lines = String::new();
-    for (number, words) in messaging_actions::words::attachments(message) {
+    for (number, words) in messaging_actions::wording::attachments(message) {
         let row = line(&format!("  {number}  {}", words.join("  ")));
         lines += &if screen.tty { cut(&row, screen.width) } else { row };
         lines.push('\n');

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::AttentionItemSummary;
-pub(in crate::commands) use messaging_actions::words::counted;
+pub(in crate::commands) use messaging_actions::wording::counted;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind, call};
@@ -408,7 +408,7 @@ impl StatusCommandData {
         });
         revoked
             .into_iter()
-            .chain(messaging_actions::words::alarms(&self.status, &self.health))
+            .chain(messaging_actions::wording::alarms(&self.status, &self.health))
             .collect()
     }
 }

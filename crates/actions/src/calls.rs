@@ -21,7 +21,7 @@ use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
 use crate::action::{MessageDestination, UserAction};
 use crate::permission;
-use crate::words::counted;
+use crate::wording::counted;
 
 pub const INVALID: &str = "the daemon would not accept this request";
 

@@ -20,7 +20,7 @@ use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, EntryCursor, TaskRec
 
 use crate::calls::ActionError;
 use crate::overview::MAILBOX;
-use crate::{words, workers};
+use crate::{wording, workers};
 
 /// A conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,7 +115,7 @@ impl DisplayedBody {
     pub fn of(message: &A2aObject) -> Self {
         let whole = message.text();
         let text = utf16_cut(&whole, SHOWN).to_owned();
-        let attachments = words::attachments(message).into_iter().map(|(_, mut words)| {
+        let attachments = wording::attachments(message).into_iter().map(|(_, mut words)| {
             // The file name reads better in front of the size.
             words.truncate(2);
             words.reverse();

@@ -9,17 +9,17 @@
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`] and [`merge`] those on an ended worker. A risky one first returns its question.
 //! # Wording
-//! [`text`], [`time`], [`names`], [`spelling`] and [`words`] format what is shown. [`permission`] lists what a
-//! permission prompt shows, in the notation of [`exact`].
+//! [`text`], [`time`], [`names`], [`spelling`] and [`wording`] format what is shown. [`permission`] lists what a
+//! permission prompt shows, in the notation of [`lossless_text`].
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "the views read plain fields, whose names say what they hold")]
 
 pub mod action;
 pub mod calls;
 pub mod content;
-pub mod exact;
 pub mod feed;
 pub mod local;
+pub mod lossless_text;
 pub mod merge;
 pub mod names;
 pub mod needs;
@@ -30,7 +30,7 @@ pub mod spelling;
 pub mod text;
 pub mod time;
 pub mod watch;
-pub mod words;
+pub mod wording;
 pub mod workers;
 
 pub use calls::ActionError;

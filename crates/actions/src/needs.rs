@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use crate::overview::{DeviceOverview, MAILBOX, work_state};
 use crate::spelling;
-use crate::words::counted;
+use crate::wording::counted;
 
 /// The characters of a need's text that its summary keeps.
 const TEXT_CHARS: usize = 100;

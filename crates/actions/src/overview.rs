@@ -33,7 +33,7 @@ use messaging_worker::WorkerAwaitingReview;
 use crate::content::ConversationRef;
 use crate::local::LocalOverviewSource;
 use crate::names::DisplayNames;
-use crate::words;
+use crate::wording;
 
 /// The state of the person's device at one moment.
 #[derive(Clone, Debug)]
@@ -172,10 +172,10 @@ impl DeviceOverview {
         let sessions = agents.map(|all| all.agents).unwrap_or_default();
         let requests = requests.map(|all| all.requests).unwrap_or_default();
 
-        let mut alarms = words::alarms(&status, &health);
+        let mut alarms = wording::alarms(&status, &health);
         if status.identity.is_none() {
             let alarm = match client.call::<call::DeviceStatus>(&Nothing {}).await {
-                Ok(device) if device.binding == Binding::Removed => words::REMOVED,
+                Ok(device) if device.binding == Binding::Removed => wording::REMOVED,
                 _ => "this device is not set up: run `messaging init`",
             };
             alarms.push(alarm.to_owned());

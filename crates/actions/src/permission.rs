@@ -8,9 +8,9 @@ use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::scalars::{List, Str};
 use serde_json::Value;
 
-use crate::exact::{LosslessEscapedText, UnescapedCharset};
+use crate::lossless_text::{LosslessEscapedText, UnescapedCharset};
 use crate::text::cut;
-use crate::words::counted;
+use crate::wording::counted;
 
 /// The members that say what a call does. They come first, so that no other can push them away.
 const LEADING: [&str; 8] =

@@ -19,9 +19,9 @@ use messaging_worker::{
 };
 
 use crate::calls::{ActionError, INVALID, checked};
-use crate::exact::{LosslessEscapedText, UnescapedCharset};
+use crate::lossless_text::{LosslessEscapedText, UnescapedCharset};
 use crate::merge::{AfterMerge, PendingMerge};
-use crate::words::counted;
+use crate::wording::counted;
 use crate::workers::apart;
 
 /// Finds one of the person's workers by its name or its worktree's, also if the daemon has forgotten it.

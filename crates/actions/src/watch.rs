@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::content::ConversationRef;
 use crate::needs::{AgentDisplayState, AttentionItemSummary};
 use crate::overview::DeviceOverview;
-use crate::words::{self, counted};
+use crate::wording::{self, counted};
 
 /// One state change, as JSON and as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,7 +140,7 @@ fn states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
         add(json, &format!("{id} is {state}, {unread} unread{}", call.unwrap_or_default()), false);
     }
     for task in &overview.tasks {
-        let state = words::task_state(task.status.state);
+        let state = wording::task_state(task.status.state);
         let is_requester = task.role == TaskRole::Requester;
         let own = overview.own_name(&task.session);
         let peer = match &task.peer.agent {

@@ -12,7 +12,7 @@ use messaging_actions::feed::OverviewFeed;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{WorkerReviewOutcome, WorkerReviewer};
-use messaging_actions::{words, workers};
+use messaging_actions::{wording, workers};
 use messaging_client::Client;
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
@@ -147,7 +147,7 @@ impl TuiActionRunner {
             &UserAction::Preview(id, answer) => {
                 let params = AnswerRequest { id, answer, all: false };
                 let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
-                let question = words::preview(&preview.sentence, answer);
+                let question = wording::preview(&preview.sentence, answer);
                 return Ok(TuiBackendUpdate::Ask(
                     act.clone(),
                     question,

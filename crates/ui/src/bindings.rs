@@ -125,7 +125,7 @@ fn answers(overview: &DeviceOverview, request: &RequestView) -> Vec<KeyBinding> 
     // Only a request that is shown whole can become the person's instruction.
     if overview.request_texts.contains_key(&request.id()) {
         let act = KeyAction::Confirm(
-            messaging_actions::words::ACT.to_owned(),
+            messaging_actions::wording::ACT.to_owned(),
             UserAction::Instruct(request.id()),
         );
         keys.insert(1, bind('O', "let it do this", act));

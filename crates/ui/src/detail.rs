@@ -11,7 +11,7 @@ use messaging_actions::content::{
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::{behind, cut, line, width};
 use messaging_actions::time::LocalTimeFormatter;
-use messaging_actions::{spelling, words};
+use messaging_actions::{spelling, wording};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
@@ -176,7 +176,7 @@ impl<'a> DetailPaneWriter<'a> {
             self.maybe("Doing", entry.doing.as_ref());
             self.maybe("Repo", entry.repo.as_ref());
             self.maybe("Branch", entry.branch.as_ref());
-            self.fact("Reads", words::reach(entry.expect), PLAIN);
+            self.fact("Reads", wording::reach(entry.expect), PLAIN);
             self.fact("Client", entry.client.as_str(), PLAIN);
         }
         format!("Agent {}", spelling::address(self.overview, address))
@@ -184,7 +184,7 @@ impl<'a> DetailPaneWriter<'a> {
 
     fn task(&mut self, task: &TaskRecord) {
         let state = task.status.state;
-        self.fact("State", words::task_state(state), theme::task(state));
+        self.fact("State", wording::task_state(state), theme::task(state));
         if let Some(listed) = self.overview.task(task.id) {
             let (from, to) = spelling::parties(self.overview, listed);
             self.fact("Between", &format!("{from} → {to}"), PLAIN);
@@ -194,14 +194,14 @@ impl<'a> DetailPaneWriter<'a> {
             self.part("Status", message);
         }
         if let Some(late) = &task.late {
-            self.heading(&format!("Late result: {}", words::task_state(late.state)));
+            self.heading(&format!("Late result: {}", wording::task_state(late.state)));
             late.message.iter().for_each(|message| self.body(&DisplayedBody::of(message)));
         }
         for (at, message) in task.history.iter().enumerate() {
             self.part(if at == 0 { "Request" } else { "Follow-up" }, message);
         }
         for artifact in &task.artifacts {
-            self.part(&format!("Artifact {}", words::artifact_name(artifact)), artifact);
+            self.part(&format!("Artifact {}", wording::artifact_name(artifact)), artifact);
         }
         self.heading("History");
         self.time("Created", task.created_at);
@@ -269,7 +269,7 @@ impl<'a> DetailPaneWriter<'a> {
                 Span::styled(format!("{}{code}", stage.as_str()), theme::stage(*stage))
             }
             ConvEntry::Task { state, .. } => {
-                Span::styled(format!("task {}", words::task_state(*state)), theme::task(*state))
+                Span::styled(format!("task {}", wording::task_state(*state)), theme::task(*state))
             }
         };
         let start = self.head(at, &author, direction, stage);

@@ -5,7 +5,7 @@ use messaging_actions::needs::{AgentDisplayState, AttentionItem};
 use messaging_actions::overview::{ConversationListEntry, DeviceOverview, MAILBOX, thread_of};
 use messaging_actions::text::line;
 use messaging_actions::time::{self, LocalTimeFormatter};
-use messaging_actions::{spelling, words};
+use messaging_actions::{spelling, wording};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
@@ -222,7 +222,9 @@ impl TuiListBuilder<'_> {
                 doing,
                 count(agent.unread),
                 cell(
-                    words::reach(self.overview.entry(&agent.agent).and_then(|entry| entry.expect)),
+                    wording::reach(
+                        self.overview.entry(&agent.agent).and_then(|entry| entry.expect),
+                    ),
                     PLAIN,
                 ),
                 peer(agent.branch.as_ref()),
@@ -242,7 +244,7 @@ impl TuiListBuilder<'_> {
             cells: vec![
                 cell(&spelling::address(self.overview, &entry.address), PLAIN),
                 presence(entry),
-                cell(words::reach(entry.expect), PLAIN),
+                cell(wording::reach(entry.expect), PLAIN),
                 peer(entry.branch.as_ref()),
                 peer(entry.doing.as_ref()),
             ],
@@ -272,9 +274,9 @@ impl TuiListBuilder<'_> {
     fn tasks(self) -> Vec<TuiListRow> {
         let rows = self.overview.tasks.iter().map(|task| {
             let (from, to) = spelling::parties(self.overview, task);
-            let state = words::progress(task.status.state, task.delivery.as_ref());
+            let state = wording::progress(task.status.state, task.delivery.as_ref());
             let cells = vec![
-                cell(words::task_state(state), theme::task(state)),
+                cell(wording::task_state(state), theme::task(state)),
                 cell(&from, PLAIN),
                 cell(&to, PLAIN),
                 self.when(task.updated_at),
@@ -325,7 +327,7 @@ pub(crate) fn state(state: AgentDisplayState) -> Span<'static> {
 /// Describes an agent on another device in one word.
 pub(crate) fn presence(entry: &DirectoryEntry) -> Span<'static> {
     let is_busy = entry.online && entry.state == SessionState::Busy;
-    cell(words::presence(entry), if is_busy { GOOD } else { DIM })
+    cell(wording::presence(entry), if is_busy { GOOD } else { DIM })
 }
 
 fn cell(text: &str, style: Style) -> Span<'static> {

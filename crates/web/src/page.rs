@@ -19,7 +19,7 @@ use messaging_actions::content::MessageBodyCache;
 use messaging_actions::local::LocalOverviewSource;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
-use messaging_actions::{spelling, words};
+use messaging_actions::{spelling, wording};
 use messaging_client::{Client, Place};
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::terminal_safe;
@@ -187,7 +187,7 @@ async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Acti
     Ok(all
         .iter()
         .find(|approval| approval.id == id)
-        .map(|approval| words::answered(approval, allow))
+        .map(|approval| wording::answered(approval, allow))
         .unwrap_or_default())
 }
 

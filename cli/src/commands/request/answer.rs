@@ -4,7 +4,7 @@
 use std::io::IsTerminal as _;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::words;
+use messaging_actions::wording;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_ipc::latest::{self, ListRequests, call};
@@ -205,7 +205,7 @@ impl RequestSelectionArgs {
         };
         let params = AnswerRequest { id, answer, all: self.all };
         let question = if extra.act {
-            words::ACT.to_owned()
+            wording::ACT.to_owned()
         } else {
             let preview = link.call::<call::RequestAnswerPreview>(&params).await;
             let preview = preview.map_err(|fault| {
@@ -214,7 +214,7 @@ impl RequestSelectionArgs {
                     "check the kind of request with `messaging request show`.",
                 )
             })?;
-            words::preview(&preview.sentence, answer)
+            wording::preview(&preview.sentence, answer)
         };
 
         let asks = !context.globals.yes && prompt::can_ask();

@@ -1,7 +1,7 @@
 //! Shows and answers an agent's permission prompt.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_actions::{permission, words};
+use messaging_actions::{permission, wording};
 use messaging_core::code::Code;
 use messaging_ipc::latest::{Approval, call};
 use messaging_ipc::params::activity::AnswerApproval;
@@ -145,7 +145,7 @@ pub(super) async fn answer(
     let text = match is_question {
         true => format!("Answered {}: {chosen}", approval.asker()),
         false if params.always => permission::ALLOWED_ALWAYS.to_owned(),
-        false => words::answered(approval, allow),
+        false => wording::answered(approval, allow),
     };
     Ok(CliOutput::new(json!({"answered": [id]}), text + "\n"))
 }

@@ -6,7 +6,7 @@ mod follow;
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-pub(in crate::commands) use messaging_actions::words::task_state as word;
+pub(in crate::commands) use messaging_actions::wording::task_state as word;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
 use messaging_ipc::latest::call;
@@ -240,7 +240,7 @@ async fn peer(context: &CliContext, text: &str) -> Result<SessionAddress, CliErr
 
 fn row(context: &CliContext, names: &DisplayNames, task: &TaskListItem) -> [TableCell; 5] {
     let style = if task.status.state.is_terminal() { TextStyle::Dim } else { TextStyle::Plain };
-    let progress = messaging_actions::words::progress(task.status.state, task.delivery.as_ref());
+    let progress = messaging_actions::wording::progress(task.status.state, task.delivery.as_ref());
     let state = if context.screen.tty { progress } else { task.status.state };
     let authors = TaskTextFencer::new(&context.screen, task.role, &task.peer);
     [

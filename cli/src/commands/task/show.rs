@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_actions::words::artifact_name;
+use messaging_actions::wording::artifact_name;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::{Stage, Track};
@@ -219,7 +219,7 @@ pub(in crate::commands) fn report(
 ) -> CliOutput {
     let task = &found.task;
     let mut facts = KeyValueList::default();
-    let progress = messaging_actions::words::progress(task.status.state, task.delivery.as_ref());
+    let progress = messaging_actions::wording::progress(task.status.state, task.delivery.as_ref());
     facts
         .add("Task", task.id)
         .add("State", word(if screen.tty { progress } else { task.status.state }));

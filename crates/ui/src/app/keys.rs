@@ -3,7 +3,7 @@
 use messaging_actions::action::{AttachmentSource, MessageDestination, UserAction};
 use messaging_actions::content::LoadedContent;
 use messaging_actions::review::WorkerReviewStep;
-use messaging_actions::{permission, words};
+use messaging_actions::{permission, wording};
 use messaging_core::ids::SessionName;
 use messaging_core::time::Now;
 use ratatui::crossterm::event::{
@@ -219,7 +219,7 @@ impl TuiApp {
             (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Deny(id)) => {
                 let approval = self.overview.as_ref().and_then(|overview| overview.approval(id));
                 let done =
-                    approval.map(|approval| words::answered(approval, false)).unwrap_or_default();
+                    approval.map(|approval| wording::answered(approval, false)).unwrap_or_default();
                 self.acts.push(UserAction::Deny(id, text.trim().to_owned(), done));
             }
             (Some(LineEditorOutcome::Line(text)), _) if text.trim().is_empty() => return,

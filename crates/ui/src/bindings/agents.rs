@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use messaging_actions::content::ContentRequest;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{WorkerReviewStep, discard_question};
-use messaging_actions::{permission, words};
+use messaging_actions::{permission, wording};
 use messaging_core::ids::SessionName;
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
@@ -62,7 +62,7 @@ pub(super) fn approval(
         true => bind(
             'o',
             "allow once",
-            KeyAction::Confirm(question, UserAction::Allow(*id, words::answered(approval, true))),
+            KeyAction::Confirm(question, UserAction::Allow(*id, wording::answered(approval, true))),
         ),
         false => bind(
             'o',

@@ -1,7 +1,7 @@
 //! Writes the detail text of an agent, its permission prompt, and a worker's output and patch.
 
 use messaging_actions::text::width;
-use messaging_actions::{permission, spelling, words};
+use messaging_actions::{permission, spelling, wording};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::shapes::{Activity, TurnRole};
 use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
@@ -30,7 +30,7 @@ impl DetailPaneWriter<'_> {
         self.maybe("Title", agent.title.as_ref());
 
         for task in open_tasks(overview, name) {
-            let state = words::task_state(task.status.state);
+            let state = wording::task_state(task.status.state);
             let (from, _) = spelling::parties(overview, task);
             self.fact(
                 "Task",
@@ -50,7 +50,7 @@ impl DetailPaneWriter<'_> {
         self.maybe("Branch", agent.branch.as_ref());
         if let Some(entry) = overview.entry(name) {
             self.fact("Address", &overview.names.address(&entry.address), PLAIN);
-            self.fact("Reads", words::reach(entry.expect), PLAIN);
+            self.fact("Reads", wording::reach(entry.expect), PLAIN);
             self.fact("Harness", entry.client.as_str(), PLAIN);
         }
         self.fact("Unread", &agent.unread.to_string(), PLAIN);

@@ -3,7 +3,7 @@
 use messaging_actions::needs::AttentionItem;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::line;
-use messaging_actions::{permission, words};
+use messaging_actions::{permission, wording};
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter;
@@ -200,7 +200,7 @@ fn request(overview: &DeviceOverview, request: &RequestView) -> WebCard {
                 }));
                 card.buttons.push(
                     WebButton::new("Let it do this", WebAction::Act(id), WebColorTone::Good)
-                        .asking(words::ACT),
+                        .asking(wording::ACT),
                 );
             }
             if matches!(request, RequestView::Task(_)) { "Task request" } else { "Message request" }

@@ -6,7 +6,7 @@ use messaging_actions::content::{
     self, ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent, MessageBodyCache, PAGE,
 };
 use messaging_actions::overview::{DeviceOverview, MAILBOX};
-use messaging_actions::words;
+use messaging_actions::wording;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
@@ -146,7 +146,7 @@ fn add_agent(detail: &mut WebDetailView, overview: &DeviceOverview, address: Ses
     let client = entry.map(|entry| entry.client.as_str());
     let is_offer = client == Some(OFFER_CLIENT);
     detail.head = entry.map(|entry| {
-        let reach = (!is_offer).then(|| ("Reads", words::reach(entry.expect).to_owned()));
+        let reach = (!is_offer).then(|| ("Reads", wording::reach(entry.expect).to_owned()));
         let row = rows::agent(overview, entry);
         let stop = worker.map(|worker| {
             WebButton::new("Stop worker", WebAction::Stop(worker.name.clone()), WebColorTone::Bad)
@@ -292,7 +292,7 @@ async fn task(
         );
     }
     for artifact in &task.artifacts {
-        let label = format!("Result: {}", words::artifact_name(artifact));
+        let label = format!("Result: {}", wording::artifact_name(artifact));
         add_body(&mut head, &label, &DisplayedBody::of(artifact));
     }
     let label = if is_asking { "Question (shown until the agent goes on)" } else { "Status" };

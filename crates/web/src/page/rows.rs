@@ -3,7 +3,7 @@
 use messaging_actions::content::ConversationRef;
 use messaging_actions::needs::AgentDisplayState;
 use messaging_actions::overview::{DeviceOverview, MAILBOX};
-use messaging_actions::words;
+use messaging_actions::wording;
 use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
@@ -42,7 +42,7 @@ pub(super) fn agent(overview: &DeviceOverview, entry: &DirectoryEntry) -> WebLis
         None if entry.online && entry.state == SessionState::Busy => {
             state_tag(AgentDisplayState::Busy)
         }
-        None => WebBadge::new(words::presence(entry), WebColorTone::Plain),
+        None => WebBadge::new(wording::presence(entry), WebColorTone::Plain),
     };
     let said = local.and_then(|agent| {
         agent.status.as_ref().and_then(|status| status.note.clone()).or(agent.title.clone())
@@ -93,7 +93,7 @@ pub(super) fn conversations(overview: &DeviceOverview) -> Vec<WebListSection> {
         WebListRow {
             title: task.title.one_line(120),
             note: format!("{from} → {to}"),
-            tag: Some(task_tag(words::progress(task.status.state, task.delivery.as_ref()))),
+            tag: Some(task_tag(wording::progress(task.status.state, task.delivery.as_ref()))),
             at: Some(task.updated_at),
             open: WebDetailTarget::Task(task.id),
         }
@@ -116,5 +116,5 @@ pub(super) fn task_tag(state: TaskState) -> WebBadge {
         TaskState::Failed | TaskState::Rejected => WebColorTone::Bad,
         TaskState::Canceled => WebColorTone::Plain,
     };
-    WebBadge::new(words::task_state(state), tone)
+    WebBadge::new(wording::task_state(state), tone)
 }

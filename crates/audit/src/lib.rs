@@ -20,11 +20,11 @@
 
 mod auditor;
 mod compare;
+#[cfg(any(test, feature = "testing"))]
+pub mod dishonest_directory;
 mod evidence;
 mod frames;
 mod history;
-#[cfg(any(test, feature = "testing"))]
-pub mod liar;
 mod realm;
 mod shell;
 

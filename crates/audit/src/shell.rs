@@ -3,11 +3,11 @@
 mod args;
 mod dial;
 mod document;
+mod error;
 mod files;
 mod follow;
 mod link;
-mod trouble;
-mod words;
+mod output;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -17,8 +17,8 @@ use clap::Parser as _;
 use crate::compare::compare;
 use crate::evidence::{EvidenceStrength, MisbehaviorEvidence};
 use args::{AuditArgs, AuditCommand};
-use trouble::AuditError;
-use words::AuditPrinter;
+use error::AuditError;
+use output::AuditPrinter;
 
 /// No misbehaviour was found. For `verify`: the evidence proves a lie.
 const GOOD: u8 = 0;

@@ -6,9 +6,9 @@ use messaging_core::keys::SigningKey;
 use messaging_core::limits::EPOCH_HEARTBEAT_MS;
 
 use super::*;
+use crate::dishonest_directory;
 use crate::evidence::EvidenceStrength;
 use crate::history::AuditHistory;
-use crate::liar;
 use crate::realm::AuditedRealmPin;
 
 const URL: &str = "wss://relay.example/v1/connect";
@@ -34,7 +34,7 @@ fn answer(realm: &Realm, accounts: &[&str], ask: &AuditRequest) -> AuditResponse
     match ask {
         AuditRequest::Head { size, .. } => {
             assert!(size.is_none_or(|size| size == realm.sth().size.get()));
-            liar::answer(realm, ask)
+            dishonest_directory::answer(realm, ask)
         }
         AuditRequest::Persons { persons, size } if *size == realm.sth().size.get() => {
             let named = |person: &HostedPerson| {

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use url::{Host, Url};
 
-use super::trouble::AuditError;
+use super::error::AuditError;
 
 /// A bidirectional byte stream.
 pub(super) trait AsyncByteStream: AsyncRead + AsyncWrite + Send + Unpin {}

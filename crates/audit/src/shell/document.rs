@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use url::Url;
 
 use super::dial;
-use super::trouble::AuditError;
+use super::error::AuditError;
 use crate::evidence::part;
 use crate::realm::AuditedRealmPin;
 

@@ -4,7 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use super::trouble::AuditError;
+use super::error::AuditError;
 use crate::evidence::MisbehaviorEvidence;
 use crate::history::{AuditHistory, AuditRecord};
 

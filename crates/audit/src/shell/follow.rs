@@ -6,10 +6,10 @@ use messaging_runtime::clock;
 use messaging_runtime::stop::StopSignal;
 
 use super::args::AuditFollowArgs;
+use super::error::AuditError;
 use super::files::{self, AuditFileWriter};
 use super::link::AuditRelayClient;
-use super::trouble::AuditError;
-use super::words::AuditPrinter;
+use super::output::AuditPrinter;
 use super::{GOOD, document, report};
 use crate::auditor::DirectoryAuditor;
 use crate::evidence::MisbehaviorEvidence;

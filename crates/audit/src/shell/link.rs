@@ -16,7 +16,7 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 use url::Url;
 
 use super::dial::{self, AsyncByteStream};
-use super::trouble::AuditError;
+use super::error::AuditError;
 use crate::auditor::{AuditRequest, AuditResponse};
 use crate::frames::{self, AuditReplyFrame};
 

@@ -7,7 +7,7 @@ use messaging_core::code::Failure;
 use messaging_core::ids::MachineId;
 use serde_json::{Value, json};
 
-use super::trouble::AuditError;
+use super::error::AuditError;
 use crate::auditor::DirectoryAuditor;
 use crate::compare::AuditComparison;
 use crate::evidence::{EvidenceStrength, MisbehaviorEvidence};

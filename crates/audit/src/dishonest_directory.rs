@@ -8,7 +8,7 @@
 //! would, and compares the results with that page.
 
 mod client;
-mod stories;
+mod scenarios;
 #[cfg(test)]
 mod tests;
 
@@ -38,38 +38,50 @@ pub struct MisbehaviorDetection {
 pub const LIES: &[MisbehaviorScenario] = &[
     MisbehaviorScenario {
         does: "goes on with another history than the one it published",
-        tell: stories::fork,
+        tell: scenarios::fork,
     },
     MisbehaviorScenario {
         does: "keeps two histories, one for each of two clients",
-        tell: stories::two_histories,
+        tell: scenarios::two_histories,
     },
     MisbehaviorScenario {
         does: "is restored from an old copy and goes on",
-        tell: stories::rollback,
+        tell: scenarios::rollback,
     },
-    MisbehaviorScenario { does: "serves an old tree head as its latest", tell: stories::old_head },
-    MisbehaviorScenario { does: "dates an epoch back", tell: stories::backdated },
+    MisbehaviorScenario {
+        does: "serves an old tree head as its latest",
+        tell: scenarios::old_head,
+    },
+    MisbehaviorScenario { does: "dates an epoch back", tell: scenarios::backdated },
     MisbehaviorScenario {
         does: "dates a tree head otherwise than its epoch",
-        tell: stories::misdated,
+        tell: scenarios::misdated,
     },
-    MisbehaviorScenario { does: "accepts an entry and never commits it", tell: stories::withheld },
-    MisbehaviorScenario { does: "leaves committed entries out of a view", tell: stories::cut_view },
-    MisbehaviorScenario { does: "takes committed entries back", tell: stories::taken_back },
-    MisbehaviorScenario { does: "gives a person another past", tell: stories::rewritten },
+    MisbehaviorScenario {
+        does: "accepts an entry and never commits it",
+        tell: scenarios::withheld,
+    },
+    MisbehaviorScenario {
+        does: "leaves committed entries out of a view",
+        tell: scenarios::cut_view,
+    },
+    MisbehaviorScenario { does: "takes committed entries back", tell: scenarios::taken_back },
+    MisbehaviorScenario { does: "gives a person another past", tell: scenarios::rewritten },
     MisbehaviorScenario {
         does: "serves an older encryption key of a device",
-        tell: stories::stale_keys,
+        tell: scenarios::stale_keys,
     },
     MisbehaviorScenario {
         does: "commits to an older encryption key of a device",
-        tell: stories::keys_taken_back,
+        tell: scenarios::keys_taken_back,
     },
     MisbehaviorScenario {
         does: "serves one person's devices as another's",
-        tell: stories::swapped,
+        tell: scenarios::swapped,
     },
-    MisbehaviorScenario { does: "hands its signing key on to two others", tell: stories::two_keys },
-    MisbehaviorScenario { does: "lets another key sign", tell: stories::other_key },
+    MisbehaviorScenario {
+        does: "hands its signing key on to two others",
+        tell: scenarios::two_keys,
+    },
+    MisbehaviorScenario { does: "lets another key sign", tell: scenarios::other_key },
 ];

@@ -2,7 +2,7 @@
 //! Spec: §8.1
 
 mod boot;
-mod parts;
+mod components;
 
 use messaging_core::loop_guard::LoopGuard;
 use messaging_core::random::Random;
@@ -56,7 +56,7 @@ use crate::turn::ctx::TurnContext;
 use crate::turn::input::{ConnId, DaemonEffect, DaemonInput, SaveTokens};
 use crate::turn::store_health::StoreHealth;
 pub use boot::{EngineStartError, EngineStartParams};
-use parts::PARTS;
+use components::PARTS;
 
 /// The daemon's state machine. It owns the in-memory copy of the stored state, and performs no
 /// external I/O.

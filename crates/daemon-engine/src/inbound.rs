@@ -6,14 +6,14 @@
 //! sender has used up its rate limit (its budget). If the queue is full, the delivery is dropped
 //! and the relay redelivers it. Owns `inbound` and `loop_guard`.
 
+mod deferred;
 mod deliver;
 mod judged;
 mod line;
-mod needs;
+mod lookups;
 mod release;
 mod task;
 mod verify;
-mod waiting;
 
 use messaging_core::code::Code;
 use messaging_core::envelope::{Checked, Envelope, Glance};
@@ -33,11 +33,11 @@ use crate::transport::link;
 use crate::transport::link::RelayLink;
 use crate::turn::ctx::TurnContext;
 
+use deferred::{DeferredEnvelope, DeferredEnvelopeQueues};
 pub(crate) use judged::judged;
-use needs::RecentLookups;
+use lookups::RecentLookups;
 pub(crate) use release::{ApprovedRequest, release};
 use verify::{EnvelopeSource, EnvelopeVerifyOutcome};
-use waiting::{DeferredEnvelope, DeferredEnvelopeQueues};
 
 /// Deliveries that wait to be verified.
 #[derive(Debug, Default)]

@@ -44,11 +44,11 @@ pub(crate) mod seen;
 pub(crate) mod sent;
 pub(crate) mod sent_text;
 pub(crate) mod sessions;
-pub(crate) mod spent;
 pub(crate) mod stalled;
 pub(crate) mod suggestions;
 pub(crate) mod sweep;
 pub(crate) mod tasks;
+pub(crate) mod used_grants;
 pub(crate) mod workers;
 
 pub use schema::LAYOUT;

@@ -2,10 +2,10 @@
 //! has not yet been shown.
 //! Spec: §11 "After-tool delivery"
 //!
-//! [`offers`] delays receipts until the model has received an entry. [`waiters`] wakes an idle
+//! [`pending_delivery`] delays receipts until the model has received an entry. [`waiters`] wakes an idle
 //! agent.
 
-pub(crate) mod offers;
+pub(crate) mod pending_delivery;
 pub(crate) mod waiters;
 
 use messaging_core::code::Code;

@@ -9,8 +9,8 @@ mod artifacts;
 pub(crate) mod endings;
 pub(crate) mod executor;
 pub(crate) mod follow_ups;
-pub(crate) mod lost;
 pub(crate) mod requester;
+pub(crate) mod resend_missed;
 pub(crate) mod view;
 
 use messaging_core::a2a::Timestamp;

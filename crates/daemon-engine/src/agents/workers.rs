@@ -5,7 +5,7 @@
 //! worker's command and reports to the daemon. The daemon runs nothing itself; it only kills a
 //! command whose keeper is gone.
 
-pub(crate) mod rests;
+pub(crate) mod idle_keepers;
 pub(crate) mod waits;
 
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ use messaging_ipc::shapes::{EndReason, Observed, Worker, WorkerResult, WorkerSco
 use messaging_store::{StoreError, StoreReader};
 use serde_json::json;
 
-use crate::agents::news::offers::{self, PendingDeliveryFilter};
+use crate::agents::news::pending_delivery::{self, PendingDeliveryFilter};
 use crate::agents::tasks::endings;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport, ReportedArtifact};
 use crate::clients::{lineage, sessions};
@@ -35,7 +35,7 @@ use crate::store::workers::{self, WorkerRow};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 use crate::turn::input::DaemonEffect;
-use rests::IdleKeepers;
+use idle_keepers::IdleKeepers;
 use waits::WorkerWaitCalls;
 
 /// The time between two checks of the keepers, in ms.
@@ -185,7 +185,7 @@ pub(crate) fn hand_back(
     }
     // A message that steers the worker counts as handed over only if a hook confirmed that the
     // model got it.
-    offers::retract(cx, session.id, PendingDeliveryFilter::default())?;
+    pending_delivery::retract(cx, session.id, PendingDeliveryFilter::default())?;
 
     let stderr = end.as_ref().filter(|end| end.exit != Some(0)).map(|end| end.stderr.as_str());
     if let Some(observed) = &observed {

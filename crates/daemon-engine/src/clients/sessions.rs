@@ -22,7 +22,7 @@ use messaging_ipc::shapes::WorkerScope;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use crate::agents::news::offers::{self, PendingDeliveryFilter};
+use crate::agents::news::pending_delivery::{self, PendingDeliveryFilter};
 use crate::clients::causal_budget;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -371,7 +371,7 @@ pub(crate) fn keep(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<boo
 /// Puts entries back into the session's news if the agent's conversation may have missed them, or
 /// was only told that they exist.
 fn forget_conversation(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
-    offers::retract(cx, row.id, PendingDeliveryFilter::default())?;
+    pending_delivery::retract(cx, row.id, PendingDeliveryFilter::default())?;
     inbox::forget_pointers(cx.tx, row.id)
 }
 

@@ -16,7 +16,8 @@ use super::{
     HandlerResponse, HandlerResult, IpcCallContext, activity, agents, approval, approver, card,
     channel, collision, contact, contacts, conv, daemon, device, directory, events, grant, group,
     identity, inbox, item, mail, msg, news, no_session, notice, offer, peek, people, person,
-    reminders, request, scope, screen, search, sent, session, task, tau, team, wake, web, worker,
+    reminders, request, scope, search, secret_scan, sent, session, task, tau, team, wake, web,
+    worker,
 };
 use crate::clients::ipc::{IpcConnections, ReplyHandle};
 use crate::clients::sessions;
@@ -147,12 +148,12 @@ fn run<C: Typed>(
     params: Option<&Value>,
     handler: IpcHandler<C>,
 ) -> Result<(), StoreError> {
-    let masked = screen::masked(&engine.home.own_keys, C::METHOD, params);
+    let masked = secret_scan::masked(&engine.home.own_keys, C::METHOD, params);
     let params = masked.as_ref().or(params);
     let handled = match prepare::<C>(engine, cx, reply.conn, params) {
         Ok((typed, session)) => {
             let refuse_secrets = engine.config.refuse_secrets;
-            match screen::screen(&engine.home.own_keys, refuse_secrets, C::METHOD, params) {
+            match secret_scan::screen(&engine.home.own_keys, refuse_secrets, C::METHOD, params) {
                 Ok(credential) => {
                     let call = IpcCallContext { reply: reply.clone(), session, access, credential };
                     handler(engine, cx, &call, typed)

@@ -2,12 +2,12 @@
 //! message to a person or a channel.
 //! Spec: §8.2 "msg.send", §3, §6.1
 
-mod answered;
 pub(super) mod automatic;
 mod check;
 mod draft;
 mod file_route;
 mod line;
+mod reply_target;
 mod request;
 
 use messaging_core::code::Code;
@@ -24,7 +24,7 @@ use messaging_ipc::shapes::{
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
-use super::repeat::IdempotentCall;
+use super::idempotency::IdempotentCall;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
 use crate::agents::offers;
@@ -45,8 +45,8 @@ use crate::store::{awaited, guard, inbox, reminders};
 use crate::transport::outbound;
 use crate::turn::ctx::split_refusal;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
-use answered::RepliedToMessage;
 use draft::MailDraft;
+use reply_target::RepliedToMessage;
 
 pub(super) use check::check;
 pub(super) use file_route::route_files;

@@ -12,7 +12,7 @@ use messaging_ipc::scalars::List;
 use super::inbox::own;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::guard;
-use crate::agents::news::{self, offers};
+use crate::agents::news::{self, pending_delivery};
 use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, UnseenItemFilter};
@@ -67,7 +67,7 @@ pub(super) fn ack(
         if has(&params.pointers, id) {
             inbox::set_pointed(cx.tx, id, true)?;
             if session.hooks {
-                offers::item(cx, &item, None)?;
+                pending_delivery::item(cx, &item, None)?;
             }
         } else {
             let is_read = has(&params.read, id);
@@ -75,7 +75,7 @@ pub(super) fn ack(
             receipts::advance(engine, cx, session, &item, stage)?;
         }
     }
-    offers::entries(engine, cx, session, &params.ids, params.as_of)?;
+    pending_delivery::entries(engine, cx, session, &params.ids, params.as_of)?;
     Ok(HandlerResponse::Now(NewsMark { mark: rows::mark(cx.tx)? }))
 }
 
@@ -88,11 +88,11 @@ pub(super) fn settle(
 ) -> HandlerResult<Done> {
     let session = call.session()?.id;
     let selection =
-        offers::PendingDeliveryFilter { up_to: params.up_to, peer: params.peer.as_ref() };
+        pending_delivery::PendingDeliveryFilter { up_to: params.up_to, peer: params.peer.as_ref() };
     if params.sent {
-        offers::confirm(engine, cx, session, selection)?;
+        pending_delivery::confirm(engine, cx, session, selection)?;
     } else {
-        offers::retract(cx, session, selection)?;
+        pending_delivery::retract(cx, session, selection)?;
     }
     Ok(HandlerResponse::Now(Done::OK))
 }

@@ -9,8 +9,8 @@ use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::Part;
 use serde_json::json;
 
+use super::idempotency::IdempotentCall;
 use super::msg::check_size;
-use super::repeat::IdempotentCall;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, conv, field};
 use crate::clients::causal_budget;
 use crate::engine::DaemonEngine;

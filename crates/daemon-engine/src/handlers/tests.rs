@@ -5,14 +5,14 @@ mod dispatch;
 mod inbox;
 mod msg;
 mod people;
-mod screen;
+mod secret_scan;
 mod session;
 mod shells;
 mod team;
 
 use serde_json::{Value, json};
 
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::tests::merged;
 use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 

@@ -17,7 +17,7 @@ use messaging_core::verify::{Verified, verify};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{RequiredLookup, deliver, needs, type_word, word_of};
+use super::{RequiredLookup, deliver, lookups, type_word, word_of};
 use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -135,7 +135,7 @@ pub(super) fn judge(
         return Ok(EnvelopeVerifyOutcome::Behind { env: checked.into_raw(), signer, seq });
     }
     if via == EnvelopeSource::Relay
-        && let Some(need) = needs::of(&checked, &*view, judged.as_ref().err())
+        && let Some(need) = lookups::of(&checked, &*view, judged.as_ref().err())
     {
         match engine.inbound.needs.outcome(&need, cx.mono()) {
             None => return Ok(EnvelopeVerifyOutcome::Lacks { env: checked.into_raw(), need }),

@@ -2,11 +2,11 @@
 //! Spec: §4, §8.2, §8.1, §3
 //!
 //! [`guest`] creates, joins or claims a team, and settles interrupted attempts. [`pairing`] manages
-//! keys that wait for admission. [`errands`] appends an admin's roster entries. [`personal`]
+//! keys that wait for admission. [`admin_appends`] appends an admin's roster entries. [`personal`]
 //! creates a team without a relay, and [`relocation`] gives a team a relay. [`recovery`] restores a
 //! device that has lost its database.
 
-mod errands;
+mod admin_appends;
 mod guest;
 mod intent;
 mod joining;
@@ -27,7 +27,7 @@ use crate::turn::calls::CallKey;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::SaveToken;
 
-pub(crate) use errands::{AppendPurpose, append, appended, roster_changed};
+pub(crate) use admin_appends::{AppendPurpose, append, appended, roster_changed};
 pub(crate) use guest::claim;
 pub(crate) use joining::{check_free, found, join};
 pub(crate) use pairing::{cancel, outgrown, pair, prepare};
@@ -35,7 +35,7 @@ pub(crate) use personal::create_personal;
 pub(crate) use recovery::record_team;
 pub(crate) use relocation::set_relay;
 
-use errands::AdminRosterAppends;
+use admin_appends::AdminRosterAppends;
 use guest::JoinFlow;
 use pairing::PendingPairingSave;
 use personal::PendingPersonalTeam;
@@ -94,7 +94,7 @@ pub(crate) fn run_due(
     }
     guest::run_due(engine, cx)?;
     relocation::run_due(engine, cx);
-    errands::tidy(engine, cx);
+    admin_appends::tidy(engine, cx);
     Ok(())
 }
 

@@ -4,16 +4,16 @@
 //! [`DirectoryClient`] decides what to trust and what to send. This module gives it the link, the
 //! store and the key file.
 
-mod acts;
-mod finding;
+mod error_text;
 pub(crate) mod joining;
 pub(crate) mod keys;
 pub(crate) mod login;
+mod lookup;
+mod operations;
 mod parked;
 pub(crate) mod replacing;
 mod succession;
 mod waking;
-mod words;
 
 use std::collections::VecDeque;
 
@@ -47,16 +47,16 @@ use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, TurnContext};
 use crate::turn::input::{DaemonEffect, SaveToken};
 
-pub(crate) use acts::{DirectoryJobPurpose, begin, rotates};
-pub(crate) use finding::{addressed, find, look_up, meet, park_to_find, say_discoverable};
+pub(crate) use error_text::NOT_VOUCHED;
+pub(crate) use lookup::{addressed, find, look_up, meet, park_to_find, say_discoverable};
+pub(crate) use operations::{DirectoryJobPurpose, begin, rotates};
 pub(crate) use parked::{ParkedCall, check, is_late, may_go_out, park};
 pub(crate) use waking::{arm, disarm};
-pub(crate) use words::NOT_VOUCHED;
 
 /// Calls that wait for the directory, and keys that are being created.
 #[derive(Debug, Default)]
 pub(crate) struct DirectoryFlows {
-    acts: acts::PendingDirectoryJobs,
+    acts: operations::PendingDirectoryJobs,
     joining: joining::DirectoryJoinFlow,
     logins: login::LoginWaiters,
     making: keys::KeyCreationFlow,
@@ -102,7 +102,7 @@ impl DirectoryFlows {
 pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     let client = engine.realm.directory()?.client.deadline();
     let own = [
-        acts::deadline(engine),
+        operations::deadline(engine),
         parked::deadline(engine),
         login::deadline(&engine.key_directory),
         keys::deadline(engine),
@@ -197,7 +197,7 @@ fn told(
 ) -> Result<(), StoreError> {
     match event {
         DirectoryClientEvent::Ready => {
-            finding::look_up_members(engine, cx)?;
+            lookup::look_up_members(engine, cx)?;
             link::ready(engine, cx)?;
             waking::linked(engine, cx)
         }
@@ -207,7 +207,7 @@ fn told(
         }
         DirectoryClientEvent::Person(person) => changed(engine, cx, &person),
         DirectoryClientEvent::Read { person, outcome } => read(engine, cx, &person, outcome),
-        DirectoryClientEvent::Ended { job, outcome } => acts::ended(engine, cx, job, outcome),
+        DirectoryClientEvent::Ended { job, outcome } => operations::ended(engine, cx, job, outcome),
         DirectoryClientEvent::Bound(_) => bound(engine, cx),
         DirectoryClientEvent::Login(state) => {
             login::told(engine, cx, &state);
@@ -222,7 +222,7 @@ fn told(
             removed(engine, cx)
         }
         DirectoryClientEvent::Alarm(kind) => {
-            cx.log(LogEvent::DirAlarm { kind: acts::alarm_word(kind) });
+            cx.log(LogEvent::DirAlarm { kind: operations::alarm_word(kind) });
             notices::watch(engine, cx)
         }
     }
@@ -299,7 +299,7 @@ pub(crate) fn newcomer(
 ) -> CallResult<DeviceToApprove> {
     let client = realm.directory().map(|directory| &directory.client);
     let client = client.ok_or(Refusal::code(Code::InvalidState))?;
-    Ok(client.preview(link, now).map_err(words::refusal)?)
+    Ok(client.preview(link, now).map_err(error_text::refusal)?)
 }
 
 /// Starts the directory lookup that an envelope needs.
@@ -409,7 +409,7 @@ pub(crate) fn run_due(
     }
     keys::run_due(engine, cx)?;
     login::run_due(engine, cx);
-    acts::run_due(engine, cx)?;
+    operations::run_due(engine, cx)?;
     parked::run_due(engine, cx)
 }
 

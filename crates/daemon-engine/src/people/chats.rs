@@ -9,8 +9,8 @@ mod channels;
 mod delivery;
 mod fold;
 mod naming;
-mod pace;
 mod post;
+mod rate_limit;
 mod view;
 
 use messaging_core::file::StoredFile;
@@ -36,8 +36,8 @@ pub(crate) use channels::{
 pub(crate) use delivery::{advance, expire, explain, gone, put_off, receipt};
 pub(crate) use fold::fold;
 pub(crate) use naming::name;
-pub(crate) use pace::ChatRateLimits;
 pub(crate) use post::{ChatMessageDraft, machines, write};
+pub(crate) use rate_limit::ChatRateLimits;
 pub(crate) use view::{
     ChannelNameCache, addressees, conversation, conversations, find, known, line, unread,
 };

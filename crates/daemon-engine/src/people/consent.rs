@@ -5,15 +5,15 @@
 //! [`judge`] decides for one envelope. [`holds`] and [`requests`] store what waits for approval,
 //! and [`answers`] applies the person's answer. [`grants`] sets permissions, [`signers`] re-signs
 //! those of a removed device, [`sync`] sends them to the person's other devices, and [`cards`] to
-//! contacts. [`sentences`] writes the previews.
+//! contacts. [`previews`] writes the previews.
 
 pub(crate) mod answers;
 pub(crate) mod cards;
 pub(crate) mod grants;
 pub(crate) mod holds;
 pub(crate) mod names;
+mod previews;
 pub(crate) mod requests;
-mod sentences;
 pub(crate) mod signers;
 pub(crate) mod sync;
 pub(crate) mod views;

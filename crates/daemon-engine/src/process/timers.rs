@@ -5,7 +5,7 @@ use messaging_core::time::Mono;
 use messaging_store::{StoreError, StoreReader};
 
 use crate::agents::stages;
-use crate::agents::tasks::{endings, executor, lost};
+use crate::agents::tasks::{endings, executor, resend_missed};
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -126,7 +126,7 @@ fn expire(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(),
     grants::warn(engine, cx)?;
     stages::expire(engine, cx)?;
     executor::resend::expired(engine, cx)?;
-    lost::resend(engine, cx)?;
+    resend_missed::resend(engine, cx)?;
     signers::snapshots(engine, cx)?;
     endings::time_out(engine, cx)
 }

@@ -85,7 +85,7 @@ fn as_i64(count: u64) -> i64 {
 mod tests {
     use super::*;
     use crate::store::LAYOUT;
-    use crate::tests::bench::{home, team};
+    use crate::tests::fixture::{home, team};
 
     const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "home")];
 

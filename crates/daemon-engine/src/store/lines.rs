@@ -5,7 +5,7 @@
 //! Each message's text is normalized and lowercased for search (folded), then indexed in
 //! `lines_found`, which only this module maintains.
 
-mod end;
+mod deletion;
 mod pages;
 mod search;
 
@@ -19,7 +19,7 @@ use super::columns::{ColumnReader, ColumnResult, stored};
 use super::kv;
 use super::rooms::RoomKey;
 
-pub(crate) use end::{bound, forget_left, forget_old, forget_room};
+pub(crate) use deletion::{bound, forget_left, forget_old, forget_room};
 pub(crate) use pages::{ChatPageStart, changed_after, page, thread_of};
 pub(crate) use search::{ChatScanBudget, ChatSearchTerms, find};
 

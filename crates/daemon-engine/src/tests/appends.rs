@@ -6,7 +6,7 @@ use messaging_core::roster::{Op, Role};
 use messaging_wire::text;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::{end, keeper, show, spawn, team};
 use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, ProcessId, SocketTier};
 

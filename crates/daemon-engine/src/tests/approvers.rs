@@ -5,7 +5,7 @@ use messaging_core::jcs;
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL, ask, decision};
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::{self, ForgedEnvelope};
 use crate::people::approvers::EXTENSION;
 use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, SocketTier};

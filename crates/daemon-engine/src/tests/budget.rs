@@ -7,7 +7,7 @@ use messaging_core::limits::TTL_MS;
 use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
 
-use super::bench::DaemonEngineFixture;
+use super::fixture::DaemonEngineFixture;
 use super::forge::{ForgedEnvelope, mail, message, personal, receipt};
 use crate::config::InboxQuota;
 

@@ -5,7 +5,7 @@ mod channels;
 mod delivery;
 mod lines;
 mod missed_changes;
-mod paces;
+mod rate_limits;
 mod reading;
 mod receiving;
 mod search;
@@ -18,7 +18,7 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::{ForgedEnvelope, personal};
 use crate::store::lines::{self as rows, ChatMessageRow};
 
@@ -122,7 +122,7 @@ fn op(n: u64, conv: Value) -> Value {
 }
 
 fn id(n: u64) -> Ulid {
-    random::ulid(super::bench::START.wall, &mut SeededRandom::new(5_000 + n))
+    random::ulid(super::fixture::START.wall, &mut SeededRandom::new(5_000 + n))
 }
 
 /// Delivers a payload forged by a member's device, and returns the answer.
@@ -170,8 +170,8 @@ fn filed_in(
         truncated: false,
         state: None,
         refused: Vec::new(),
-        at: super::bench::START.wall,
-        filed_at: super::bench::START.wall,
+        at: super::fixture::START.wall,
+        filed_at: super::fixture::START.wall,
     };
     rows::insert(tx, &row, fold)
 }

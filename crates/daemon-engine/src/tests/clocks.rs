@@ -1,7 +1,7 @@
 //! A wrong clock that is corrected loses no mail. The simulation checks the same against the real relay.
 //! Spec: §5
 
-use super::bench::DaemonEngineFixture;
+use super::fixture::DaemonEngineFixture;
 
 const HOUR: i64 = 3_600_000;
 

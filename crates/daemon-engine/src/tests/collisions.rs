@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::team;
 use crate::config::CollisionPolicy;
 

@@ -5,7 +5,7 @@
 use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use serde_json::json;
 
-use super::bench::{DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use crate::events::LogEvent;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];

@@ -13,7 +13,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_wire::text;
 use serde_json::{Value, json};
 
-use super::bench::DaemonEngineFixture;
+use super::fixture::DaemonEngineFixture;
 
 /// The contents of a forged envelope.
 pub(crate) struct ForgedEnvelope {

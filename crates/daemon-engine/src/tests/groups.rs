@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 /// One device with the person's terminal, the agents `lead` and `other`, and `lead`'s worker `w`.
 struct AgentGroupFixture {

@@ -5,7 +5,7 @@ use messaging_core::random::below;
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 const NAME: &str = "tau.stranger.example";
 const GUEST: &str = "alice/tau.stranger.example@laptop";

@@ -6,7 +6,7 @@ use messaging_core::roster::{Op, Roster};
 use messaging_core::time::Ms;
 use serde_json::json;
 
-use super::bench::DaemonEngineFixture;
+use super::fixture::DaemonEngineFixture;
 use super::forge::mail;
 use super::roster::{entry, evidence_rows, invite, seq};
 use crate::store::evidence;
@@ -185,7 +185,7 @@ fn an_alarm_ends_when_its_evidence_proves_nothing_any_more() {
     bench.deliver(1, &env);
     assert_eq!(bench.engine(1).realm.divergence().len(), 1);
     let store = bench.kill(1);
-    let store = super::bench::write(store, |tx| {
+    let store = super::fixture::write(store, |tx| {
         tx.execute("UPDATE evidence SET envelope = replace(envelope, '\"ts\":1', '\"ts\":2')", ())?;
         Ok(())
     });

@@ -7,7 +7,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_wire::text;
 use serde_json::{Map, Value, json};
 
-use super::bench::{DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use super::forge::{mail, receipt};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];

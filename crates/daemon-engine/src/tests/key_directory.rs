@@ -23,7 +23,7 @@ use messaging_store::{SqlStore, TurnLoop};
 use messaging_wire::{ClientFrame, text};
 use serde_json::json;
 
-use super::bench::URL;
+use super::fixture::URL;
 use crate::turn::input::LinkId;
 
 /// The domain of the test organisation.

@@ -9,7 +9,7 @@ use messaging_core::roster::Op;
 use messaging_wire::text;
 use serde_json::json;
 
-use super::bench::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture};
 use crate::events::LogEvent;
 use crate::turn::input::{DaemonInput, RelayLinkError};
 
@@ -191,7 +191,7 @@ fn nacked(
     code: Code,
     after: Option<u64>,
     nacks: usize,
-) -> (DaemonEngineFixture, super::bench::TestSessionHandle, String) {
+) -> (DaemonEngineFixture, super::fixture::TestSessionHandle, String) {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.relay.nacks.extend(vec![(code, after); nacks]);
@@ -359,7 +359,7 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     let store = bench.kill(0);
-    let store = super::bench::write(store, |tx| {
+    let store = super::fixture::write(store, |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
              INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope)
@@ -441,7 +441,7 @@ fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
     bench.send(&alice, "bob/web", "x");
     bench.relay.silent = false;
     let before = dials(&bench, 0);
-    bench.call(0, super::bench::CONN, "daemon.woke", json!({})).unwrap();
+    bench.call(0, super::fixture::CONN, "daemon.woke", json!({})).unwrap();
     assert_eq!(dials(&bench, 0), before + 1);
     assert!(bench.engine(0).link.is_ready());
     assert_eq!(bench.texts(&bob), ["x"]);
@@ -450,7 +450,7 @@ fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
     bench.cut(0);
     bench.advance(20_000);
     bench.relay.up = true;
-    bench.call(0, super::bench::CONN, "daemon.woke", json!({})).unwrap();
+    bench.call(0, super::fixture::CONN, "daemon.woke", json!({})).unwrap();
     assert!(bench.engine(0).link.is_ready());
 }
 
@@ -459,7 +459,7 @@ fn a_refusal_that_cannot_be_sent_does_not_fill_the_disk() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(3_000);
     let store = bench.kill(1);
-    let store = super::bench::write(store, |tx| {
+    let store = super::fixture::write(store, |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
              INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, next_at)

@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use serde_json::json;
 
-use super::bench::DaemonEngineFixture;
+use super::fixture::DaemonEngineFixture;
 use super::forge::{ForgedEnvelope, mail};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, SocketTier};
 
 fn bench() -> DaemonEngineFixture {

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 /// Alice's `api` writes to Bob's `web`, which has hooks and works in `/shop`.
 struct AgentNewsFixture {

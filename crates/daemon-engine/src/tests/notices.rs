@@ -5,7 +5,7 @@
 use messaging_core::roster::{Member, Op, Role};
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture};
 use super::roster::{entry, invite};
 use crate::identity::IdentityFile;
 
@@ -143,7 +143,7 @@ fn a_new_home_is_told_what_happened_after_it_was_admitted() {
     let mut bench = DaemonEngineFixture::homeless();
     bench.admin(0);
     let founder =
-        json!({"relay": super::bench::URL, "team": "demo", "person": "bob", "label": "a"});
+        json!({"relay": super::fixture::URL, "team": "demo", "person": "bob", "label": "a"});
     bench.call(0, CONN, "team.create", founder).unwrap();
     let at = bench.newcomer();
     bench.admin(at);
@@ -245,7 +245,7 @@ fn a_subscription_replays_what_was_not_seen_oldest_first_and_goes_on_live() {
 fn a_subscription_replays_at_most_500_from_the_oldest_on() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     let store = bench.kill(1);
-    let store = super::bench::write(store, |tx| {
+    let store = super::fixture::write(store, |tx| {
         for n in 0..600 {
             let row = crate::store::notices::NoticeRow {
                 id: format!("a_{n}"),
@@ -255,7 +255,7 @@ fn a_subscription_replays_at_most_500_from_the_oldest_on() {
                 line: None,
                 device: None,
                 text: Some("text".into()),
-                at: super::bench::START.wall,
+                at: super::fixture::START.wall,
             };
             crate::store::notices::file(tx, &row)?;
         }

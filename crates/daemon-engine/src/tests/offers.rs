@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL};
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::end;
 use crate::turn::input::{
     ClientProcessAncestry, ConnId, DaemonInput, SocketTier, SupervisedService,

@@ -2,18 +2,18 @@
 
 mod anchors;
 mod channels;
-mod dealings;
-mod finding;
 mod freshness;
 mod leaving;
+mod recent_contacts;
 mod requests;
+mod search;
 mod waiting;
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture};
 use super::forge::mail;
 
 /// Two colleagues, and one person without an organisation.

@@ -6,7 +6,7 @@ use messaging_core::presence::{Draft, PresencePayload, PresenceSeq};
 use messaging_ipc::hello::Deployment;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture};
 use crate::config::PresenceSharing;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
@@ -67,7 +67,7 @@ fn its_number_rises_across_restarts_and_a_store_from_the_past() {
     let second = last(&bench, 0)["seq"].as_u64().unwrap();
     assert!(second > first);
     let store = bench.kill(0);
-    let store = super::bench::write(store, |tx| {
+    let store = super::fixture::write(store, |tx| {
         tx.execute("UPDATE kv SET value = '1' WHERE key = 'presence.seq'", ())?;
         Ok(())
     });

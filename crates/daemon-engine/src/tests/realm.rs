@@ -6,7 +6,7 @@ use messaging_core::roster::{Member, Op, Role};
 use messaging_core::testing::SeededRandom;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 
-use super::bench::DaemonEngineFixture;
+use super::fixture::DaemonEngineFixture;
 use super::roster::entry;
 use crate::identity::IdentityFile;
 use crate::realm::RealmDevice;

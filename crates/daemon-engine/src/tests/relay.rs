@@ -11,7 +11,7 @@ use messaging_core::url::origin;
 use messaging_wire::{ClientFrame, Join, RecvAck, RosterAppend, RosterSync, text};
 use serde_json::Value;
 
-use super::bench::URL;
+use super::fixture::URL;
 use crate::turn::input::LinkId;
 
 /// The mock relay.

@@ -12,7 +12,7 @@ use messaging_relay_engine::{
 };
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, START, URL};
+use super::fixture::{CONN, DaemonEngineFixture, START, URL};
 use super::key_directory::{InMemoryDirectory, ORG};
 use crate::config::DaemonConfig;
 use crate::identity::IdentityFile;

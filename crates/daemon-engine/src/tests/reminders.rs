@@ -4,7 +4,7 @@
 use messaging_core::secrets::testing::table;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 
 /// Bob's `web`, which gets requests from his own `api` and from Alice's.
 struct ReminderFixture {

@@ -11,7 +11,7 @@ use messaging_core::time::Ms;
 use messaging_wire::text;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::mail;
 use super::heads::other_history;
 use super::relay::RosterPageTampering;

@@ -14,7 +14,7 @@ use messaging_core::time::Ms;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::identity::RetainedKey;
 use crate::realm::home;
 

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 
 fn bench() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);

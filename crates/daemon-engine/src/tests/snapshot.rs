@@ -6,7 +6,7 @@ use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture};
 use crate::turn::input::{CompletedSnapshot, DaemonInput};
 
 const HOUR_MS: u64 = 3_600_000;

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::turn::input::DaemonInput;
 use crate::{ClientProcessAncestry, ConnId, SocketTier};
 

@@ -7,7 +7,7 @@ use messaging_ipc::shapes::{DaemonAlarm, DaemonState};
 use messaging_store::{FaultPlan, SqlStore, StoreError, StoreFaultMode, TurnLoop};
 use serde_json::json;
 
-use super::bench::{DaemonEngineFixture, START, home, team, write};
+use super::fixture::{DaemonEngineFixture, START, home, team, write};
 use crate::config::DaemonConfig;
 use crate::engine::{DaemonEngine, EngineStartError, EngineStartParams};
 use crate::events::{ConfigKey, LogEvent};
@@ -118,7 +118,7 @@ fn what_joining_did_not_write_to_the_configuration_is_written_now() {
     });
     let (relay, person, label) = saved.expect("a write");
     assert_eq!((person.as_str(), label.as_str()), ("bob", "desk"));
-    assert_eq!(relay, super::bench::URL);
+    assert_eq!(relay, super::fixture::URL);
     assert!(
         first.iter().any(|wish| matches!(wish, DaemonEffect::Dial { .. })),
         "and the link begins"
@@ -217,7 +217,7 @@ fn a_start_whose_writes_fail_is_made_good_later() {
     let keys = bench.daemons[0].keys.clone();
     let config = DaemonConfig::default();
     let boot = EngineStartParams {
-        config: DaemonConfig { relay: Some(super::bench::URL.parse().unwrap()), ..config },
+        config: DaemonConfig { relay: Some(super::fixture::URL.parse().unwrap()), ..config },
         unknown_keys: Vec::new(),
         identity: Some(keys),
         pairing: None,

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture};
 use super::key_directory::InMemoryDirectory;
 
 /// Returns the result of `daemon.status`.

@@ -5,8 +5,8 @@
 mod chains;
 mod endings;
 mod follow_ups;
-mod here;
 mod lists;
+mod local;
 mod lost_keys;
 mod requests;
 mod stopping;
@@ -14,7 +14,7 @@ mod updates;
 
 use serde_json::{Value, json};
 
-use super::bench::{DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];

@@ -5,7 +5,7 @@ use messaging_core::ids::Ulid;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::mail;
 use crate::config::WakeCommand;
 use crate::events::LogEvent;

@@ -5,11 +5,11 @@
 //! after the challenge.
 
 mod backfill;
+mod duplicate_instance;
 pub(crate) mod errors;
 mod frames;
-mod pace;
+mod rate_limit;
 mod roster;
-mod twin;
 
 use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
@@ -31,13 +31,13 @@ use crate::realm::home::MemberStatus;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, LinkId, RelayLinkError};
 
+pub use duplicate_instance::TWIN;
+use duplicate_instance::{DuplicateInstanceDetector, TWIN_WAIT_MS};
 pub(crate) use errors::NO_TEAM_ID;
 pub(crate) use errors::of_hello as hello_refused;
 pub use errors::{Cause, cause_of};
 pub(crate) use frames::{frame, hello, ready};
 pub(crate) use roster::{sync_for_append, sync_for_outbox, sync_to};
-pub use twin::TWIN;
-use twin::{DuplicateInstanceDetector, TWIN_WAIT_MS};
 
 /// The connection to the relay.
 #[derive(Debug)]
@@ -70,7 +70,7 @@ pub(crate) struct RelayLink {
     pub(crate) is_sign_in_due: bool,
     /// Detects another copy of this home competing for the link.
     twin: DuplicateInstanceDetector,
-    pace: pace::RelaySendBudget,
+    pace: rate_limit::RelaySendBudget,
 }
 
 /// The state of the connection.
@@ -129,7 +129,7 @@ impl Default for RelayLink {
             turned_away: false,
             is_sign_in_due: false,
             twin: DuplicateInstanceDetector::default(),
-            pace: pace::RelaySendBudget::default(),
+            pace: rate_limit::RelaySendBudget::default(),
         }
     }
 }
@@ -199,7 +199,7 @@ impl RelayLink {
     /// instance takes it.
     pub(crate) fn heard_twin(&mut self, cx: &mut TurnContext<'_, '_>) {
         self.twin.heard(cx.mono(), cx.wall());
-        self.report(cx, twin::TWIN);
+        self.report(cx, duplicate_instance::TWIN);
     }
 
     /// Returns why the relay keeps this device out for now, if it does.
@@ -476,7 +476,7 @@ pub(crate) fn down(
     let is_twin =
         code == Some(CloseCode::Replaced) && engine.link.twin.replaced(cx.mono(), cx.wall());
     if is_twin {
-        engine.link.report(cx, twin::TWIN);
+        engine.link.report(cx, duplicate_instance::TWIN);
     } else if !told {
         engine.link.report(cx, errors::of_close(code, why));
     }

@@ -10,7 +10,7 @@ use messaging_core::stage::{Stage, Track};
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
-use crate::agents::news::offers;
+use crate::agents::news::pending_delivery;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
@@ -42,7 +42,7 @@ pub(crate) fn advance(
         crate::people::notices::mail_read(cx, &item.id)?;
     }
     if session.hooks {
-        offers::item(cx, item, Some(next))?;
+        pending_delivery::item(cx, item, Some(next))?;
     } else {
         send(engine, cx, &item.from_device, &Receipt::of(item.id, stage))?;
     }

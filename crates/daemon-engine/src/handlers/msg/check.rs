@@ -8,7 +8,7 @@ use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::msg::Check;
 use messaging_ipc::results::Done;
 
-use super::answered::RepliedToMessage;
+use super::reply_target::RepliedToMessage;
 use super::{MessageTaskRelation, check_scope, prepare_own, resolve_recipient};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::engine::DaemonEngine;

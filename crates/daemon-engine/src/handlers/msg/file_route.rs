@@ -5,7 +5,7 @@ use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::results::session::Routed;
 use messaging_ipc::scalars::{Room, Target};
 
-use super::answered::RepliedToMessage;
+use super::reply_target::RepliedToMessage;
 use crate::agents::addresses;
 use crate::agents::tasks::{executor, requester};
 use crate::engine::DaemonEngine;

@@ -16,7 +16,7 @@ use messaging_ipc::shapes::{Content, SendResult, TaskOrMessage};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::json;
 
-use super::super::repeat::IdempotentCall;
+use super::super::idempotency::IdempotentCall;
 use super::super::{HandlerResponse, HandlerResult, IpcCallContext, conv, field};
 use crate::clients::lineage::{self, MessageCounterpart};
 use crate::engine::DaemonEngine;

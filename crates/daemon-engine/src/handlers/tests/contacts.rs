@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::connect;
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::turn::input::SocketTier;
 
 const WEEK_MS: u64 = 7 * 24 * 60 * 60 * 1000;
@@ -194,7 +194,7 @@ fn a_presence_of_a_later_release_is_as_good_as_none() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let (alice, _) = bench.api_and_web();
     let store = bench.kill(0);
-    let store = crate::tests::bench::write(store, |tx| {
+    let store = crate::tests::fixture::write(store, |tx| {
         tx.execute("UPDATE presence SET body = replace(body, '\"idle\"', '\"dreaming\"')", ())?;
         Ok(())
     });

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{connect, padded, register};
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::turn::input::{DaemonInput, SocketTier};
 
 const ULID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
+use crate::tests::fixture::{DaemonEngineFixture, TestSessionHandle};
 
 /// Bob's `writer` has sent `texts` to Alice's `api`, a second apart.
 fn with_mail(

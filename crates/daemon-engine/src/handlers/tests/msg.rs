@@ -3,7 +3,7 @@
 use messaging_core::limits::PLAINTEXT_BYTES;
 use serde_json::{Value, json};
 
-use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
+use crate::tests::fixture::{DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 /// Builds a team with Alice on two devices and Bob on one. `api` runs on both of Alice's, `only` on

@@ -4,7 +4,7 @@ use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
 
 use super::connect;
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::turn::input::SocketTier;
 
 const WEEK_MS: u64 = 7 * 24 * 60 * 60 * 1000;

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{connect, padded, register};
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;

@@ -4,7 +4,7 @@ use messaging_ipc::methods::Method;
 use serde_json::{Value, json};
 
 use super::{padded, register};
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, ProcessId, SocketTier};
 
 const CLAUDE: ProcessId = ProcessId { pid: 40, start: 7 };

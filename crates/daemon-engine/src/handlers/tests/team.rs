@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::connect;
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::turn::input::SocketTier;
 
 /// A team of an admin and a member, each with an admin connection.
@@ -94,7 +94,7 @@ fn a_team_keeps_an_admin_and_knows_its_machines() {
     let (mut bench, admin, _) = team();
     let own = bench.machine(0);
     let bob = bench.machine(1);
-    let stranger = crate::tests::bench::team(&[("x", "y"), ("z", "w"), ("q", "r"), ("s", "t")]).1;
+    let stranger = crate::tests::fixture::team(&[("x", "y"), ("z", "w"), ("q", "r"), ("s", "t")]).1;
     let stranger = *stranger[3].machine();
     for (method, params, code) in [
         ("team.role", json!({"machine": own, "role": "member"}), "forbidden"),

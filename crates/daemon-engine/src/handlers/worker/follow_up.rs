@@ -19,12 +19,12 @@ use serde_json::{Value, json};
 
 use super::spawn;
 use crate::agents::tasks::{self, executor};
-use crate::agents::workers::rests::IdleKeeper;
+use crate::agents::workers::idle_keepers::IdleKeeper;
 use crate::agents::workers::view;
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
+use crate::handlers::idempotency::IdempotentCall;
 use crate::handlers::msg::automatic;
-use crate::handlers::repeat::IdempotentCall;
 use crate::handlers::{IpcCallContext, field, no_session};
 use crate::people::browsers;
 use crate::store::sessions::{self, SessionRow};

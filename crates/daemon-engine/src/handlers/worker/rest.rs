@@ -9,7 +9,7 @@ use messaging_ipc::scalars::Str;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{WorkerControlScope, follow_up, of_keeper, refuse_under_host};
-use crate::agents::workers::rests::{self, IdleKeeper, REST_MS};
+use crate::agents::workers::idle_keepers::{self, IdleKeeper, REST_MS};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
@@ -30,7 +30,8 @@ pub(in crate::handlers) fn rest(
     let row = of_keeper(cx.tx, &params.keeper_key)?;
     // The run began between two calls, or the answer was lost.
     if let Some(begun) = workers::by_keeper(cx.tx, &sessions::key_hash(&params.next.keeper_key)?)? {
-        let begun = Some(begun).filter(|worker| worker.result.is_none()).ok_or_else(rests::over)?;
+        let begun =
+            Some(begun).filter(|worker| worker.result.is_none()).ok_or_else(idle_keepers::over)?;
         return Ok(HandlerResponse::Now(follow_up::order(engine, cx, begun)?));
     }
 
@@ -39,7 +40,7 @@ pub(in crate::handlers) fn rest(
         row.result.as_ref().map_or(0, |result| cx.wall().0.saturating_sub(result.ended_at.0));
     let is_current = params.version == env!("CARGO_PKG_VERSION") && rested < REST_MS;
     if !is_current || !may_rest(cx.tx, &row, &session.name)? {
-        return Err(rests::over().into());
+        return Err(idle_keepers::over().into());
     }
 
     let next = Spawn {

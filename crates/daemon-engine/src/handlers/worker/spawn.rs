@@ -24,7 +24,7 @@ use crate::clients::sessions::{self, NewWorker};
 use crate::clients::{causal_budget, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::handlers::repeat::IdempotentCall;
+use crate::handlers::idempotency::IdempotentCall;
 use crate::handlers::{
     CallAuthorization, HandlerResponse, HandlerResult, IpcCallContext, group, msg, no_session,
 };

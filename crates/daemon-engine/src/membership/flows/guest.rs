@@ -18,7 +18,7 @@
 //! interrupted by a crash is settled the same way, from its [`JoinIntent`].
 
 mod claim;
-mod talk;
+mod connection;
 
 use messaging_core::code::Code;
 use messaging_core::ids::Req;
@@ -47,7 +47,7 @@ use crate::turn::input::{DaemonEffect, SaveToken};
 
 pub(crate) use claim::claim;
 pub(super) use claim::leave as leave_claim;
-pub(super) use talk::{challenged, heard, refusal};
+pub(super) use connection::{challenged, heard, refusal};
 
 /// The state of a create, join or claim in progress.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::identity::IdentityFile;
 use crate::realm::home::MemberStatus;
 use crate::store::kv;
-use crate::tests::bench::{DaemonEngineFixture, START, URL};
+use crate::tests::fixture::{DaemonEngineFixture, START, URL};
 use crate::tests::relay::RosterPageTampering;
 use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
@@ -363,7 +363,7 @@ fn a_hostile_relay_gets_nobody_into_its_history() {
 /// Builds another team with an open invite of the same id and secret.
 fn other_team(ticket: &str, bench: &DaemonEngineFixture) -> Roster {
     let ticket = InviteTicket::decode(ticket).unwrap();
-    let (mut roster, keys) = crate::tests::bench::team(&[("alice", "laptop")]);
+    let (mut roster, keys) = crate::tests::fixture::team(&[("alice", "laptop")]);
     let op = Op::InviteCreate {
         invite_id: ticket.invite_id,
         invite_pub: ticket.invite_pub(),

@@ -20,7 +20,7 @@ use messaging_ipc::results::identity::{Erased, Replaced};
 use messaging_ipc::shapes::{self, LoginStart};
 use messaging_store::StoreError;
 
-use super::{acts, drive, words};
+use super::{drive, error_text, operations};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -80,7 +80,7 @@ pub(crate) fn begin(
     asker: LoginCaller,
 ) -> Result<Result<(), Refusal>, StoreError> {
     let act = DirectoryOp::Login { purpose, label, kind };
-    acts::begin(engine, cx, act, acts::DirectoryJobPurpose::Login(Some(asker)))
+    operations::begin(engine, cx, act, operations::DirectoryJobPurpose::Login(Some(asker)))
 }
 
 /// Cancels a sign-in that is waiting for the person. One that is already approved runs to
@@ -184,7 +184,7 @@ fn view(home: &HomeIdentity, state: &LoginState) -> shapes::LoginState {
             }
         }
         LoginState::Failed { purpose, failure } => {
-            failed(named(*purpose), failure.code, words::words(failure))
+            failed(named(*purpose), failure.code, error_text::words(failure))
         }
         LoginState::Cancelled { purpose } => {
             shapes::LoginState::Cancelled { purpose: named(*purpose) }

@@ -15,7 +15,7 @@ use messaging_ipc::methods::Method;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::words::unread;
+use super::error_text::unread;
 use super::{drive, succession};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;

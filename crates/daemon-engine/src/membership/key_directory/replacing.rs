@@ -15,8 +15,8 @@ use messaging_ipc::results::identity::Replaced;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 
-use super::acts;
 use super::login::{self, LoginCaller};
+use super::operations;
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::DirectoryFlows;
@@ -82,7 +82,9 @@ pub(crate) fn go_on(
     let (label, kind) = engine.named(asked.label.clone(), None);
     let act = DirectoryOp::Replace { token, label, kind };
     let reply = asked.reply.clone();
-    if let Err(refusal) = acts::begin(engine, cx, act, acts::DirectoryJobPurpose::Replace(asked))? {
+    if let Err(refusal) =
+        operations::begin(engine, cx, act, operations::DirectoryJobPurpose::Replace(asked))?
+    {
         reply.refuse(cx, refusal);
     }
     Ok(())

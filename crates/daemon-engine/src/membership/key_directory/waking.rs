@@ -13,7 +13,7 @@ use messaging_ipc::results::daemon::{WakeArmed, WakeState};
 use messaging_store::{StoreError, StoreTx};
 use messaging_wire::directory::Arm;
 
-use super::acts::{self, DirectoryJobPurpose};
+use super::operations::{self, DirectoryJobPurpose};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -110,7 +110,7 @@ fn tell(
         asker,
     };
     engine.key_directory.waking.is_out = true;
-    match acts::begin(engine, cx, act, DirectoryJobPurpose::Wake(word.clone()))? {
+    match operations::begin(engine, cx, act, DirectoryJobPurpose::Wake(word.clone()))? {
         // From now on the relay may have the ticket, even if its answer is lost.
         Ok(()) if word.arms && kv::get(cx.tx, kv::WAKE_ARMED)?.is_none() => {
             kv::set(cx.tx, kv::WAKE_ARMED, HELD)

@@ -7,7 +7,7 @@ use messaging_core::conv::Sync;
 use messaging_core::limits::GRANTS_PER_PERSON;
 use messaging_store::StoreError;
 
-use super::{cards, requests, sentences, sync};
+use super::{cards, previews, requests, sync};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::notices::{self, NewAlert};
@@ -102,7 +102,7 @@ pub(crate) fn warn(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Resul
                 source: format!("trust{}", grant.id),
                 person: Some(person.clone()),
                 device: None,
-                text: sentences::trust_ends(until),
+                text: previews::trust_ends(until),
                 at: now,
             };
             notices::alert(engine, cx, alert)?;

@@ -15,7 +15,7 @@ use messaging_ipc::shapes::{
 use messaging_store::{StoreError, StoreReader};
 
 use super::answers::AnsweredRequest;
-use super::{requests, sentences};
+use super::{previews, requests};
 use crate::engine::DaemonEngine;
 use crate::people::notices;
 use crate::realm::RealmState;
@@ -81,7 +81,7 @@ pub(crate) fn sentence(
     let (channel, who, relation) = match &grant.subject {
         Subject::Person(person) if person == own => {
             let in_directory = realm.directory().is_some();
-            return Ok(sentences::discoverable(levels.discoverable, in_directory));
+            return Ok(previews::discoverable(levels.discoverable, in_directory));
         }
         Subject::Person(person) => {
             let relation = realm.relation(own, person, !grant.is_clear());
@@ -93,7 +93,7 @@ pub(crate) fn sentence(
         }
     };
     let policy = EffectivePolicy::of(relation, Some(grant), &[], now);
-    Ok(sentences::grant(&grant.subject, &who, &levels, &policy, channel.as_ref(), now))
+    Ok(previews::grant(&grant.subject, &who, &levels, &policy, channel.as_ref(), now))
 }
 
 /// Returns the label of a sender's device. Nothing is known about an erased person, so their device
@@ -188,7 +188,7 @@ pub(crate) fn preview(
                     ItemKind::Message => RequestKind::Message,
                     ItemKind::Task => RequestKind::Task,
                 },
-                sentence: sentences::asks(&engine.realm.who(&person), &ask.to, answer, count)
+                sentence: previews::asks(&engine.realm.who(&person), &ask.to, answer, count)
                     + &verified(&engine.realm, &person),
                 from: notices::from(&engine.realm, &person),
                 agent: Some(ask.from),
@@ -201,7 +201,7 @@ pub(crate) fn preview(
                 ItemKind::Message => RequestKind::Message,
                 ItemKind::Task => RequestKind::Task,
             },
-            sentence: sentences::stopped(&engine.realm.who(&item.from_person), answer),
+            sentence: previews::stopped(&engine.realm.who(&item.from_person), answer),
             from: notices::from(&engine.realm, &item.from_person),
             agent: item.from_agent,
             to: Some(item.session_name),
@@ -209,7 +209,7 @@ pub(crate) fn preview(
         }),
         AnsweredRequest::Contact(row) => Ok(AnswerPreview {
             kind: RequestKind::Contact,
-            sentence: sentences::contact(&engine.realm.who(&row.person), answer)
+            sentence: previews::contact(&engine.realm.who(&row.person), answer)
                 + &verified(&engine.realm, &row.person),
             from: notices::from(&engine.realm, &row.person),
             agent: None,
@@ -220,7 +220,7 @@ pub(crate) fn preview(
             let own = engine.own().map(|(_, person)| person).ok_or(StoreError::Other)?;
             Ok(AnswerPreview {
                 kind: RequestKind::Suggestion,
-                sentence: sentences::suggestion(&row.agent, &row.email),
+                sentence: previews::suggestion(&row.agent, &row.email),
                 from: notices::from(&engine.realm, &own),
                 agent: Some(row.agent),
                 to: None,

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::SupervisingHostState;
 use crate::events::{HostIssuedId, LogEvent};
-use crate::store::spent;
+use crate::store::used_grants;
 use crate::turn::ctx::{CallResult, TurnContext};
 use crate::turn::input::ConnId;
 
@@ -94,7 +94,7 @@ impl SupervisingHostState {
     ) -> Result<Result<(), Failure>, StoreError> {
         let now = cx.wall();
         let until = grant.is_over_at();
-        let is_new = spent::spend(cx.tx, &grant.jti, until)?;
+        let is_new = used_grants::spend(cx.tx, &grant.jti, until)?;
         let invalid = |reason| Ok(Err(Failure::new(Code::GrantInvalid, reason)));
         match grant.scope {
             GrantScope::Method if is_new => Ok(Ok(())),

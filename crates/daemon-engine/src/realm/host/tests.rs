@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::events::LogEvent;
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 use crate::tests::merged;
 use crate::turn::input::{ClientProcessAncestry, DaemonInput, SocketTier};
 

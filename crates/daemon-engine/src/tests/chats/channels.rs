@@ -311,7 +311,7 @@ fn a_large_channel_is_gone_at_once_and_its_lines_go_in_steps() {
     let made = create(1, &["bob", "alice"], "bob");
     arrives(&mut bench, BOB, ALICE, None, op(10, made));
     let store = bench.kill(ALICE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         let room = format!("channel:{}", id(1));
         (0..2_500)
             .try_for_each(|n| super::filed_in(tx, &room, 9_000 + n, "said there", "said there"))
@@ -350,7 +350,7 @@ fn a_large_channel_is_gone_at_once_and_its_lines_go_in_steps() {
 fn a_machine_holds_two_hundred_channels() {
     let mut bench = bench();
     let store = bench.kill(ALICE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         for n in 0..199 {
             let row = crate::store::channels::ChannelRow {
                 record: messaging_core::channel::ChannelRecord {
@@ -360,7 +360,7 @@ fn a_machine_holds_two_hundred_channels() {
                     persons: vec!["bob".parse().unwrap(), "alice".parse().unwrap()],
                 },
                 local: format!("c{n}").parse().unwrap(),
-                created_at: super::super::bench::START.wall,
+                created_at: super::super::fixture::START.wall,
             };
             crate::store::channels::insert(tx, &row)?;
         }
@@ -493,7 +493,7 @@ fn a_machine_that_nobody_told_of_a_channel_is_told_after_a_line_that_it_refused(
     // Simulates joining while every other device ran a version that does not send channels to new
     // devices.
     let store = bench.kill(BOB_PHONE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         tx.execute("DELETE FROM channels", ())?;
         Ok(())
     });

@@ -147,7 +147,7 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     assert_eq!(rooms[2]["kind"], "channel");
     assert_eq!(list(&mut bench, 1).len(), 1);
 
-    let conn = crate::tests::bench::CONN + 1;
+    let conn = crate::tests::fixture::CONN + 1;
     bench.input(
         ALICE,
         crate::turn::input::DaemonInput::IpcOpened {
@@ -250,7 +250,7 @@ fn what_events_cannot_tell_is_a_gap() {
     assert_eq!(gap(&mut bench, 1), true, "a channel was deleted since");
     assert_eq!(gap(&mut bench, 2), false);
     let store = bench.kill(ALICE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         for n in 0..501_u64 {
             super::filed(tx, 2_000 + n, "x")?;
         }

@@ -151,7 +151,7 @@ fn lines_go_with_time_and_are_not_found_any_more() {
 fn the_cap_is_looked_at_often_enough() {
     let mut bench = bench();
     let store = bench.kill(ALICE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         let text = "x".repeat(1 << 20);
         (0..17).try_for_each(|n| super::filed_in(tx, "dm:bob", 9_000 + n, &text, "x"))
     });
@@ -173,7 +173,7 @@ fn a_person_past_the_cap_loses_their_oldest_lines() {
     }
     arrives(&mut bench, CAROL, ALICE, None, line(9, "carol's"));
     let store = bench.kill(ALICE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         let bob = "bob".parse().unwrap();
         assert_eq!(lines::bound(tx, &bob, 5, 40)?, 0, "at the cap");
         assert_eq!(lines::bound(tx, &bob, 4, 40)?, 1, "one line too many");

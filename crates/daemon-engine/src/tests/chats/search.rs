@@ -125,7 +125,7 @@ fn agents_search_the_persons_rooms_and_nobodys_mail() {
 fn a_large_room_is_searched_like_a_small_one() {
     let mut bench = bench();
     let store = bench.kill(ALICE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         for n in 0..5_100_u64 {
             super::filed(tx, 9_000 + n, &format!("line number {n}"))?;
         }
@@ -163,7 +163,7 @@ fn a_large_room_is_searched_like_a_small_one() {
     }
 
     let store = bench.kill(ALICE);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         for n in 0..3_000_u64 {
             let text = match n {
                 0 => "会議は明日",
@@ -190,7 +190,7 @@ fn a_large_room_is_searched_like_a_small_one() {
 fn one_call_looks_at_so_much_and_says_that_there_is_more() {
     use crate::store::lines::{ChatScanBudget, ChatSearchTerms, find};
     let store = messaging_store::SqlStore::memory(&crate::store::LAYOUT, &[]).unwrap();
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         super::filed(tx, 0, "needle")?;
         for n in 1..1_000_u32 {
             // Each of the two letters starts more trigrams than one index query allows.
@@ -233,7 +233,7 @@ fn a_store_with_its_index_is_sound_as_it_stands() {
     let path = folder.path().join("messaging.db");
     let store = messaging_store::SqlStore::open(&path, &LAYOUT, &[]).unwrap();
     let bob = "dm:bob".parse().unwrap();
-    drop(super::super::bench::write(store, move |tx| {
+    drop(super::super::fixture::write(store, move |tx| {
         super::filed(tx, 1, "some text")?;
         super::filed(tx, 2, "more text")?;
         crate::store::lines::forget_room(tx, &bob, 2)?;

@@ -5,7 +5,7 @@ use messaging_core::envelope::SealedType;
 use messaging_core::limits::{LOOP_GUARD_MAX, TTL_MS};
 use serde_json::json;
 
-use super::super::bench::CONN;
+use super::super::fixture::CONN;
 use super::super::forge::{mail, personal};
 use super::{ConsentFixture, THREE, remove};
 
@@ -275,7 +275,7 @@ fn a_suggestion_is_listed_and_dismissed() {
     let mut town = ConsentFixture::new();
     let id = "01HF7YAT00AAAAAAAAAAAAAAAA";
     let store = town.bench.kill(1);
-    let store = super::super::bench::write(store, move |tx| {
+    let store = super::super::fixture::write(store, move |tx| {
         tx.execute(
             "INSERT INTO suggestions (id, agent, email, at) VALUES (?1, 'web', 'dan@example.org', 7)",
             messaging_store::params![id],
@@ -350,7 +350,7 @@ fn what_waits_is_listed_unopened_and_what_is_damaged_can_be_declined() {
     let whole = town.writes("two");
     let store = town.bench.kill(1);
     let id = damaged.clone();
-    let store = super::super::bench::write(store, move |tx| {
+    let store = super::super::fixture::write(store, move |tx| {
         tx.execute("UPDATE held SET envelope = '', payload = ''", ())?;
         tx.execute("UPDATE held SET shown = '{' WHERE id = ?1", [id.as_str()]).map(drop)
     });

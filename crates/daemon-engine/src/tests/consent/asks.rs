@@ -5,7 +5,7 @@
 use messaging_core::ids::Ulid;
 use serde_json::json;
 
-use super::super::bench::CONN;
+use super::super::fixture::CONN;
 use super::super::forge::{ForgedEnvelope, mail};
 use super::{ConsentFixture, THREE};
 
@@ -250,7 +250,7 @@ fn two_hundred_asks_are_held_in_all() {
     let device = town.bench.machine(0);
     let now = town.bench.now.wall;
 
-    let store = super::super::bench::write(store, move |tx| {
+    let store = super::super::fixture::write(store, move |tx| {
         for number in 0..199u8 {
             let row = HeldRequestRow {
                 device,
@@ -283,7 +283,7 @@ fn a_channels_grant_holds_for_whoever_is_in_it_here() {
     let mut town = ConsentFixture::of(&THREE);
     let id = "01HF7YAT00AAAAAAAAAAAAAAAA";
     let store = town.bench.kill(1);
-    let store = super::super::bench::write(store, move |tx| {
+    let store = super::super::fixture::write(store, move |tx| {
         tx.execute(
             "INSERT INTO channels (id, name, local_name, creator, persons, created_at)
              VALUES (?1, 'eng', 'eng-2', 'alice', '[\"alice\",\"bob\"]', 1)",

@@ -8,7 +8,7 @@ use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::bench::{CONN, DaemonEngineFixture};
+use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::super::forge::{message, personal};
 use super::super::relay;
 use super::{ConsentFixture, TWO, remove};

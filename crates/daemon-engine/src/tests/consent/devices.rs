@@ -10,7 +10,7 @@ use messaging_core::roster::Op;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::bench::{CONN, DaemonEngineFixture};
+use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::super::forge::{mail, message, personal};
 use super::super::roster::entry;
 use super::{ConsentFixture, remove};

@@ -4,7 +4,7 @@
 use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
-use super::super::bench::CONN;
+use super::super::fixture::CONN;
 use super::ConsentFixture;
 
 /// Bob has two devices, so that his grants are synced. His agent is on the first.

@@ -4,7 +4,7 @@
 use messaging_core::limits::{TRUST_DEFAULT_MS, TRUST_MAX_MS};
 use serde_json::{Value, json};
 
-use super::super::bench::CONN;
+use super::super::fixture::CONN;
 use super::{ConsentFixture, THREE};
 
 #[test]
@@ -83,7 +83,7 @@ fn two_thousand_grants_are_held() {
     let mut town = ConsentFixture::of(&THREE);
     town.says("alice", json!({"ask": "no"}));
     let store = town.bench.kill(1);
-    let store = super::super::bench::write(store, |tx| {
+    let store = super::super::fixture::write(store, |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1999)
              INSERT INTO grants (subject, grant, ts, gid, by_device)
@@ -189,7 +189,7 @@ fn the_person_is_told_a_week_before_trust_ends_and_once() {
     // This also holds after the notification itself was swept.
     let store = town.bench.kill(1);
     let store =
-        super::super::bench::write(store, |tx| tx.execute("DELETE FROM notices", ()).map(drop));
+        super::super::fixture::write(store, |tx| tx.execute("DELETE FROM notices", ()).map(drop));
     town.bench.start(1, store);
     town.bench.advance(61_000);
     town.bench.admin(1);

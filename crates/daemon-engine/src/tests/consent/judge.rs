@@ -4,7 +4,7 @@
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
-use super::super::bench::CONN;
+use super::super::fixture::CONN;
 use super::ConsentFixture;
 use crate::config::DaemonConfig;
 use crate::events::LogEvent;

@@ -5,7 +5,7 @@ use messaging_core::realm::Anchor;
 use messaging_wire::ClientFrame;
 use serde_json::{Value, json};
 
-use super::super::bench::DaemonEngineFixture;
+use super::super::fixture::DaemonEngineFixture;
 use super::super::forge::{mail, message};
 use super::{ALICE, BOB, THREE};
 

@@ -5,7 +5,7 @@ use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use messaging_wire::ClientFrame;
 use serde_json::{Value, json};
 
-use super::super::bench::{CONN, DaemonEngineFixture};
+use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, CAROL, THREE};
 
 /// Counts the envelopes that Alice's device sent to the relay for a device.

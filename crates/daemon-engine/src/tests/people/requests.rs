@@ -6,7 +6,7 @@ use messaging_core::envelope::SealedType;
 use messaging_wire::ClientFrame;
 use serde_json::{Value, json};
 
-use super::super::bench::{CONN, DaemonEngineFixture, write as write_store};
+use super::super::fixture::{CONN, DaemonEngineFixture, write as write_store};
 use super::super::forge::{message, personal};
 use super::super::key_directory::InMemoryDirectory;
 use super::{ALICE, BOB, CAROL, THREE, get, last, write};

@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 
 use super::{RequestedTestTask, THREE, asked, record, request, update};
-use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
+use crate::tests::fixture::{DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 const FIVE: [(&str, &str); 5] =
@@ -161,7 +161,7 @@ fn a_chain_that_ended_or_lost_a_signer_goes_no_further() {
     bench.advance(1_000);
     bench.admin(0);
     let machine = bench.machine(1);
-    bench.call(0, crate::tests::bench::CONN, "team.remove", json!({"machine": machine})).unwrap();
+    bench.call(0, crate::tests::fixture::CONN, "team.remove", json!({"machine": machine})).unwrap();
     bench.advance(1_000);
     let result = hand_on(&mut bench, &s[2], "alice/api", &first, json!({}));
     assert_eq!(code(&result), "not_member");

@@ -175,7 +175,7 @@ fn an_executor_that_speaks_after_its_request_expired_changes_no_state() {
     let asked = pair.ask("x");
     let store = pair.bench.kill(0);
     pair.say_alone(&asked, "WORKING");
-    let store = crate::tests::bench::write(store, |tx| {
+    let store = crate::tests::fixture::write(store, |tx| {
         // Simulate that Alice's record never got past `relayed`.
         tx.execute("UPDATE sent SET stage = 'relayed', settled_at = NULL, exp = ts", ())?;
         tx.execute("UPDATE tasks SET delivery = json_set(delivery, '$.stage', 'relayed')", ())

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{RequestedTestTask, TaskFixture, artifact, update};
 use crate::identity::IdentityFile;
-use crate::tests::bench::CONN;
+use crate::tests::fixture::CONN;
 
 /// Rotates a device's key, and returns the new keys.
 fn rotate(pair: &mut TaskFixture, at: usize) -> IdentityFile {

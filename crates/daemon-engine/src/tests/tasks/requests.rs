@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{TaskFixture, asked, record, request};
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 
 #[test]
 fn both_sides_record_a_request() {

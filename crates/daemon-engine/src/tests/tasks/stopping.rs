@@ -5,7 +5,7 @@
 use serde_json::{Value, json};
 
 use super::{RequestedTestTask, TaskFixture, artifact, asked, record, request};
-use crate::tests::bench::CONN;
+use crate::tests::fixture::CONN;
 
 const DAY: u64 = 86_400_000;
 

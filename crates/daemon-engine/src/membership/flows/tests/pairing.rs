@@ -268,7 +268,7 @@ fn a_hostile_relay_gives_no_place_in_another_history() {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
     // Another team in which these keys are a member.
-    let (mut other, keys) = crate::tests::bench::team(&[("alice", "laptop")]);
+    let (mut other, keys) = crate::tests::fixture::team(&[("alice", "laptop")]);
     let admit = AdmitCard::decode(card["card"].as_str().unwrap()).unwrap();
     let AdmitCard { machine, enc, person, label, .. } = admit;
     let op = Op::MemberAdd { member: Member { machine, enc, person, role: Role::Member, label } };

@@ -7,7 +7,7 @@ use messaging_wire::directory::DirAsk;
 use serde_json::{Value, json};
 
 use crate::events::LogEvent;
-use crate::tests::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use crate::tests::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::tests::key_directory::InMemoryDirectory;
 
 const URL: &str = "https://id.example/hosts/hst_1/wake";

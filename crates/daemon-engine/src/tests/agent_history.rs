@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::tests::merged;
 
 /// Alice's `api` and Bob's `web`, which have exchanged messages and each requested a task from the

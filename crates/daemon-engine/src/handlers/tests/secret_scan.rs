@@ -6,7 +6,7 @@ use messaging_store::types::Value as Cell;
 use serde_json::{Value, json};
 
 use crate::events::LogEvent;
-use crate::tests::bench::{DaemonEngineFixture, TestSessionHandle};
+use crate::tests::fixture::{DaemonEngineFixture, TestSessionHandle};
 
 /// Returns a token in GitHub's format. It is assembled here so that no source file contains one.
 fn token() -> String {

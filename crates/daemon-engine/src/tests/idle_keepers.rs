@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::approvals::PERSON;
 use super::approvers::{connect_person, devices};
-use super::bench::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::{end, show};
 
 fn run(parent: &TestSessionHandle, name: &str, run: &str) -> Value {

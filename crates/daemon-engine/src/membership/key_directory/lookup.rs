@@ -9,10 +9,10 @@ use messaging_directory_client::{DirectoryOp, RequiredFreshness};
 use messaging_store::{StoreError, StoreReader};
 use messaging_wire::directory::{Resolve, Search};
 
-use super::acts::{self, DirectoryJobPurpose};
 use super::drive;
+use super::error_text;
+use super::operations::{self, DirectoryJobPurpose};
 use super::parked::ParkedCall;
-use super::words;
 use crate::engine::DaemonEngine;
 use crate::realm::DirectoryRealmState;
 use crate::realm::RealmState;
@@ -26,7 +26,9 @@ use crate::turn::ctx::{CallError, CallResult, DirectorySearchQuery, TurnContext}
 pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
     meet_all(engine, [person], RequiredFreshness::Usual)?;
     match engine.key_directory.parked.learned.read.get(person) {
-        Some(Err(failure)) if !engine.realm.knows(person) => Err(words::unread(failure).into()),
+        Some(Err(failure)) if !engine.realm.knows(person) => {
+            Err(error_text::unread(failure).into())
+        }
         _ => Ok(()),
     }
 }
@@ -155,7 +157,8 @@ pub(crate) fn park_to_find(
         DirectorySearchQuery::Email(email) => DirectoryOp::Resolve(Resolve::Email(email)),
         DirectorySearchQuery::Start(query, limit) => DirectoryOp::Search(Search { query, limit }),
     };
-    if let Err(refusal) = acts::begin(engine, cx, act, DirectoryJobPurpose::Find(call, cx.mono()))?
+    if let Err(refusal) =
+        operations::begin(engine, cx, act, DirectoryJobPurpose::Find(call, cx.mono()))?
     {
         reply.refuse(cx, refusal);
     }

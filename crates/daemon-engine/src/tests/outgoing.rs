@@ -11,7 +11,7 @@ use messaging_core::roster::Op;
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use super::bench::{CONN, DaemonEngineFixture, team};
+use super::fixture::{CONN, DaemonEngineFixture, team};
 use super::forge::{ForgedEnvelope, mail};
 use crate::config::DaemonConfig;
 use crate::engine::{DaemonEngine, EngineStartParams};
@@ -119,8 +119,8 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
         pid: 7,
         version: "0.0.0",
     };
-    let store = super::bench::home(&roster, &keys[0]);
-    let now = super::bench::START;
+    let store = super::fixture::home(&roster, &keys[0]);
+    let now = super::fixture::START;
 
     let (mut running, _) = DaemonEngine::start(store, boot, now, SeededRandom::new(1)).unwrap();
     let conn = ConnId(1);
@@ -135,7 +135,7 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
 
     let ticket = messaging_core::ticket::TextForm::encode(&messaging_core::ticket::InviteTicket {
         v: messaging_core::version::Version,
-        relay: super::bench::URL.parse().unwrap(),
+        relay: super::fixture::URL.parse().unwrap(),
         team: *roster.team_id().unwrap(),
         invite_id: Ulid::from_parts(now.wall, [1; 10]),
         secret: messaging_core::ids::Secret32Text::from_bytes(&[1; 32]),
@@ -148,18 +148,18 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
     for (method, params, code) in [
         (
             "team.create",
-            json!({"relay": super::bench::URL, "team": "t", "person": "p", "label": "l"}),
+            json!({"relay": super::fixture::URL, "team": "t", "person": "p", "label": "l"}),
             "invalid_state",
         ),
         ("team.join", json!({"ticket": ticket.unwrap(), "label": "l"}), "invalid_state"),
         ("team.createPersonal", json!({"team": "t", "person": "p", "label": "l"}), "invalid_state"),
-        ("team.setRelay", json!({"relay": super::bench::URL}), "no_identity"),
+        ("team.setRelay", json!({"relay": super::fixture::URL}), "no_identity"),
         ("team.prepare", json!({}), "invalid_state"),
         ("team.claim", json!({}), "invalid_state"),
         ("team.pairCancel", json!({}), "invalid_state"),
         (
             "team.pair",
-            json!({"relay": super::bench::URL, "team": roster.team_id(), "person": "p", "label": "l"}),
+            json!({"relay": super::fixture::URL, "team": roster.team_id(), "person": "p", "label": "l"}),
             "invalid_state",
         ),
         ("identity.rotateEnc", json!({}), "invalid_state"),
@@ -195,7 +195,7 @@ fn no_secret_is_said_or_logged() {
     bench.admin(0);
     bench.admin(1);
     let found =
-        json!({"relay": super::bench::URL, "team": "demo", "person": "alice", "label": "laptop"});
+        json!({"relay": super::fixture::URL, "team": "demo", "person": "alice", "label": "laptop"});
     bench.call(0, CONN, "team.create", found).unwrap();
     bench.advance(1_000);
     let ticket =

@@ -11,7 +11,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::bench::DaemonEngineFixture;
+use super::fixture::DaemonEngineFixture;
 use super::forge::{ForgedEnvelope, mail, message, personal, receipt};
 use crate::identity::RetainedKey;
 
@@ -317,7 +317,7 @@ fn an_item_whose_mark_is_gone_is_neither_filed_again_nor_refused() {
     assert_eq!(env["id"], json!(id));
     bench.advance(1_000);
     let store = bench.kill(1);
-    let store = super::bench::write(store, |tx| {
+    let store = super::fixture::write(store, |tx| {
         tx.execute("DELETE FROM seen", ())?;
         Ok(())
     });

@@ -10,7 +10,7 @@ use messaging_wire::ClientFrame;
 use messaging_wire::directory::DirAsk;
 use serde_json::json;
 
-use super::super::bench::{CONN, DaemonEngineFixture};
+use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, THREE};
 
 /// Makes Alice's client look up six hundred unknown persons.

@@ -14,10 +14,10 @@ use messaging_ipc::results::device::{Approved, Bound, Removed};
 use messaging_ipc::results::identity::Erased;
 use messaging_store::StoreError;
 
+use super::error_text::refusal;
 use super::login::{LoginCaller, entry};
 use super::parked::{self, ParkedCall};
 use super::replacing::{self, KeyReplacementCaller};
-use super::words::refusal;
 use super::{carry_out, drive, introduce, step, waking};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;

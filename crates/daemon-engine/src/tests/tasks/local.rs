@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{artifact, asked, record, request, update};
-use crate::tests::bench::DaemonEngineFixture;
+use crate::tests::fixture::DaemonEngineFixture;
 
 #[test]
 fn two_sessions_of_one_machine_share_a_task() {

@@ -5,7 +5,7 @@ use messaging_core::ids::PersonId;
 use messaging_ipc::error::BY_ID;
 use serde_json::{Value, json};
 
-use super::super::bench::{CONN, DaemonEngineFixture};
+use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, CAROL, THREE, get, write};
 
 /// Returns the names that a search finds, each with its relation to the searcher.

@@ -11,7 +11,7 @@ use messaging_core::time::Mono;
 use messaging_wire::directory::{DirAsk, SthAsk, SthIs};
 use serde_json::{Value, json};
 
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
 use crate::{
     AlarmKind, ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
     DirectoryStoreRecord,

@@ -11,7 +11,7 @@ use messaging_core::limits::{ATTEST_AFTER_MS, SELF_MONITOR_MS};
 use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Ms, Now};
 
-use crate::own::place_of;
+use crate::own_device::place_of;
 use crate::{
     ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
     DirectoryStoreRecord,

@@ -4,7 +4,7 @@
 use messaging_core::time::Mono;
 use messaging_wire::directory::DirAsk;
 
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError};
 
 /// The desired setting, and the value last sent to the directory.

@@ -1,7 +1,7 @@
 //! The adopted tree head, and the state needed to verify later ones.
 //! Spec: §15.6 "Adopting an STH", §15.9 "Adopting", §15.7
 
-mod lies;
+mod evidence;
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::directory::{
@@ -224,7 +224,7 @@ impl TrustedTreeHeads {
     pub(crate) fn lie(&self, pins: &DirectoryPins, is: &SthIs, now: Ms) -> Value {
         let mut told = self.clone();
         told.follow(pins, is.all_rotations());
-        let (kind, parts) = lies::shown(&told, pins, is);
+        let (kind, parts) = evidence::shown(&told, pins, is);
         // If there are two conflicting rotations of the same key, only the keys up to that point
         // are undisputed.
         let served = is.all_rotations();

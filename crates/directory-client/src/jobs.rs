@@ -19,10 +19,10 @@ use messaging_core::time::{Mono, Ms};
 use messaging_wire::directory::{DirAsk, DirReply};
 use std::collections::BTreeMap;
 
-use crate::acts::refused;
 use crate::binding::BindingPhase;
 use crate::client::NEVER;
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
+use crate::operations::refused;
 use crate::{
     ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent, DirectoryOp,
     DirectoryOpError, DirectoryOpOutput, JobId, LoginState,

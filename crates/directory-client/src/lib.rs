@@ -17,24 +17,24 @@
 //! persons, and [`DirectoryClient::begin`] starts an [`DirectoryOp`], which ends with an [`DirectoryClientEvent`].
 //! # Inside
 //! `heads` adopts tree heads, `equivocation` compares them, `reads` fetches persons at the adopted
-//! head, and `issuer` finds the account service's keys. `own` and `binding` track this device,
-//! `jobs` its operations, `statement` its key, and `watches` the persons that it follows. `line` is
+//! head, and `issuer` finds the account service's keys. `own_device` and `binding` track this device,
+//! `jobs` its operations, `statement` its key, and `watches` the persons that it follows. `connection` is
 //! the connection.
 #![forbid(unsafe_code)]
 
-mod acts;
 mod alarm;
 mod anchors;
 mod binding;
 mod client;
+mod connection;
 mod discoverable;
 mod equivocation;
 mod heads;
 mod issuer;
 mod jobs;
-mod line;
 mod login;
-mod own;
+mod operations;
+mod own_device;
 mod persons;
 mod pins;
 mod reads;
@@ -45,15 +45,15 @@ mod step;
 mod watches;
 mod web;
 
-pub use acts::{
-    DirectoryClientEvent, DirectoryOp, DirectoryOpError, DirectoryOpOutput, JobId, PostLoginAction,
-    ReplacementProgress,
-};
 pub use alarm::{AlarmKind, DirectoryAlarm};
 pub use binding::{BindingState, BoundDeviceInfo, ConnectionNeed, DeviceBindMethod};
 pub use client::DirectoryClient;
 pub use jobs::{DeviceLinkOffer, DeviceToApprove};
 pub use login::{LoginPurpose, LoginState};
+pub use operations::{
+    DirectoryClientEvent, DirectoryOp, DirectoryOpError, DirectoryOpOutput, JobId, PostLoginAction,
+    ReplacementProgress,
+};
 pub use persons::RequiredFreshness;
 pub use pins::{DirectoryPins, PinMismatch};
 pub use sign_in::SignInPrompt;

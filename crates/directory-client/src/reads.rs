@@ -9,8 +9,8 @@
 //! verified against the same cached state and tree head that it was requested with, and no two
 //! views ever race.
 
-mod judge;
 mod replies;
+mod verify;
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ use messaging_core::relay_auth::DirReadProof;
 use messaging_core::time::{Mono, Now};
 use messaging_wire::directory::{Asked, DirAsk, HeadsAsk, Lookup, SthAsk};
 
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
 use crate::persons::RequiredFreshness;
 use crate::{ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent};
 

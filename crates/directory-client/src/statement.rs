@@ -8,7 +8,7 @@ use messaging_core::time::Mono;
 use messaging_wire::directory::DirAsk;
 
 use crate::binding::BindingPhase;
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput};
 
 /// The last keys statement sent.

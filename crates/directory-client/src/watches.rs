@@ -8,7 +8,7 @@ use messaging_core::limits::WATCH_PERSONS;
 use messaging_core::time::{Mono, Ms};
 use messaging_wire::directory::DirAsk;
 
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError};
 
 /// The watch list of the present connection.

@@ -13,10 +13,10 @@ use messaging_core::ids::{HostedPerson, Label};
 use messaging_wire::directory::DirAsk;
 
 use super::{AccountToken, DirectoryJobState, DirectoryJobStep, LogEntryJob, NewerTreeHeadWait};
-use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::line::DirectoryRequestPurpose;
-use crate::own::place_of;
+use crate::connection::DirectoryRequestPurpose;
+use crate::operations::refused;
+use crate::own_device::place_of;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, JobId};
 
 /// A binding in progress.

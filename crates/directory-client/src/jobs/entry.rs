@@ -13,10 +13,10 @@ use messaging_core::time::{Mono, Ms};
 use messaging_wire::directory::DirAsk;
 
 use super::{AccountToken, DirectoryJobState, DirectoryJobStep, LOOK_MS, NewerTreeHeadWait};
-use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::line::DirectoryRequestPurpose;
-use crate::own::place_of;
+use crate::connection::DirectoryRequestPurpose;
+use crate::operations::refused;
+use crate::own_device::place_of;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, JobId};
 
 /// A pending log entry. An erasure sends several.

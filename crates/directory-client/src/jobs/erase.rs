@@ -6,7 +6,7 @@ use messaging_core::directory::Vouch;
 
 use super::entry::{LogEntryJob, LogEntryJobKind};
 use super::{AccountToken, DirectoryJobState};
-use crate::acts::refused;
+use crate::operations::refused;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError};
 
 impl DirectoryClient {

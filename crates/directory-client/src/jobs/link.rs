@@ -19,9 +19,9 @@ use serde_json::Value;
 
 use super::entry::{LogEntryJob, LogEntryJobKind};
 use super::{DirectoryJobState, DirectoryJobStep};
-use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
+use crate::operations::refused;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput};
 
 /// A link request to show to another of the person's devices. It is valid for ten minutes.

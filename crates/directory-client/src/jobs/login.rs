@@ -6,10 +6,10 @@ use messaging_core::directory::DeviceKind;
 use messaging_core::ids::Label;
 
 use super::{AccountToken, DirectoryJobState, DirectoryJobStep};
-use crate::acts::refused;
 use crate::binding::BindingPhase;
 use crate::issuer::IssuerRequest;
-use crate::own::DeviceReplacement;
+use crate::operations::refused;
+use crate::own_device::DeviceReplacement;
 use crate::sign_in::{self, SignIn};
 use crate::{
     ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,

@@ -18,9 +18,9 @@ use messaging_core::limits::DEVICES_PER_PERSON;
 
 use super::entry::{LogEntryJob, LogEntryJobKind};
 use super::{AccountToken, DirectoryJobState, DirectoryJobStep};
-use crate::acts::refused;
 use crate::binding::BindingPhase;
-use crate::own::DeviceReplacement;
+use crate::operations::refused;
+use crate::own_device::DeviceReplacement;
 use crate::{
     ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, ReplacementProgress,
 };

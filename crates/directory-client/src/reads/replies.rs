@@ -12,7 +12,7 @@ use messaging_wire::directory::{PersonsAt, SthIs};
 use serde_json::{Value, json};
 
 use super::{PersonHeadResult, PersonReadBatch};
-use crate::line::DirectoryRequestPurpose;
+use crate::connection::DirectoryRequestPurpose;
 use crate::{
     ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
     DirectoryOpError, DirectoryStoreRecord,

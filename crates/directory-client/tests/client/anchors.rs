@@ -7,7 +7,7 @@ use messaging_core::realm::Relation;
 use messaging_directory_client::{AlarmKind, DirectoryClientEvent};
 use serde_json::json;
 
-use crate::double::ScriptedDirectory;
+use crate::scripted_directory::ScriptedDirectory;
 use crate::world::DirectoryClientSim;
 
 type AnchorCheckResult = Result<Relation, Code>;

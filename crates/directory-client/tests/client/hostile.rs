@@ -20,8 +20,8 @@ use messaging_wire::Nack;
 use messaging_wire::directory::{ChangedPersons, DirReply, DirRequest, Done, SthIs};
 use serde_json::{Value, json};
 
-use crate::double::{ScriptedDirectory, rotation};
 use crate::relay::ORIGIN;
+use crate::scripted_directory::{ScriptedDirectory, rotation};
 
 /// Forks the directory into another history of the same size.
 fn other(realm: &Realm) -> Realm {

@@ -5,17 +5,17 @@
 
 mod anchors;
 mod binding;
-mod double;
 mod home;
 mod hostile;
 mod keys;
-mod lies;
 mod linking;
 mod login;
+mod misbehavior;
+mod random_failures;
 mod reading;
 mod relay;
 mod removing;
 mod replacing;
 mod rules;
-mod storm;
+mod scripted_directory;
 mod world;

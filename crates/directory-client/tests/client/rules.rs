@@ -8,7 +8,7 @@ use messaging_core::time::Now;
 use messaging_directory_client::{DirectoryClientEffect, DirectoryClientEvent, RequiredFreshness};
 use messaging_wire::directory::{DirAsk, PersonsAt};
 
-use crate::double::ScriptedDirectory;
+use crate::scripted_directory::ScriptedDirectory;
 
 #[test]
 fn persons_are_asked_at_exactly_the_adopted_size() {

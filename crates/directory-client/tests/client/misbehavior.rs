@@ -8,7 +8,7 @@ use messaging_core::directory::{PersonView, TreeHead};
 use messaging_directory_client::{AlarmKind, DirectoryClientEvent, RequiredFreshness};
 use messaging_wire::directory::SthIs;
 
-use crate::double::{ScriptedDirectory, rotation};
+use crate::scripted_directory::{ScriptedDirectory, rotation};
 
 /// Fetches the latest head, and returns the kind of the resulting evidence and how much it proves
 /// to an auditor.

@@ -3,7 +3,7 @@
 mod ed25519;
 mod ipc;
 mod json;
-mod sisters;
+mod scp_and_tau;
 mod tokens;
 mod websocket;
 
@@ -19,6 +19,6 @@ pub(crate) const TARGETS: [(&str, FuzzCheck); 9] = [
     ("ticket", tokens::ticket),
     ("jws", tokens::jws),
     ("ed25519", ed25519::precomputed),
-    ("scp", sisters::scp_line),
-    ("tau", sisters::tau_envelope),
+    ("scp", scp_and_tau::scp_line),
+    ("tau", scp_and_tau::tau_envelope),
 ];

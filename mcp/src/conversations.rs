@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use messaging_harness::seat::SessionFile;
+use messaging_harness::session_file::SessionFile;
 use messaging_ipc::event::Event;
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::entropy::SystemRandom;

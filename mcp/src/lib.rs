@@ -32,7 +32,7 @@ use std::time::Duration;
 
 use clap::{CommandFactory as _, Parser as _};
 use messaging_core::{b64, random};
-use messaging_harness::seat;
+use messaging_harness::session_file;
 use messaging_ipc::event::Event;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::fatal;
@@ -88,7 +88,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         autostart::start_daemon(&home);
     }
     if let Ok(place) = args.place(&environment) {
-        let given = seat::worker::channels(&place);
+        let given = session_file::worker::channels(&place);
         args.channels.retain(|name| !given.contains(name));
         args.channels.extend(given);
     }
@@ -150,7 +150,7 @@ impl PreparedMcpServer {
             cwd: environment.folder.clone(),
             channels: args.channels.clone(),
         };
-        let fresh = handover.key.clone().or_else(|| seat::fresh_key(&mut SystemRandom));
+        let fresh = handover.key.clone().or_else(|| session_file::fresh_key(&mut SystemRandom));
         let fresh = fresh.ok_or("cannot generate a session key")?;
         let waiting = CallsAwaitingUpgrade::new(ask);
         let link = McpDaemonLink::new(place, wish, fresh, waiting, told, log);

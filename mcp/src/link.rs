@@ -13,7 +13,7 @@ use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
 use messaging_harness::attach::AttachmentPolicy;
 use messaging_harness::guard::release::{GuardedTextFilter, WithheldTextError};
 use messaging_harness::guard::{self, release};
-use messaging_harness::seat::{self, SessionFile, SessionFileRecord};
+use messaging_harness::session_file::{self, SessionFile, SessionFileRecord};
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_ipc::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
@@ -268,7 +268,7 @@ impl McpDaemonLink {
         let seat = self.seat.get_or_init(|| {
             let seat = SessionFile::take(
                 &self.place,
-                seat::SessionFileOptions {
+                session_file::SessionFileOptions {
                     key: self.fresh.clone(),
                     agent: self.agent().clone(),
                     name: self.wish.name.clone(),
@@ -287,7 +287,7 @@ impl McpDaemonLink {
             Some(seat) => lock(seat).key().clone(),
             // An additional conversation has its own key.
             None if self.is_further => self.fresh.clone(),
-            None => seat::worker::hidden(&self.place)
+            None => session_file::worker::hidden(&self.place)
                 .map_or_else(|| self.fresh.clone(), |worker| worker.record.key),
         }
     }
@@ -342,7 +342,8 @@ impl McpDaemonLink {
             ticket: self.ticket()?,
             ..Register::new(key.clone(), self.agent().clone())
         };
-        let register = seat::located(register, self.wish.cwd.as_deref(), &self.wish.channels);
+        let register =
+            session_file::located(register, self.wish.cwd.as_deref(), &self.wish.channels);
         let first = client.call::<SessionRegister>(&register).await;
         let registered = match (first, register.for_older_daemon()) {
             // The programs were upgraded, and the daemon was not restarted yet.

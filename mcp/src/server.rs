@@ -7,7 +7,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::json;
 use messaging_harness::approval;
-use messaging_harness::seat::{SessionFile, worker};
+use messaging_harness::session_file::{SessionFile, worker};
 use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
 use messaging_tools::{ToolCallResult, ToolError, instructions};

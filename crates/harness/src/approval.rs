@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 use messaging_core::peer_text::one_line;
 use serde_json::Value;
 
+use crate::hook_state::LockedHookState;
 use crate::input::HookEventKind;
-use crate::seat::{self, LoadedSessionFile, SessionFile};
-use crate::shown::LockedHookState;
+use crate::session_file::{self, LoadedSessionFile, SessionFile};
 
 /// The tools that `--allow` approves. They are listed individually, so that a tool added later is
 /// not approved without review.
@@ -83,7 +83,7 @@ fn collect_paths(value: &Value, paths: &mut Vec<String>) {
 
 /// Records that the harness was told to ask this question.
 pub fn leave_ticket(seat: &LoadedSessionFile, question: String, is_subagents: bool) -> Option<()> {
-    let mut ticket = seat::short_hash(question)?;
+    let mut ticket = session_file::short_hash(question)?;
     if is_subagents {
         ticket.insert(0, SUBAGENTS);
     }
@@ -103,7 +103,7 @@ pub fn take_ticket(seat: &SessionFile, question: String) -> bool {
 
 /// Consumes the ticket of a call that has failed or was refused.
 pub(crate) fn remove_ticket(seat: &LoadedSessionFile, question: String) -> Option<()> {
-    let ticket = seat::short_hash(question)?;
+    let ticket = session_file::short_hash(question)?;
     let mut held = open(seat)?;
     let at =
         held.shown.tickets.iter().position(|left| left.trim_start_matches(SUBAGENTS) == ticket)?;

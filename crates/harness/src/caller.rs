@@ -15,7 +15,7 @@ use messaging_ipc::scalars::List;
 use messaging_runtime::family::{self, ProcessAncestry, ProcessIdentity};
 
 use crate::folder;
-use crate::seat::{self, SessionFileRecord, worker};
+use crate::session_file::{self, SessionFileRecord, worker};
 use crate::table::Harness;
 
 /// Who runs a process.
@@ -57,10 +57,10 @@ impl ProcessCallerKind {
             let is_marked = variables().any(|name| std::env::var_os(name).is_some());
             return if is_marked { Self::SomeAgent } else { Self::Unknown };
         };
-        let mut seats = place.map(|place| seat::above(place, family)).unwrap_or_default();
+        let mut seats = place.map(|place| session_file::above(place, family)).unwrap_or_default();
         if seats.is_empty() {
             let marks = inherited(family);
-            let found = place.map(|place| seat::of_conversations(place, &marks));
+            let found = place.map(|place| session_file::of_conversations(place, &marks));
             seats = found.into_iter().flatten().map(|seat| seat.record).collect();
         }
         match seats.pop() {
@@ -201,7 +201,8 @@ pub fn forget_hosts() {
 fn hosts() -> Option<(PathBuf, String)> {
     let user = std::env::var_os(if cfg!(windows) { "USERPROFILE" } else { "HOME" })?;
     let folder = PathBuf::from(user).join(".local/state/messaging/hosts");
-    Some((folder, seat::short_hash(family::world()?)?)).filter(|(folder, _)| folder.is_absolute())
+    Some((folder, session_file::short_hash(family::world()?)?))
+        .filter(|(folder, _)| folder.is_absolute())
 }
 
 fn file_name(world: &str, process: ProcessIdentity) -> String {

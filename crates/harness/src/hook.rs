@@ -3,14 +3,14 @@
 //! Spec: §11 "After-tool delivery", "Clients"
 //!
 //! On any error the hook prints nothing and exits successfully, except that a guarded turn's call is then
-//! denied. It acts as the session of the MCP server that the same harness started ([`crate::seat`]).
+//! denied. It acts as the session of the MCP server that the same harness started ([`crate::session_file`]).
 
 mod activity;
-mod choice;
 pub mod direct;
 mod guard;
 mod news;
 mod session;
+mod session_lookup;
 mod stop;
 
 use std::cell::LazyCell;
@@ -35,10 +35,10 @@ use messaging_runtime::entropy::SystemRandom;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
+use crate::hook_state::{BlockedStopCounts, HookState, LockedHookState};
 use crate::input::{Harness, HookEvent, HookEventKind, is_ours};
 use crate::note::{self, HookNoteLimits};
-use crate::seat::LoadedSessionFile;
-use crate::shown::{BlockedStopCounts, HookState, LockedHookState};
+use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
 use crate::turn::{AgentTurnState, NewsDeliveryProof};
 use crate::{approval, codex, wake};
@@ -164,7 +164,7 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
     if hook.is_before_tool() && !matches!(hook.guard(), Ok(None)) {
         last_resort.get_or_init(|| (harness.row().hooks.deny)(guard::FAILED));
     }
-    hook.act(|| choice::find(harness, place, &hook.event), &mut print, &mut SystemRandom);
+    hook.act(|| session_lookup::find(harness, place, &hook.event), &mut print, &mut SystemRandom);
 }
 
 /// Prints a document for the harness, and returns whether that succeeded.
@@ -506,7 +506,8 @@ impl HookHandler<'_> {
         };
         // The daemon has a worker's first prompt already, and drops an exact repeat.
         let is_briefing = role == TurnRole::User && session.seat.record.is_worker;
-        let plain = if is_briefing { crate::seat::worker::without_head(text) } else { None };
+        let plain =
+            if is_briefing { crate::session_file::worker::without_head(text) } else { None };
         let text = plain.as_ref().unwrap_or(text);
         let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
         // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the

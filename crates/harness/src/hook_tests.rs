@@ -12,9 +12,9 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::SessionTier;
 use serde_json::json;
 
-use super::choice::choose;
+use super::session_lookup::choose;
 use super::*;
-use crate::seat::SessionFileRecord;
+use crate::session_file::SessionFileRecord;
 use crate::testing::{ATTACK, harmless, id, item_value};
 
 #[path = "hook/stop_tests.rs"]
@@ -99,7 +99,7 @@ impl HookFixture {
     fn seat(&self) -> Vec<LoadedSessionFile> {
         let record = SessionFileRecord {
             key: SessionKey::parse("kkkkkkkkkkkkkkkkkkkkkkkk").unwrap(),
-            server: crate::seat::worker::this_process(),
+            server: crate::session_file::worker::this_process(),
             agent: ClientKind::parse("mcp").unwrap(),
             name: SessionName::parse("mcp").unwrap(),
             tier: SessionTier::Pull,

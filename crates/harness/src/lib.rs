@@ -6,10 +6,10 @@
 //! the same person for the same agent, so they share one session with the daemon.
 //!
 //! - [`table`]: the facts about each harness. [`settings`]: its settings files. [`setup`] edits them.
-//! - [`seat`]: the session's key, which the server writes for the hooks and the agent's shell.
+//! - [`session_file`]: the session's key, which the server writes for the hooks and the agent's shell.
 //!   [`folder`]: where it is stored.
 //! - [`hook`]: handles one hook event. [`input`]: each harness's event format. [`note`]: the text
-//!   for the model. [`shown`]: state kept between hooks. [`turn`]: what an event proves about
+//!   for the model. [`hook_state`]: state kept between hooks. [`turn`]: what an event proves about
 //!   delivery.
 //! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
 //! - [`caller`]: who runs a command. [`approval`]: which tool calls need the person's approval.
@@ -27,14 +27,14 @@ pub mod collision;
 pub mod folder;
 pub mod guard;
 pub mod hook;
+pub mod hook_state;
 pub mod input;
 pub mod note;
 pub mod save;
-pub mod seat;
+pub mod session_file;
 pub mod settings;
 pub mod setup;
 pub mod shell;
-pub mod shown;
 pub mod table;
 #[cfg(test)]
 mod testing;

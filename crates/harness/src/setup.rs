@@ -2,16 +2,15 @@
 //!
 //! Spec: §11
 //!
-//! `jsonc`, `edit` and `toml` edit a text while preserving the rest. `form` edits each file format,
+//! `jsonc`, `edit` and `toml` edit a text while preserving the rest. `formats` edits each file format,
 //! and `hooks`, `options`, `hidden_home` and `generated` provide the content. `plan` computes the changes, `diff`
-//! shows them, and `files` writes and undoes them. `installed`, `chosen`, `trust` and `managed` read a setup back for
+//! shows them, and `files` writes and undoes them. `installed`, `recorded_options`, `trust` and `managed` read a setup back for
 //! `messaging doctor`.
 
-mod chosen;
 mod diff;
 pub mod edit;
 mod files;
-mod form;
+mod formats;
 mod generated;
 pub mod hidden_home;
 mod hooks;
@@ -20,16 +19,17 @@ pub(crate) mod jsonc;
 mod managed;
 mod options;
 mod plan;
+mod recorded_options;
 mod toml;
 mod trust;
 
-pub use chosen::{RecordedSetupOptions, SetupEditedFiles};
 pub use edit::SettingsEditError;
 pub use files::{SettingsBackup, SettingsFileError, sha256};
-pub use form::{DesiredSetup, SupportedSetupOptions};
+pub use formats::{DesiredSetup, SupportedSetupOptions};
 pub use installed::InstalledHarnessSetup;
 pub(crate) use managed::with_drop_ins;
 pub use plan::{HarnessSetupPlan, SetupError, SetupFileAction, SetupFileChange};
+pub use recorded_options::{RecordedSetupOptions, SetupEditedFiles};
 pub use trust::HooksDisabledReason;
 pub(crate) use trust::{get, text_of};
 

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::input::HookEvent;
 use crate::note;
-use crate::seat::LoadedSessionFile;
+use crate::session_file::LoadedSessionFile;
 use crate::settings::{HarnessSettingsFile, ManagedSettingsFile, SetupScope, UserSettingsDirs};
 use crate::tool_input::ToolCall;
 use crate::transcript::HarnessEventParser;
@@ -46,7 +46,6 @@ macro_rules! harnesses {
 }
 
 mod acp;
-pub mod beside;
 pub(crate) mod claude_code;
 mod codex;
 mod copilot;
@@ -56,6 +55,7 @@ mod inbox;
 mod opencode;
 mod pi;
 mod qwen;
+pub mod sibling_worktree;
 mod vscode;
 mod zed;
 
@@ -423,7 +423,7 @@ pub struct WorkerCommand {
     /// An environment variable that a worker in a worktree needs, with its value.
     pub edits_variable: Option<(&'static str, &'static str)>,
     /// What it needs in a worktree beside the checkout.
-    pub beside: beside::SiblingWorktreeRules,
+    pub beside: sibling_worktree::SiblingWorktreeRules,
     /// Tells the person whether such a worker can run commands, and how to allow them.
     pub commands: &'static str,
     /// The argument before the id of a conversation to continue.

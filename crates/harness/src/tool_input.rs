@@ -49,7 +49,8 @@ impl ToolCall {
         let mut input = self.input.clone();
         input.as_object_mut().map(|members| members.remove("description"));
         input.sort_all_objects();
-        Digest::parse(&crate::seat::short_hash(format!("{} {input}", self.tool.as_str()))?).ok()
+        Digest::parse(&crate::session_file::short_hash(format!("{} {input}", self.tool.as_str()))?)
+            .ok()
     }
 }
 

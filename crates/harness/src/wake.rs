@@ -19,10 +19,10 @@ use messaging_runtime::files::is_gone;
 use serde_json::json;
 
 use crate::hook::direct;
+use crate::hook_state::{HookState, LockedHookState, look, take_wake};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::note::NUDGE;
-use crate::seat::{self, LoadedSessionFile};
-use crate::shown::{HookState, LockedHookState, look, take_wake};
+use crate::session_file::{self, LoadedSessionFile};
 use crate::table::WakeMethod;
 use crate::{codex, hook};
 
@@ -67,14 +67,14 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         _ => Some(hook::read_event(harness)?),
     };
     if (hooks.is_headless)(ProcessAncestry::mine()?.parent_program()?)
-        || seat::worker::of_hook(place).is_some()
+        || session_file::worker::of_hook(place).is_some()
     {
         return None;
     }
 
     let conversation = event.as_ref().map(|event| event.conversation.as_str());
     let find = || {
-        let mut seats = seat::around(place);
+        let mut seats = session_file::around(place);
         match seats.iter().position(|seat| conversation.is_some_and(|id| seat.is_of(id))) {
             Some(at) => Some(seats.swap_remove(at)),
             None if hooks.shares_server => seats
@@ -136,7 +136,7 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
     // Where one process has several conversations, the extension names its own.
     let named = if is_forked { std::env::var(CONVERSATION).ok() } else { None };
     let choose = || {
-        let mut seats = seat::of_host(place, host);
+        let mut seats = session_file::of_host(place, host);
         if let Some(id) = &named {
             seats.retain(|seat| seat.is_of(id) || look(&seat.shown).conversation.is_none());
             seats.sort_by_key(|seat| (seat.is_of(id), seat.record.server.start));
@@ -156,7 +156,7 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
     };
     if named.is_some() {
         let own = find()?;
-        if seat::of_host(place, host).len() > 1
+        if session_file::of_host(place, host).len() > 1
             && let Some(name) = direct::name(place, &own)
         {
             let others = "Each one in the background keeps its own address, and handles its mail.";

@@ -10,8 +10,8 @@ use messaging_runtime::family::{self, ProcessIdentity};
 
 use crate::codex;
 use crate::hook::direct;
-use crate::seat::{LoadedSessionFile, SessionFile};
-use crate::shown::{HookState, look};
+use crate::hook_state::{HookState, look};
+use crate::session_file::{LoadedSessionFile, SessionFile};
 use crate::table::{Harness, WakeMethod};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 

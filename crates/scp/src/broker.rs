@@ -7,7 +7,7 @@ use std::rc::{Rc, Weak};
 use messaging_client::Client;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
-use messaging_harness::seat::worker::WorkerSessionFile;
+use messaging_harness::session_file::worker::WorkerSessionFile;
 use messaging_ipc::call::Call;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};

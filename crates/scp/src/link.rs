@@ -6,8 +6,8 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use messaging_client::{Client, Socket};
-use messaging_harness::seat::SessionFileRecord;
-use messaging_harness::seat::worker::WorkerSessionFile;
+use messaging_harness::session_file::SessionFileRecord;
+use messaging_harness::session_file::worker::WorkerSessionFile;
 use messaging_ipc::call as ipc;
 use messaging_ipc::event::Event;
 use messaging_ipc::params::inbox::ListItems;

@@ -1,7 +1,7 @@
 //! Checks a client's process keys against the kernel, so that one agent cannot act as another by naming its process.
 
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_harness::seat;
+use messaging_harness::session_file;
 use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
 
 use crate::broker::ScpBroker;
@@ -50,8 +50,10 @@ impl<'a> ScpClientProcess<'a> {
 
     /// Checks that the client may act as a new endpoint, or as one for which it has a token.
     pub(crate) fn check(&self, row: &ScpEndpoint) -> ScpResult<()> {
-        let mut seats =
-            self.family.iter().flat_map(|family| seat::above(&self.broker.options.place, family));
+        let mut seats = self
+            .family
+            .iter()
+            .flat_map(|family| session_file::above(&self.broker.options.place, family));
         if seats.any(|seat| seat.is_worker) {
             return Err(ScpError::unauthorized(
                 "a worker of `messaging spawn` uses its own tools, not this socket",

@@ -16,7 +16,7 @@ use messaging_client::Place;
 use messaging_harness::approval;
 use messaging_harness::hook::direct;
 use messaging_harness::input::{Harness, HookEvent, HookEventKind};
-use messaging_harness::seat::{LoadedSessionFile, worker};
+use messaging_harness::session_file::{LoadedSessionFile, worker};
 use messaging_harness::tool_input::ToolCall;
 use messaging_harness::transcript::{WorkerTranscript, lock};
 use messaging_runtime::program;

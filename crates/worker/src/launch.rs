@@ -7,11 +7,11 @@ use std::process::{Child, Stdio};
 
 use messaging_core::ids::ClientKind;
 use messaging_harness::save;
-use messaging_harness::seat::SessionFileRecord;
-use messaging_harness::seat::worker::{self, WorkerSessionFile};
+use messaging_harness::session_file::SessionFileRecord;
+use messaging_harness::session_file::worker::{self, WorkerSessionFile};
 use messaging_harness::settings::UserSettingsDirs;
 use messaging_harness::setup::hidden_home;
-use messaging_harness::table::beside::FolderTrustOverride;
+use messaging_harness::table::sibling_worktree::FolderTrustOverride;
 use messaging_harness::table::{Harness, WorkerLaunchContext};
 use messaging_harness::transcript::HarnessEventParser;
 use messaging_ipc::params::worker::Start;

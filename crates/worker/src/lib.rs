@@ -34,7 +34,7 @@ use messaging_client::{ClientError, Place};
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{ChannelName, ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
-use messaging_harness::seat;
+use messaging_harness::session_file;
 use messaging_harness::table::Harness;
 pub use messaging_harness::transcript::log::path as log_path;
 use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
@@ -331,7 +331,7 @@ fn start_keeper(plan: &WorkerLaunchPlan) -> std::io::Result<String> {
     command
         .env_remove(group::VARIABLE)
         .env_remove(follow::VARIABLE)
-        .env_remove(seat::worker::NO_ASK);
+        .env_remove(session_file::worker::NO_ASK);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
 
     let mut keeper = command.spawn()?;
@@ -397,7 +397,7 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
     let is_titled = own_title.is_some();
     let cwd = worktree.as_ref().map_or(cwd, PlannedWorktree::cwd);
     let branch = worktree.as_ref().map(PlannedWorktree::branch).or(request.branch);
-    let key = || seat::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
+    let key = || session_file::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
     let spawn = Spawn {
         key: request.parent,
         worker_key: key()?,

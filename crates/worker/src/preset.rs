@@ -8,7 +8,7 @@ use std::path::Path;
 
 use messaging_core::peer_text::one_line;
 use messaging_harness::approval;
-use messaging_harness::seat::worker::TASK_HEAD;
+use messaging_harness::session_file::worker::TASK_HEAD;
 use messaging_harness::settings::UserSettingsDirs;
 use messaging_harness::table::{Harness, WorkerLaunchContext};
 use messaging_harness::transcript::HarnessEventParser;

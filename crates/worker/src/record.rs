@@ -264,7 +264,7 @@ impl WorkerRunRecord {
         let worktrees = Some(worktrees(&plan.daemon.place()));
         Self {
             options,
-            keeper: Some(messaging_harness::seat::worker::this_process()),
+            keeper: Some(messaging_harness::session_file::worker::this_process()),
             worktrees,
             ..worker.into()
         }

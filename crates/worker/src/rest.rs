@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
 use messaging_core::code::Code;
-use messaging_harness::seat;
+use messaging_harness::session_file;
 use messaging_ipc::call::WorkerRest;
 use messaging_ipc::params::worker::{Rest, Spawn};
 use messaging_ipc::results::worker::Rested;
@@ -31,8 +31,8 @@ pub(super) fn begin(last: WorkerLaunchPlan, conversation: String) -> Option<()> 
     let next = WorkerLaunchPlan {
         rests_after: Some(last.spawn.keeper_key.clone()),
         spawn: Spawn {
-            worker_key: seat::fresh_key(&mut SystemRandom)?,
-            keeper_key: seat::fresh_key(&mut SystemRandom)?,
+            worker_key: session_file::fresh_key(&mut SystemRandom)?,
+            keeper_key: session_file::fresh_key(&mut SystemRandom)?,
             prompt: None,
             idempotency_key: None,
             ..last.spawn

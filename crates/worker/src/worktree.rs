@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use messaging_client::Place;
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::table::Harness;
-use messaging_harness::table::beside::{FolderTrustOverride, SiblingWorktreeLaunch};
+use messaging_harness::table::sibling_worktree::{FolderTrustOverride, SiblingWorktreeLaunch};
 use messaging_worktree::{PlannedWorktree, Worktree, WorktreeRegistry};
 
 /// Returns the worktrees of a daemon's workers.

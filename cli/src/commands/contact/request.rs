@@ -6,7 +6,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_harness::seat::SessionFileRecord;
+use messaging_harness::session_file::SessionFileRecord;
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::{self, ContactWish};

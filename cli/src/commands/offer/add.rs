@@ -189,7 +189,7 @@ impl OfferAddArgs {
             }
         }
 
-        let key = messaging_harness::seat::fresh_key(&mut SystemRandom);
+        let key = messaging_harness::session_file::fresh_key(&mut SystemRandom);
         let offer = OfferConfig {
             key: key.ok_or_else(|| CliError::new(Code::Internal, "no key could be made"))?,
             harness: self.harness.name().to_owned(),

@@ -14,9 +14,9 @@ use messaging_runtime::program;
 
 use super::app_server::{CodexAppServerClient, CodexThread};
 use super::windows;
+use crate::hook_state::look;
 use crate::note::NUDGE;
-use crate::seat::LoadedSessionFile;
-use crate::shown::look;
+use crate::session_file::LoadedSessionFile;
 use crate::wake;
 
 /// The environment variable that tells a waiter where its seat (session state) is. The waiter

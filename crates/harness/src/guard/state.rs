@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::folder;
-use crate::seat::short_hash;
+use crate::session_file::short_hash;
 use crate::workspace::GitCheckoutInfo;
 
 /// How long a file stays after its last change.

@@ -27,9 +27,9 @@ use serde_json::{Value, json};
 use super::session::HookDaemonSession;
 use super::{CALLS, DENIED, HookHandler};
 use crate::collision::{self, EditCollisionInspector, IntendedFileChange, text};
+use crate::hook_state::HookState;
 use crate::input::HookEventKind;
-use crate::seat::{LoadedSessionFile, worker};
-use crate::shown::HookState;
+use crate::session_file::{LoadedSessionFile, worker};
 use crate::table::claude_code;
 use crate::tool_input::ToolCall;
 

@@ -15,9 +15,9 @@ use serde_json::Value;
 
 use super::stop::StopHookWait;
 use super::{CALLS, HookHandler, HookOptions, state_of};
+use crate::hook_state::look;
 use crate::input::{Harness, HookEvent, HookEventKind};
-use crate::seat::{LoadedSessionFile, conversations};
-use crate::shown::look;
+use crate::session_file::{LoadedSessionFile, conversations};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 
 /// How long the end of a turn waits for the agent's workers.

@@ -12,9 +12,9 @@ use super::HookHandler;
 use crate::guard::rules::{self, GuardRefusalReason};
 use crate::guard::schedule::{GuardChange, NewsDeliveryPoint, NewsSchedule};
 use crate::guard::state::{ConversationGuard, GuardFiles, HookedSession};
+use crate::hook_state::HookState;
 use crate::input::HookEventKind;
-use crate::seat::LoadedSessionFile;
-use crate::shown::HookState;
+use crate::session_file::LoadedSessionFile;
 
 /// What the model is told if the hook fails during a guard.
 pub(super) const FAILED: &str = "Messaging could not check this call in a guarded turn, so it did not run. Your person's next prompt ends the guard.";

@@ -12,10 +12,10 @@ use messaging_ipc::scalars::Count;
 use super::guard::AdmittedNews;
 use super::{HookDaemonSession, HookHandler, HookPrintFn};
 use crate::guard::schedule::NewsDeliveryPoint;
+use crate::hook_state::HookState;
 use crate::input::HookEventKind;
 use crate::note::{self, HookNote, HookNoteLimits, HookNoteStyle, long, reminder};
-use crate::seat::LoadedSessionFile;
-use crate::shown::HookState;
+use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
 
 /// The maximum number of news entries fetched.

@@ -15,7 +15,7 @@ use messaging_ipc::scalars::SessionKey;
 
 use crate::note::HookNote;
 use crate::note::long::{self, FullInboxMessage, FullMessagesById};
-use crate::seat::LoadedSessionFile;
+use crate::session_file::LoadedSessionFile;
 
 /// A daemon connection and the session that a hook acts as.
 pub(super) struct HookDaemonSession<'a> {

@@ -5,7 +5,7 @@
 use messaging_core::peer_text::AFTER_STEER;
 
 use super::*;
-use crate::shown::LockedHookState;
+use crate::hook_state::LockedHookState;
 
 /// The scripted daemon's state.
 #[derive(Default)]
@@ -51,7 +51,7 @@ fn start() -> (HookFixture, Arc<Mutex<StopTestDaemonState>>) {
                     LockedHookState::open(&state.shown).is_some(),
                     "the wait holds the seat's lock"
                 );
-                assert!(crate::shown::look(&state.shown).turn.is_running());
+                assert!(crate::hook_state::look(&state.shown).turn.is_running());
                 let (step, entry) = state.script.pop().unwrap();
                 state.entries.extend(entry);
                 return step;
@@ -173,7 +173,7 @@ fn with_a_waiter_a_reminder_wakes_once_and_is_shown_with_that_prompt() {
     state.lock().unwrap().has_waiter = true;
     state.lock().unwrap().unanswered = vec![asking(3, false)];
     assert_eq!((scene.stop(), scene.calls("news.dismiss")), (None, 1));
-    assert_eq!([(); 2].map(|()| crate::shown::take_wake(&scene.shown())), [true, false]);
+    assert_eq!([(); 2].map(|()| crate::hook_state::take_wake(&scene.shown())), [true, false]);
     assert!(
         scene.text(HookEventKind::Prompt(note::NUDGE.into())).unwrap().contains(id(3).as_str())
     );
@@ -208,7 +208,7 @@ fn a_new_summary_has_the_fence_explained_again() {
         let input = json!({"session_id": "c", "hook_event_name": "BeforeModel", "llm_request": {"messages": [{"content": summary}]}});
         Harness::Gemini.read(input.to_string().as_bytes()).unwrap()
     };
-    let mut shown = crate::shown::HookState::default();
+    let mut shown = crate::hook_state::HookState::default();
     let first = "<state_snapshot>a</state_snapshot>";
     for (summary, is_kept) in [
         ("hello", true),
@@ -262,7 +262,7 @@ fn a_wait_ends_silently_at_a_prompt_and_when_no_worker_is_left() {
         state.lock().unwrap().script = vec![(Step::Result(outcome(word)), None)];
         assert_eq!(scene.stop(), None);
         assert_eq!(scene.sent("session.register", "state").last().unwrap(), activity);
-        assert!(!crate::shown::look(&scene.shown()).turn.is_running());
+        assert!(!crate::hook_state::look(&scene.shown()).turn.is_running());
     }
 }
 
@@ -271,10 +271,10 @@ fn asking_about_a_stop_changes_nothing() {
     let (mut scene, state) = start();
     assert_eq!(scene.text(HookEventKind::BeforeStop), None);
     state.lock().unwrap().entries = vec![steer(1)];
-    let before = crate::shown::look(&scene.shown());
+    let before = crate::hook_state::look(&scene.shown());
     let acks = scene.calls("news.ack");
     assert_eq!(scene.text(HookEventKind::BeforeStop).unwrap(), "");
-    assert_eq!((crate::shown::look(&scene.shown()), scene.calls("news.ack")), (before, acks));
+    assert_eq!((crate::hook_state::look(&scene.shown()), scene.calls("news.ack")), (before, acks));
 }
 
 #[test]

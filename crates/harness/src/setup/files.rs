@@ -16,8 +16,8 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tempfile::Builder;
 
-use super::chosen::RecordedSetupOptions;
 use super::options::AddedSettingNames;
+use super::recorded_options::RecordedSetupOptions;
 
 /// The maximum size of a settings file to edit, in bytes.
 const LARGEST: u64 = 64 * 1024 * 1024;

@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::settings::GeneratedSetupFile;
 use serde_json::{Value, json};
 
-use super::form::DesiredSetup;
+use super::formats::DesiredSetup;
 use super::options;
 
 /// Returns the file's text, or `None` if the options do not need the file.

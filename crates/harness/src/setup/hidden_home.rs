@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item, TableLike};
 
 use super::edit::{self, SettingsEditError};
-use super::form::DesiredSetup;
+use super::formats::DesiredSetup;
 use super::options::AddedSettingNames;
 use super::toml::table;
 use crate::settings::{SettingsFileFormat, SetupScope, UserSettingsDirs};

@@ -7,7 +7,7 @@ use crate::table::{Harness, HookEventSpec, HookEventTag};
 use serde_json::{Value, json};
 
 use super::edit::{self, SettingsEditError};
-use super::form::{DesiredSetup, is_ours};
+use super::formats::{DesiredSetup, is_ours};
 
 /// One of our hooks in a file.
 #[derive(Clone, Debug)]

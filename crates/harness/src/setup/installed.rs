@@ -10,7 +10,7 @@ use crate::table::{Harness, HookEventTag};
 use serde_json::Value;
 
 use super::edit::{self, SettingsEditError};
-use super::form::SettingsFormatEditor as _;
+use super::formats::SettingsFormatEditor as _;
 use super::generated;
 use super::hooks::{self, InstalledHookEntry};
 use super::plan::SetupError;

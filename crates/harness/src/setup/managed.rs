@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use toml_edit::{DocumentMut, Item};
 
-use super::form::NAME;
+use super::formats::NAME;
 use super::installed::InstalledHarnessSetup;
 use super::trust::{HooksDisabledReason, get, server_switch, text_of};
 use crate::settings::{SettingsFileFormat, UserSettingsDirs};

@@ -11,7 +11,7 @@ use crate::approval::{TOOLS, WORKER_TOOLS};
 use serde_json::{Value, json};
 
 use super::edit::{self, SettingsEditError};
-use super::form::DesiredSetup;
+use super::formats::DesiredSetup;
 
 /// The names of the optional settings that setup added to one file.
 pub(crate) type AddedSettingNames = BTreeSet<String>;

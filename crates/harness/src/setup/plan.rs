@@ -10,7 +10,7 @@ use crate::table::Harness;
 use super::diff::diff;
 use super::edit::SettingsEditError;
 use super::files::{self, OriginalSettingsFile, SettingsBackup, SettingsFileError};
-use super::form::{DesiredSetup, SettingsFormatEditor as _, check_nesting};
+use super::formats::{DesiredSetup, SettingsFormatEditor as _, check_nesting};
 use super::installed::{InstalledHarnessSetup, decides_files};
 use super::options::AddedSettingNames;
 use super::toml;

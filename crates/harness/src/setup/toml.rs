@@ -5,7 +5,7 @@
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 
 use super::edit::SettingsEditError;
-use super::form::{DesiredSetup, is_ours};
+use super::formats::{DesiredSetup, is_ours};
 use super::hidden_home;
 use super::options::{AddedSettingNames, approvals};
 

@@ -9,7 +9,7 @@ use crate::table::Harness;
 use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item};
 
-use super::form::NAME;
+use super::formats::NAME;
 use super::hooks::InstalledHookEntry;
 use super::installed::InstalledHarnessSetup;
 use super::{edit, files, jsonc, toml};

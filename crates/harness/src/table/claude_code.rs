@@ -15,13 +15,13 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use super::beside::SiblingWorktreeRules;
+use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
     DefaultHarnessFlags, EVERY_TOOL, EmbeddedHarnessSupport, HarnessHookSpec, HarnessSpec,
     HookEventSpec, HookEventTag, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
-use crate::seat::LoadedSessionFile;
+use crate::session_file::LoadedSessionFile;
 use crate::settings::{
     HarnessSettingsFile, ManagedSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope,
     UserSettingsDirs,

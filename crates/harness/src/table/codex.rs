@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use messaging_ipc::params::activity::Dialog;
 use serde_json::json;
 
-use super::beside::SiblingWorktreeRules;
+use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
     DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
     PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,

@@ -13,7 +13,7 @@ use messaging_runtime::family::ProcessIdentity;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::beside::SiblingWorktreeRules;
+use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
     DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, STOP_SECONDS,
     WakeMethod, WorkerCommand, WorkerLaunchContext,

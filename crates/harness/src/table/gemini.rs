@@ -15,13 +15,15 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::beside::{self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules};
+use super::sibling_worktree::{
+    self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules,
+};
 use super::{
     DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
     STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
-use crate::seat::LoadedSessionFile;
+use crate::session_file::LoadedSessionFile;
 use crate::settings::{
     GeneratedSetupFile, HarnessSettingsFile, ManagedSettingsFile, SettingsFileFormat, SetupScope,
     UserSettingsDirs,
@@ -119,8 +121,9 @@ fn trust(moved: &SiblingWorktreeLaunch<'_>) -> std::io::Result<Option<FolderTrus
     if std::env::var_os(VARIABLE).is_some() {
         return Ok(None);
     }
-    let rules = beside::trusted_folders("GEMINI_CLI_TRUSTED_FOLDERS_PATH", &folder(moved.places));
-    let is_trusted = beside::is_trusted(&rules, &moved.from);
+    let rules =
+        sibling_worktree::trusted_folders("GEMINI_CLI_TRUSTED_FOLDERS_PATH", &folder(moved.places));
+    let is_trusted = sibling_worktree::is_trusted(&rules, &moved.from);
     Ok(is_trusted
         .map(|trusted| FolderTrustOverride::Variable(VARIABLE, trusted.to_string().into())))
 }

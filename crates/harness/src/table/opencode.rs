@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use super::beside::SiblingWorktreeRules;
+use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
     DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
     PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,

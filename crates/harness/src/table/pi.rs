@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::beside::{self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules};
+use super::sibling_worktree::{
+    self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules,
+};
 use super::{
     DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, STOP_SECONDS,
     WakeMethod, WorkerCommand,
@@ -80,8 +82,8 @@ fn folder(places: &UserSettingsDirs) -> PathBuf {
 
 /// Passes on the checkout's trust, which decides whether the project's extensions load.
 fn trust(moved: &SiblingWorktreeLaunch<'_>) -> std::io::Result<Option<FolderTrustOverride>> {
-    let rules = beside::rules(&folder(moved.places).join("trust.json"));
-    let is_trusted = beside::is_trusted(&rules, &moved.from);
+    let rules = sibling_worktree::rules(&folder(moved.places).join("trust.json"));
+    let is_trusted = sibling_worktree::is_trusted(&rules, &moved.from);
     Ok(is_trusted.map(|trusted| {
         FolderTrustOverride::Argument(if trusted { "--approve" } else { "--no-approve" })
     }))

@@ -9,7 +9,9 @@ use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::beside::{self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules};
+use super::sibling_worktree::{
+    self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules,
+};
 use super::{
     DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
     PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand, WorkerLaunchContext, claude_code,
@@ -115,8 +117,10 @@ fn folder(places: &UserSettingsDirs) -> PathBuf {
 /// Passes on the checkout's trust, in a copy of the person's rules.
 fn trust(moved: &SiblingWorktreeLaunch<'_>) -> std::io::Result<Option<FolderTrustOverride>> {
     const VARIABLE: &str = "QWEN_CODE_TRUSTED_FOLDERS_PATH";
-    let mut rules = beside::trusted_folders(VARIABLE, &folder(moved.places));
-    let Some(is_trusted) = beside::is_trusted(&rules, &moved.from) else { return Ok(None) };
+    let mut rules = sibling_worktree::trusted_folders(VARIABLE, &folder(moved.places));
+    let Some(is_trusted) = sibling_worktree::is_trusted(&rules, &moved.from) else {
+        return Ok(None);
+    };
 
     let level = if is_trusted { "TRUST_FOLDER" } else { "DO_NOT_TRUST" };
     rules.insert(moved.to.to_string_lossy().into_owned(), level.into());

@@ -2,7 +2,7 @@
 
 use messaging_core::ids::{ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_harness::seat::fresh_key;
+use messaging_harness::session_file::fresh_key;
 use messaging_ipc::scalars::{SessionKey, True};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::entropy::SystemRandom;

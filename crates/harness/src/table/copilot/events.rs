@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::seat::LoadedSessionFile;
+use crate::session_file::LoadedSessionFile;
 use crate::tool_input::ToolInput;
 use crate::transcript::{ToolCallOutcome, WorkerTranscript};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};

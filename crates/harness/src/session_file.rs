@@ -33,7 +33,7 @@ use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::shown::look;
+use crate::hook_state::look;
 use crate::workspace::AgentWorkspace;
 use crate::{caller, folder};
 

@@ -3,9 +3,9 @@
 
 use messaging_client::Place;
 
+use crate::hook_state::look;
 use crate::input::{Harness, HookEvent, HookEventKind};
-use crate::seat::{self, LoadedSessionFile, conversations};
-use crate::shown::look;
+use crate::session_file::{self, LoadedSessionFile, conversations};
 use crate::table::WakeMethod;
 
 /// Finds an event's seat: that of an MCP server started by the same harness, or of the worker that
@@ -15,11 +15,11 @@ pub(super) fn find(
     place: &Place,
     event: &HookEvent,
 ) -> Option<LoadedSessionFile> {
-    let mut servers = seat::around(place);
+    let mut servers = session_file::around(place);
     servers.retain(|seat| !seat.is_keepers());
     if servers.is_empty() && event.failure.is_some() {
         // Qwen Code runs the hook for a failure below a process of its own.
-        servers = seat::of_conversations(place, std::slice::from_ref(&event.conversation));
+        servers = session_file::of_conversations(place, std::slice::from_ref(&event.conversation));
     }
 
     // A harness that runs another's hooks would drop their output, and the mail in it.
@@ -27,10 +27,11 @@ pub(super) fn find(
         .retain(|seat| Harness::parse(seat.record.agent.as_str()).is_none_or(|own| own == harness));
 
     let chosen = choose(harness, servers, event);
-    let found =
-        chosen.filter(|seat| !seat.record.is_worker).or_else(|| seat::worker::of_hook(place));
+    let found = chosen
+        .filter(|seat| !seat.record.is_worker)
+        .or_else(|| session_file::worker::of_hook(place));
     // An ACP worker's keeper raises its events, so its own hooks would repeat them.
-    found.filter(|seat| !seat::worker::speaks_acp(&seat.record))
+    found.filter(|seat| !session_file::worker::speaks_acp(&seat.record))
 }
 
 /// Chooses an event's seat from those whose servers this harness runs. Returns `None` if it is

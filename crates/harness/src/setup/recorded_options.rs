@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::files::{self, SettingsBackup};
-use super::form::DesiredSetup;
+use super::formats::DesiredSetup;
 use super::installed::InstalledHarnessSetup;
 use super::plan::SetupError;
 use super::trust::{get, text_of};

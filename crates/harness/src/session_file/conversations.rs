@@ -15,8 +15,8 @@ use super::{
     parse_name, path_of, remove,
 };
 use crate::codex;
+use crate::hook_state::{HookState, LockedHookState, look};
 use crate::input::Harness;
-use crate::shown::{HookState, LockedHookState, look};
 
 /// How long to wait for a hook that is still running for the seat's previous conversation.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);

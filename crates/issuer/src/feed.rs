@@ -6,7 +6,7 @@ use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
 use crate::answer::IssuerServiceResponse;
-use crate::visits::digest;
+use crate::browser_sessions::digest;
 
 /// The polling interval for a directory, chosen so that a deletion takes effect within a minute.
 const POLL_SECONDS: u64 = 20;

@@ -10,6 +10,7 @@
 
 mod answer;
 mod assertion;
+mod browser_sessions;
 mod feed;
 pub mod http;
 mod keys;
@@ -19,7 +20,6 @@ mod records;
 mod server;
 mod service;
 mod sign_in;
-mod visits;
 
 pub use answer::{IssuerResponseBody, IssuerServiceRequest, IssuerServiceResponse};
 pub use assertion::ClientAssertionVerifier;

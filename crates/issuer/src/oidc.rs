@@ -19,7 +19,7 @@ use openidconnect::{
 };
 use serde_json::{Value, json};
 
-use crate::visits::digest;
+use crate::browser_sessions::digest;
 use crate::{IssuerAccount, http};
 
 /// The allowed signature algorithms. They exclude `none` and MACs, whose keys are shared.

@@ -1,7 +1,7 @@
 //! The running issuer: the sign-in page beside the service's routes.
 //! Spec: §15.2, §15.9
 
-mod upkeep;
+mod maintenance;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -18,10 +18,10 @@ use messaging_store::StoreError;
 use serde_json::json;
 use tokio::net::TcpListener;
 
+use crate::browser_sessions::{self, BrowserSessions, HourlyRateLimiter, VISIT_MS};
 use crate::http::{self, BufferedHttpRequest, IssuerHyperResponse};
 use crate::oidc::{OTHER_ISSUER, OidcFailureReason, OidcProvider, OidcSignInError};
 use crate::service::{AUTHORIZE, EVENTS};
-use crate::visits::{self, BrowserSessions, HourlyRateLimiter, VISIT_MS};
 use crate::{
     IssuerDatabase, IssuerRouteOutcome, IssuerService, IssuerServiceResponse, ProviderSettings,
     pages,
@@ -69,7 +69,7 @@ struct IssuerServerState {
     service: IssuerService,
     /// The provider as last discovered, or `None` while discovery fails.
     provider: Option<OidcProvider>,
-    counts: upkeep::IssuerCounters,
+    counts: maintenance::IssuerCounters,
     visits: BrowserSessions,
     codes: HourlyRateLimiter<IpAddr>,
     callbacks: HourlyRateLimiter<IpAddr>,
@@ -92,7 +92,7 @@ impl IssuerServer {
         let provider =
             match OidcProvider::discover(&config.provider, callback(&config), &trust).await {
                 Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
-                found => found.inspect_err(|why| upkeep::tell_provider_down(&log, why)).ok(),
+                found => found.inspect_err(|why| maintenance::tell_provider_down(&log, why)).ok(),
             };
         let state = IssuerServerState {
             service: IssuerService::new(
@@ -103,7 +103,7 @@ impl IssuerServer {
             records,
             version: None,
             provider,
-            counts: upkeep::IssuerCounters::default(),
+            counts: maintenance::IssuerCounters::default(),
             visits: BrowserSessions::new(&mut SystemRandom),
             codes: HourlyRateLimiter::new(config.sign_ins_per_hour),
             // Allow three times as many callbacks, because a person may need a second try or
@@ -191,7 +191,7 @@ impl IssuerServer {
         if let Some(account) = state.visits.account(cookie, now) {
             return http::reply(&pages::code(200, &account.email, &state.visits.csrf(cookie), ""));
         }
-        let cookie = visits::token(&mut SystemRandom);
+        let cookie = browser_sessions::token(&mut SystemRandom);
         let Some(provider) = &state.provider else {
             return http::reply(&pages::refused(
                 503,
@@ -215,7 +215,9 @@ impl IssuerServer {
         let mut query = request.query();
         let attempt = self.state().visits.attempt(cookie);
         if cookie.is_empty()
-            || !query.get("state").is_some_and(|state| visits::matches(&attempt.state, state))
+            || !query
+                .get("state")
+                .is_some_and(|state| browser_sessions::matches(&attempt.state, state))
         {
             return Err("it was not started in this browser, or took too long".into());
         }
@@ -297,7 +299,7 @@ impl IssuerServerState {
         let ask = request.ask();
         let csrf = self.visits.csrf(cookie);
         let account = match self.visits.account(cookie, now.mono) {
-            Some(account) if visits::matches(&csrf, ask.field("csrf")) => account.clone(),
+            Some(account) if browser_sessions::matches(&csrf, ask.field("csrf")) => account.clone(),
             _ => return pages::refused(403, "this page has expired"),
         };
 

@@ -27,10 +27,10 @@ use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 
-use crate::party::{LoadgenError, RelayWebSocket, next, now};
 use crate::relay::{RESOURCE, TempRelayProcess, epoch_key};
 use crate::report::{kib, ms};
-use crate::sheet::LatencyPercentiles;
+use crate::team_device::{LoadgenError, RelayWebSocket, next, now};
+use crate::timings::LatencyPercentiles;
 
 /// The size of the test.
 #[derive(Clone, Copy, Debug)]

@@ -10,16 +10,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::crew::{LoadClientPool, LoadTopology, RoundWorkload};
+use crate::client_pool::{LoadClientPool, LoadTopology, RoundWorkload};
 use crate::idle;
 use crate::load::{self, LoadTestPlan, LoadTestResults, LoadTestTarget, rate};
-use crate::party::LoadgenError;
+use crate::minimal_path::{self, LatencyLowerBounds, MessagePathHop};
 use crate::progress::LoadProgress;
 use crate::relay::TempRelayProcess;
 use crate::report::{BODY, kib, ms};
 use crate::send::LoadSendPace;
-use crate::skeleton::{self, LatencyLowerBounds, MessagePathHop};
 use crate::steal::{CpuStealFraction, CpuTicks};
+use crate::team_device::LoadgenError;
 
 /// A goal and its measured value.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ pub(crate) async fn measure(
 
     let ticks = CpuTicks::now();
     let (alone, _) = run(1, 1, 1_000).await?;
-    let least = skeleton::measure(&[MessagePathHop::Relay], folder)?;
+    let least = minimal_path::measure(&[MessagePathHop::Relay], folder)?;
     let (busy, commits) = run(16, 64, effort.messages).await?;
     // Keep about the same total number of messages in flight, but send them from more devices.
     let (wide, _) = run(200, 5, effort.messages).await?;

@@ -3,9 +3,9 @@
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
 
-use crate::party::{LoadgenError, SimTeamDevice, found, login};
 use crate::progress::LoadProgress;
 use crate::relay::TempRelayProcess;
+use crate::team_device::{LoadgenError, SimTeamDevice, found, login};
 
 /// The number of devices per team. Each device is notified when a teammate connects, so with one
 /// large team the test would measure those notifications instead.

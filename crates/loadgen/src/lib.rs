@@ -17,30 +17,30 @@
 //!
 //! `directory` and `organisation` load-test a key directory instead. They exist only in development builds.
 //!
-//! [`party`], [`skeleton`], [`steal`] and [`yardsticks`] are also used by tests and other
+//! [`team_device`], [`minimal_path`], [`steal`] and [`baselines`] are also used by tests and other
 //! benchmarks.
 #![forbid(unsafe_code)]
 
-mod crew;
+pub mod baselines;
+mod client_pool;
 #[cfg(feature = "dev")]
 mod directory;
 mod goals;
 mod idle;
 mod load;
+pub mod minimal_path;
 #[cfg(feature = "dev")]
 mod organisation;
-pub mod party;
 mod process;
 mod program;
 mod progress;
+mod receive;
 mod relay;
 mod report;
 mod sealing;
 mod send;
-mod sheet;
-pub mod skeleton;
 pub mod steal;
-mod take;
-pub mod yardsticks;
+pub mod team_device;
+mod timings;
 
 pub use program::main;

@@ -4,14 +4,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::crew::{LoadClientPool, LoadTopology, RoundWorkload};
-use crate::party::LoadgenError;
+use crate::baselines::{self, HardwareBaselines};
+use crate::client_pool::{LoadClientPool, LoadTopology, RoundWorkload};
 use crate::process::{MonitoredProcess, ProcessResourceSample};
 use crate::progress::LoadProgress;
 use crate::send::{LoadSendPace, RefusalCounts};
-use crate::sheet::{LatencyPercentiles, MessageTimings};
 use crate::steal::{CpuStealFraction, CpuTicks};
-use crate::yardsticks::{self, HardwareBaselines};
+use crate::team_device::LoadgenError;
+use crate::timings::{LatencyPercentiles, MessageTimings};
 
 /// The parameters of a load test.
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +74,7 @@ pub(crate) async fn run(
     progress: LoadProgress,
 ) -> Result<LoadTestResults, LoadgenError> {
     progress.step("measuring this machine");
-    let before = yardsticks::measure(folder)?;
+    let before = baselines::measure(folder)?;
     progress.step("connecting");
     let mut crew = LoadClientPool::connect(target.url, plan.size).await?;
 
@@ -110,7 +110,7 @@ pub(crate) async fn run(
 
     drop(crew);
     progress.step("measuring this machine");
-    let after = yardsticks::measure(folder)?;
+    let after = baselines::measure(folder)?;
     progress.end();
 
     let relay = RelayResourceUsage::new(cpu, &held);

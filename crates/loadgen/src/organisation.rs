@@ -19,10 +19,10 @@ use messaging_runtime::files;
 use messaging_store::RemoteDbSession as _;
 
 use crate::directory::LoadTestPerson;
-use crate::party::{LoadgenError, now};
 use crate::relay::{RESOURCE, TempRelayProcess, epoch_key};
 use crate::report::ms;
-use crate::sheet::LatencyPercentiles;
+use crate::team_device::{LoadgenError, now};
+use crate::timings::LatencyPercentiles;
 use fleet::DeviceFleet;
 
 /// The size of the test.

@@ -9,15 +9,15 @@ use std::time::Duration;
 use clap::{Parser, Subcommand};
 use messaging_wire::CONNECT_PATH;
 
-use crate::crew::LoadTopology;
+use crate::client_pool::LoadTopology;
 use crate::goals::{self, GoalMeasurementSize};
 use crate::load::{self, LoadTestPlan, LoadTestTarget};
-use crate::party::LoadgenError;
 use crate::process::MonitoredProcess;
 use crate::progress::LoadProgress;
 use crate::relay::{self, TempRelayProcess};
 use crate::report::{self, BODY};
 use crate::send::LoadSendPace;
+use crate::team_device::LoadgenError;
 
 /// Load-test a relay with simulated devices that sign, send and receive messages, and report its throughput
 ///

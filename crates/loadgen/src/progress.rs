@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::interval;
 
-use crate::sheet::MessageTimingTable;
+use crate::timings::MessageTimingTable;
 
 /// Shows progress on stderr, if that is a terminal.
 #[derive(Clone, Copy, Debug)]

@@ -15,8 +15,8 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use tempfile::TempDir;
 use tokio::io::AsyncReadExt as _;
 
-use crate::party::LoadgenError;
 use crate::process::MonitoredProcess;
+use crate::team_device::LoadgenError;
 
 /// The subcommand that runs this program as a relay. The next argument is its database.
 pub(crate) const WORD: &str = "serve-relay";

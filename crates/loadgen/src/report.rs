@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::load::{LoadTestPlan, LoadTestResults};
 use crate::process::ProcessResourceSample;
 use crate::send::LoadSendPace;
-use crate::sheet::{LatencyPercentiles, MessageTimings};
+use crate::timings::{LatencyPercentiles, MessageTimings};
 
 /// The default length of a text, in characters.
 pub(crate) const BODY: usize = 1_024;

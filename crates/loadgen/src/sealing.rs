@@ -7,14 +7,14 @@ use std::path::Path;
 
 use messaging_core::xwing::{XWingKey, XWingSecret};
 
-use crate::crew::{LoadClientPool, LoadTopology, RoundWorkload};
+use crate::client_pool::{LoadClientPool, LoadTopology, RoundWorkload};
 use crate::load::rate;
-use crate::party::LoadgenError;
 use crate::progress::LoadProgress;
 use crate::relay::TempRelayProcess;
 use crate::report::BODY;
 use crate::send::LoadSendPace;
 use crate::steal::CpuTicks;
+use crate::team_device::LoadgenError;
 
 const ROUNDS: usize = 5;
 /// The length of a short text, whose envelope grows most.

@@ -8,8 +8,8 @@ use futures_util::{FutureExt as _, SinkExt as _, StreamExt as _};
 use tokio::time::sleep_until;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::party::{LoadgenError, RelayWebSocket};
-use crate::sheet::MessageTimingTable;
+use crate::team_device::{LoadgenError, RelayWebSocket};
+use crate::timings::MessageTimingTable;
 
 /// The pace at which a device sends.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -181,7 +181,7 @@ impl SendResponseKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::party::tests::only_pings;
+    use crate::team_device::tests::only_pings;
     use messaging_core::code::Code;
     use messaging_core::ids::{MachineId, Ulid};
     use messaging_core::time::Ms;

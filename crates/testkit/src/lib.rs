@@ -16,7 +16,7 @@
 //! [`scenario`]: actions, faults and final checks. [`life`]: weeks of a device's lifecycle.
 //! [`town`]: persons and their key directory.
 //! # Beside the World
-//! [`programs`]: the real programs as processes. [`chaos`]: tests that kill them. [`party`]: team
+//! [`programs`]: the real programs as processes. [`chaos`]: tests that kill them. [`team_device`]: team
 //! members that talk to a relay without a daemon. [`siege`]: relay stress tests. [`crowd`]: a very
 //! large directory.
 #![forbid(unsafe_code)]
@@ -36,7 +36,7 @@ pub mod siege;
 pub mod town;
 pub mod world;
 
-pub use messaging_loadgen::party;
+pub use messaging_loadgen::team_device;
 
 /// Runs a seed and logs every step to `trace`.
 #[must_use]

@@ -12,7 +12,7 @@ mod bend;
 
 use std::time::Duration;
 
-use crate::party::LoadgenError;
+use crate::team_device::LoadgenError;
 
 /// A runtime for clients.
 fn runtime() -> Result<tokio::runtime::Runtime, LoadgenError> {

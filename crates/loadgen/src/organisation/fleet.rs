@@ -21,9 +21,9 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::directory::{LoadTestPerson, ask};
-use crate::party::{LoadgenError, RelayWebSocket, dial, letter, now};
 use crate::report::BODY;
-use crate::sheet::LatencyPercentiles;
+use crate::team_device::{LoadgenError, RelayWebSocket, dial, letter, now};
+use crate::timings::LatencyPercentiles;
 
 /// The devices that connect at one time. One address may have 128 connections before `hello`.
 const AT_ONCE: usize = 64;

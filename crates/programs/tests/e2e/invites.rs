@@ -7,7 +7,7 @@ use messaging_core::ids::RosterPerson;
 use messaging_core::invite;
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::party::{self, SimTeamDevice as Member, append, found, login};
+use messaging_testkit::team_device::{self, SimTeamDevice as Member, append, found, login};
 use serde_json::{Value, json};
 
 use crate::harness::{E2eFixture, OutputExt as _, failure};
@@ -35,7 +35,7 @@ fn invite_for(house: &E2eFixture, ttl_ms: u64) -> (Roster, Value) {
         let team = *roster.team_id().unwrap();
         let mut socket = login(&url, &team, &machines[0]).await.unwrap();
         let bob = RosterPerson::parse("bob").unwrap();
-        let made = party::now().unwrap();
+        let made = team_device::now().unwrap();
         let new = invite::create(&bob, ttl_ms, made, &mut rng).unwrap();
         // Use the invite's creation time, because the shortest invite has already expired.
         let entry = roster.sign_next(&new.op, made, &machines[0].identity.signing).unwrap();
@@ -57,7 +57,7 @@ fn an_expired_invite_admits_nobody() {
     let refused = failure(5, "invite_invalid");
     assert_eq!(bob.join(&sealed(&ticket), "desk").failure(), refused);
     // A ticket with a forged expiry passes the local check, but not the relay's.
-    ticket["expires"] = json!(party::now().unwrap().plus(86_400_000));
+    ticket["expires"] = json!(team_device::now().unwrap().plus(86_400_000));
     assert_eq!(bob.join(&sealed(&ticket), "desk").failure(), refused);
     // The failed joins left the home usable.
     let (_, good) = invite_for(&house, 60_000);

@@ -8,7 +8,7 @@ use messaging_core::ids::RosterPerson;
 use messaging_core::invite;
 use messaging_core::roster::{Op, Roster};
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::party::{
+use messaging_testkit::team_device::{
     self, SimTeamDevice as Member, append_op, found, login, mail, next,
 };
 use messaging_wire::{ClientFrame, RelayFrame, RosterSync};
@@ -99,7 +99,7 @@ fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
 async fn invited(url: &str, roster: &mut Roster, admin: &Member, rng: &mut SeededRandom) -> String {
     let mut socket = login(url, roster.team_id().unwrap(), admin).await.unwrap();
     let bob = RosterPerson::parse("bob").unwrap();
-    let new = invite::create(&bob, 600_000, party::now().unwrap(), rng).unwrap();
+    let new = invite::create(&bob, 600_000, team_device::now().unwrap(), rng).unwrap();
     let op: &Op = &new.op;
     append_op(&mut socket, roster, admin, op).await.unwrap();
     let ticket = json!({

@@ -17,8 +17,8 @@ use std::time::Duration;
 use messaging_runtime::fatal;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_testkit::chaos;
-use messaging_testkit::party::LoadgenError;
 use messaging_testkit::siege::{herd, kills, mutants};
+use messaging_testkit::team_device::LoadgenError;
 
 const USAGE: &str = "usage: siege kills [--rounds N] | follow URL | herd [--clients N] [--mail N] | mutants [--seconds N] [--kind N], each with [--seed N]";
 

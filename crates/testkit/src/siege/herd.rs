@@ -24,8 +24,8 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
 use crate::dice::SimRng;
-use crate::party::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail, next};
 use crate::programs::RelayProcess;
+use crate::team_device::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail, next};
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]

@@ -37,7 +37,7 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
-use crate::party::{LoadgenError, RelayWebSocket, dial, next, now};
+use crate::team_device::{LoadgenError, RelayWebSocket, dial, next, now};
 use attacker::FrameFuzzClient;
 
 /// The parameters of a run.

@@ -11,7 +11,7 @@
 //! Members are rate limited per minute, so messages are sent back to back in rounds, each with
 //! fresh processes. With `--rested`, each message follows one idle second, as is typical for an
 //! agent. Caches and the disk are then cold, but they stay warm for the baselines and the
-//! [`skeleton`].
+//! [`minimal_path`].
 //!
 //! With `--agents` it measures the throughput among the agents of one daemon instead; each sends `--messages`.
 
@@ -28,9 +28,9 @@ use messaging_core::domain::Domain;
 use messaging_core::jcs;
 use messaging_core::keys::{EncSecret, Identity};
 use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
-use messaging_loadgen::skeleton::{self, LatencyLowerBounds, MessagePathHop};
+use messaging_loadgen::baselines::{self, HardwareBaselines};
+use messaging_loadgen::minimal_path::{self, LatencyLowerBounds, MessagePathHop};
 use messaging_loadgen::steal::{CpuStealFraction, CpuTicks};
-use messaging_loadgen::yardsticks::{self, HardwareBaselines};
 use messaging_testkit::programs::{
     BlockingAdminClient, DaemonProcess, RelayProcess, TestRunError, WAIT_TIMEOUT, until,
 };
@@ -68,7 +68,7 @@ pub(crate) fn run(args: LatencyBenchArgs) -> Result<String, TestRunError> {
         return sealing::compare(messages.max(1), pause, &place);
     }
     let ticks = CpuTicks::now();
-    let before = yardsticks::measure(&place)?;
+    let before = baselines::measure(&place)?;
     let messages = messages.max(1);
     let mut times = MailLatencies::default();
     let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
@@ -77,13 +77,13 @@ pub(crate) fn run(args: LatencyBenchArgs) -> Result<String, TestRunError> {
         for (last, bounds) in
             [MessagePathHop::Record, MessagePathHop::Receive].into_iter().zip(&mut times.skeletons)
         {
-            bounds.push(skeleton::measure(
+            bounds.push(minimal_path::measure(
                 &[MessagePathHop::Send, MessagePathHop::Relay, last],
                 &place,
             )?);
         }
     }
-    let after = yardsticks::measure(&place)?;
+    let after = baselines::measure(&place)?;
     let yardsticks = before.between(&after);
     let floors = floors(&yardsticks, percentile(&times.call, 50))?;
     let report =

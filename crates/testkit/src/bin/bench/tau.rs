@@ -6,7 +6,7 @@
 
 use std::time::Instant;
 
-use messaging_loadgen::yardsticks;
+use messaging_loadgen::baselines;
 use messaging_runtime::process::resident_bytes_of;
 use messaging_tau::{Address, TauPlaintext};
 use messaging_testkit::programs::{TauPeer, TauSpineProcess, TestRunError};
@@ -18,7 +18,7 @@ const ENVELOPES: u32 = 960;
 
 pub(crate) fn run() -> Result<(), TestRunError> {
     let folder = tempfile::tempdir()?;
-    let yardsticks = yardsticks::measure(folder.path())?;
+    let yardsticks = baselines::measure(folder.path())?;
     println!(
         "V: {:.0} signature checks/s; a bare database: {:.0} commits/s",
         yardsticks.verify, yardsticks.commit

@@ -20,7 +20,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use super::super::bend::bend;
 use super::{FrameFuzzReport, FuzzedRealm, FuzzedRelay, WAIT_TIMEOUT};
 use crate::dice::SimRng;
-use crate::party::{LoadgenError, RelayWebSocket, dial};
+use crate::team_device::{LoadgenError, RelayWebSocket, dial};
 
 /// The number of frames that one connection sends as a member.
 const FRAMES_PER_CONNECTION: u64 = 200;

@@ -24,7 +24,7 @@ use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{FuzzedRealm, FuzzedRelay, MEMBERS, presence};
-use crate::party::{LoadgenError, dial, letter, next, now};
+use crate::team_device::{LoadgenError, dial, letter, next, now};
 
 pub(super) struct FuzzedDirectory {
     realm: Hash,
@@ -96,7 +96,7 @@ pub(super) async fn found(
 }
 
 async fn ask(
-    socket: &mut crate::party::RelayWebSocket,
+    socket: &mut crate::team_device::RelayWebSocket,
     frame: &Value,
 ) -> Result<DirReply, LoadgenError> {
     socket.send(Message::text(frame.to_string())).await?;

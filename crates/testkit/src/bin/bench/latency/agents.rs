@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use messaging_loadgen::yardsticks;
+use messaging_loadgen::baselines;
 use messaging_testkit::programs::{BlockingAdminClient, DaemonProcess, RelayProcess, TestRunError};
 use serde_json::json;
 
@@ -37,7 +37,7 @@ pub(crate) fn measure(
         ipc.call("events.subscribe", &json!({"key": key(n)}))??;
         connections.push(ipc);
     }
-    let before = yardsticks::measure(place)?;
+    let before = baselines::measure(place)?;
     let start = Instant::now();
     std::thread::scope(|scope| {
         let senders: Vec<_> = (connections.iter_mut().enumerate())
@@ -47,7 +47,7 @@ pub(crate) fn measure(
     })?;
     let total = u32::try_from(agents * messages)?;
     let rate = f64::from(total) / start.elapsed().as_secs_f64();
-    let yardsticks = before.between(&yardsticks::measure(place)?);
+    let yardsticks = before.between(&baselines::measure(place)?);
     let verify = yardsticks.verify;
     let commit = yardsticks.commit;
     Ok(if as_json {

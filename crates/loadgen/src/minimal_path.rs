@@ -20,7 +20,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_store::{SqlStore, StoreLayout, StorePageConfig, TurnLoop};
 use serde_json::json;
 
-use crate::yardsticks::{BaselineInsertMachine, QUEUE};
+use crate::baselines::{BaselineInsertMachine, QUEUE};
 
 /// One program's step on the message path.
 #[derive(Clone, Copy, Debug)]

@@ -10,8 +10,8 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::party::{LoadgenError, RelayWebSocket, next};
-use crate::sheet::MessageTimingTable;
+use crate::team_device::{LoadgenError, RelayWebSocket, next};
+use crate::timings::MessageTimingTable;
 
 /// The timeout for the next delivery while one is expected.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -85,8 +85,8 @@ fn named(text: &str) -> Option<(Ulid, MachineId)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::party::tests::only_pings;
-    use crate::party::{SimTeamDevice, mail};
+    use crate::team_device::tests::only_pings;
+    use crate::team_device::{SimTeamDevice, mail};
     use messaging_core::roster::{Roster, sign_genesis};
     use messaging_core::time::Ms;
     use messaging_runtime::entropy::SystemRandom;

@@ -12,11 +12,11 @@ use messaging_runtime::entropy::SystemRandom;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::party::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail_with};
 use crate::progress::LoadProgress;
+use crate::receive::take_all;
 use crate::send::{LoadSendPace, LoadSenderResult, RefusalCounts, SignedLoadFrame, send_all};
-use crate::sheet::{MessageTimingTable, MessageTimings};
-use crate::take::take_all;
+use crate::team_device::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail_with};
+use crate::timings::{MessageTimingTable, MessageTimings};
 
 /// The number of teams and devices. The senders and recipients are split among the teams.
 #[derive(Clone, Copy, Debug)]

@@ -48,8 +48,8 @@ mod secrets;
 // Needs `setsid`, `unshare`, and a copy of /bin/sh that keeps its new name.
 #[cfg(target_os = "linux")]
 mod shells;
-mod siege;
 mod statuses;
+mod stress;
 mod tasks;
 mod tau;
 mod tau_spine;

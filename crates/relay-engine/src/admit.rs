@@ -18,7 +18,7 @@ use crate::conns::ConnectionAuthState;
 use crate::deliver::DeliveryScheduler;
 use crate::engine::RelayEngine;
 use crate::events::RelayLogEvent;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::metrics;
 use crate::prepare::PreparedFrameKind;

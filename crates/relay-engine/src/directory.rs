@@ -4,35 +4,34 @@
 //! | module | what |
 //! |---|---|
 //! | `start` | the realm is fixed or found again, the map and the log are rebuilt, the witness is heard |
-//! | `jelly` | the account service's keys, and frames that wait for one |
+//! | `issuer_keys` | the account service's keys, and frames that wait for one |
 //! | `admission` | `dir.bind`, `dir.append`, `dir.keys` |
 //! | `epochs` | marked persons are committed: gathered, hashed elsewhere, stored, witnessed, served |
 //! | `reads` | tree heads, persons' heads and views at the epochs that are kept |
 //! | `persons` | logs as they are stored, verified when they are first met |
-//! | `asks` | what a device asks about persons: `profiles` finds them, `watches` tells of them, `audience` says who may see |
+//! | `person_requests` | what a device asks about persons: `profiles` finds them, `watches` tells of them, `audience` says who may see |
 //! | `mail`, `pacing`, `budgets` | how much one person may send another, and how often anything may be asked |
-//! | `wake`, `calls` | wake tickets: who may leave one, and which mail presents it |
+//! | `wake`, `wake_calls` | wake tickets: who may leave one, and which mail presents it |
 //! | `erase`, `feed` | a person who asks, or is deleted, is forgotten |
 //! | `access`, `listing` | suspensions and lapsed sign-ins, and the operator's list of people |
 
 mod access;
 mod admission;
-mod asked;
-mod asks;
 mod audience;
+mod background_job;
 mod budgets;
-mod calls;
 mod config;
 mod epochs;
 mod erase;
-mod errand;
 mod feed;
 mod frames;
-mod jelly;
+mod issuer_keys;
 mod listing;
 mod mail;
 mod pacing;
+mod person_requests;
 mod persons;
+mod prepared_request;
 mod profiles;
 mod reads;
 mod service_key;
@@ -40,14 +39,15 @@ mod start;
 #[cfg(test)]
 pub(crate) mod testing;
 mod wake;
+mod wake_calls;
 mod watches;
 
-pub use config::{DirectoryConfig, DirectoryStartError, ServiceKey};
-pub use epochs::{EpochPlan, PlannedEpoch};
-pub use errand::{
+pub use background_job::{
     AccountFeedRequest, AccountFeedResponse, BackgroundJobResult, HostWakeRequest,
     HostWakeResponse, RelayBackgroundJob,
 };
+pub use config::{DirectoryConfig, DirectoryStartError, ServiceKey};
+pub use epochs::{EpochPlan, PlannedEpoch};
 pub use start::{WITNESS_LINES, WellKnownDocuments, directory_records, witness_lines};
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -64,17 +64,17 @@ pub use listing::{ListedDevice, ListedPerson, people};
 pub use wake::{HostWakeReason, WakeOutcome};
 
 pub(crate) use access::SignInExpiry;
-pub(crate) use asked::{DirRequestBody, PreparedDirRequest};
 pub(crate) use budgets::{DirRateLimitKind, DirectoryRateLimits, RateLimitKey};
-pub(crate) use calls::HostWakeCalls;
 pub(crate) use epochs::EpochLogState;
 pub(crate) use feed::{AccountFeedPoller, AccountFeedUpdate};
-pub(crate) use jelly::IssuerKeyFetcher;
+pub(crate) use issuer_keys::IssuerKeyFetcher;
 pub(crate) use pacing::{
     MEMORY_MS, PacedEnvelope, PacedEnvelopeKind, PacingCharge, UnsolicitedMailLimiter,
 };
 pub(crate) use persons::VerifiedLogCache;
+pub(crate) use prepared_request::{DirRequestBody, PreparedDirRequest};
 pub(crate) use wake::WakeTriggerEnvelope;
+pub(crate) use wake_calls::HostWakeCalls;
 pub(crate) use watches::WatchListRegistry;
 
 use crate::health::NotReadyReason;

@@ -22,7 +22,7 @@ use crate::conns::{ConnectionAuthState, ConnectionTable};
 use crate::deliver::FrameCache;
 use crate::directory::{BackgroundJobResult, KeyDirectoryState};
 use crate::events::{InternalErrorSite, RelayLogEvent};
-use crate::halt::{FrameHandlingError, FrameRefusal, refuse, unasked};
+use crate::frame_error::{FrameHandlingError, FrameRefusal, refuse, unasked};
 use crate::health::{NotReadyReason, RelayStoreHealth};
 use crate::input::{ConnId, RelayEffect, RelayInput};
 use crate::limits::RelayRateLimits;

@@ -15,7 +15,7 @@ use messaging_core::time::{Mono, Now};
 
 use crate::config::RelayLimits;
 use crate::engine::RelayEngine;
-use crate::halt::FrameRefusal;
+use crate::frame_error::FrameRefusal;
 use crate::store::RealmDeviceId;
 
 /// Every budget that is not full.

@@ -6,7 +6,7 @@ use messaging_core::limits::PRESENCE_BYTES;
 use messaging_store::InputContext;
 
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::prepare::{PreparedEnvelope, RelayVisiblePayload};
 use crate::route::EnvelopeChecks;
 use crate::staged::StagedChange;

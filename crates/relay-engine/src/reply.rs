@@ -10,7 +10,7 @@ use messaging_wire::{CloseCode, text};
 
 use crate::engine::RelayEngine;
 use crate::events::RelayLogEvent;
-use crate::halt::FrameRefusal;
+use crate::frame_error::FrameRefusal;
 use crate::input::{ConnId, RelayEffect};
 use crate::metrics;
 use crate::staged::StagedChange;

@@ -13,7 +13,7 @@ use messaging_wire::{refusals, text};
 use crate::deliver::FirstDelivery;
 use crate::engine::RelayEngine;
 use crate::events::RelayLogEvent;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::metrics::RelayEngineCounters;
 use crate::prepare::{EnvelopeEndpoint, PreparedEnvelope};

@@ -8,7 +8,7 @@ use messaging_wire::RecvAck;
 
 use super::schedule::AckMatch;
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, FrameRefusal};
+use crate::frame_error::{FrameHandlingError, FrameRefusal};
 use crate::input::{ConnId, RelayInput};
 use crate::prepare::PreparedFrameKind;
 use crate::staged::StagedChange;

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::KeyDirectoryState;
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::staged::StagedChange;
 use crate::store::blocks::{self, SuspensionSubject};

@@ -14,7 +14,7 @@ use messaging_wire::directory::text;
 
 use super::{DirRateLimitKind, KeyDirectoryState, RateLimitKey, UnreportedRemoval, profiles};
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::staged::StagedChange;
 use crate::store::{RealmDeviceId, blocks, devices, logs, presence, statements, wakes};

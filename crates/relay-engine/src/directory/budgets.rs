@@ -13,7 +13,7 @@ use messaging_core::bucket::TokenBucket;
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::time::Mono;
 
-use crate::halt::FrameRefusal;
+use crate::frame_error::FrameRefusal;
 
 /// A kind of rate-limited request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,13 +11,13 @@ use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::directory::text;
 
 use super::admission::AuthenticatedDevice;
+use super::background_job::{AccountFeedRequest, AccountFeedResponse, RelayBackgroundJob};
 use super::budgets::DirRateLimitKind;
-use super::errand::{AccountFeedRequest, AccountFeedResponse, RelayBackgroundJob};
 use super::feed::FeedPollOutcome;
 use super::service_key;
 use crate::engine::RelayEngine;
 use crate::events::{InternalErrorSite, RelayLogEvent};
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::metrics;
 use crate::staged::StagedChange;

@@ -17,7 +17,7 @@ use messaging_core::limits::{DELETION_POLL_MS, DORMANT_DAYS};
 use messaging_core::time::{Mono, Ms, Now};
 use serde_json::Value;
 
-use super::errand::AccountFeedResponse;
+use super::background_job::AccountFeedResponse;
 use crate::store::blocks::SuspensionSubject;
 use crate::store::feed::FeedCursor;
 

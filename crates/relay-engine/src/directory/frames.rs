@@ -10,7 +10,7 @@ use messaging_wire::directory::DirAsk;
 use super::admission::AuthenticatedDevice;
 use super::{DirRateLimitKind, DirRequestBody, PreparedDirRequest};
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::store::{RealmDeviceId, devices};
 

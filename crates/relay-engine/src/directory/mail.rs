@@ -10,7 +10,7 @@ use messaging_store::{InputContext, PendingEffects};
 use super::pacing::PacingPermit;
 use super::{PacedEnvelope, PacedEnvelopeKind, WakeTriggerEnvelope};
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::RelayEffect;
 use crate::prepare::{PreparedEnvelope, SealedMailMetadata};
 use crate::staged::StagedChange;

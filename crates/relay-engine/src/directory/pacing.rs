@@ -21,7 +21,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use messaging_wire::refusals;
 
-use crate::halt::{FrameHandlingError, FrameRefusal};
+use crate::frame_error::{FrameHandlingError, FrameRefusal};
 use crate::store::pairs::{self, CorrespondenceRow};
 use crate::store::persons;
 

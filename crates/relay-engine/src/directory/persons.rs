@@ -18,7 +18,7 @@ use messaging_store::{PendingEffects, StoreReader};
 
 use super::{DirRateLimitKind, KeyDirectoryState};
 use crate::events::RelayLogEvent;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::RelayEffect;
 use crate::store::logs;
 

@@ -18,7 +18,7 @@ use messaging_wire::directory::{HeadsAsk, Lookup, SthAsk};
 
 use super::KeyDirectoryState;
 use super::epochs::ServedTreeHead;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::RelayEffect;
 use crate::store::{devices, epochs, logs, statements};
 

@@ -16,7 +16,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreTx};
 use serde_json::Value;
 
-use super::errand::{HostWakeRequest, HostWakeResponse};
+use super::background_job::{HostWakeRequest, HostWakeResponse};
 use crate::store::wakes::{self, WakeListEntry, WakeTicketRow};
 
 /// A ticket as submitted by a device.

@@ -14,7 +14,7 @@ use messaging_wire::{CloseCode, refusals, text};
 use serde_json::Value;
 
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::prepare::SubmittedRosterEntry;
 use crate::staged::{AppendedRosterEntry, StagedChange};

@@ -9,7 +9,7 @@ use messaging_store::{InputContext, PendingEffects};
 use messaging_wire::{Join, text};
 
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::store::RealmDeviceId;
 

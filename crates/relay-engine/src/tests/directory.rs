@@ -2,15 +2,15 @@
 //! answer errands at once, and every proof is verified as a client would.
 
 mod access;
+mod account_deletion;
 mod admission;
+mod bursts;
 mod epochs;
 mod failing;
-mod forgetting;
 mod pacing;
 mod people;
 mod reads;
 mod starting;
-mod storms;
 mod waking;
 
 use std::collections::VecDeque;

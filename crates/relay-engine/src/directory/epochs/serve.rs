@@ -18,7 +18,7 @@ use super::{EpochBuildStage, EpochLogState, RETRY};
 use crate::directory::{KeyDirectoryState, RelayBackgroundJob, UnreportedRemoval, profiles};
 use crate::engine::RelayEngine;
 use crate::events::{InternalErrorSite, RelayLogEvent};
-use crate::halt::{FrameHandlingError, unasked};
+use crate::frame_error::{FrameHandlingError, unasked};
 use crate::input::RelayEffect;
 use crate::staged::StagedChange;
 use crate::store::{RealmDeviceId, devices, logs, persons, presence, statements, wakes};

@@ -16,7 +16,7 @@ use super::budgets::DirRateLimitKind;
 use super::wake::{self, SubmittedWakeTicket};
 use super::{KeyDirectoryState, profiles};
 use crate::engine::RelayEngine;
-use crate::halt::{FrameHandlingError, refuse};
+use crate::frame_error::{FrameHandlingError, refuse};
 use crate::input::{ConnId, RelayEffect};
 use crate::prepare::PreparedEnvelope;
 use crate::store::{devices, persons, wakes};

@@ -7,7 +7,7 @@ use messaging_core::ids::MachineId;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_store::{InputContext, PendingEffects, StoreError, StoreReader};
 
-use super::errand::{HostWakeResponse, RelayBackgroundJob};
+use super::background_job::{HostWakeResponse, RelayBackgroundJob};
 use super::wake::{self, HostWakeAction, HostWakeReason, WakeOutcome, WakeTriggerEnvelope};
 use crate::engine::RelayEngine;
 use crate::events::{InternalErrorSite, RelayLogEvent};

@@ -14,7 +14,7 @@ use messaging_daemon_engine::SupervisedService;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_runtime::log::JsonLogger;
-use messaging_runtime::{follow, program};
+use messaging_runtime::{exit_with_parent, program};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, ChildStdin, Command};
@@ -212,7 +212,7 @@ fn start(server: &ChildServerKind, arguments: &[OsString], home: &Path) -> std::
             command.env_remove(variable);
         }
     }
-    command.args(arguments).env(follow::VARIABLE, std::process::id().to_string());
+    command.args(arguments).env(exit_with_parent::VARIABLE, std::process::id().to_string());
     let is_page = matches!(server, ChildServerKind::Service(SupervisedService::Page));
     command.stdin(if is_page { Stdio::piped() } else { Stdio::null() });
     command.stdout(Stdio::null()).stderr(errors).kill_on_drop(true).spawn()

@@ -3,7 +3,7 @@
 //! Spec: §11 "Workers"
 
 use messaging_daemon_engine::ProcessId;
-use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::group::ProcessGroup;
 
 /// Whether the keeper and all processes of its command are gone. Processes that this call kills

@@ -9,7 +9,7 @@ use messaging_ipc::latest::{ListAgents, call};
 use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
-use messaging_runtime::follow;
+use messaging_runtime::exit_with_parent;
 use messaging_worker::offer::{self, OfferRequester, OffersFile, OffersFileError};
 use serde_json::{Value, json};
 
@@ -76,7 +76,7 @@ impl From<OffersFileError> for CliError {
 }
 
 async fn serve(context: &CliContext) -> Result<CliOutput, CliError> {
-    if !follow::parent_if_asked() {
+    if !exit_with_parent::parent_if_asked() {
         return Err(CliError::usage(
             "only the daemon runs this command",
             "run `messaging offer add`.",

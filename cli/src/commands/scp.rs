@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use messaging_core::peer_text::one_line;
-use messaging_runtime::follow;
+use messaging_runtime::exit_with_parent;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_scp::{ScpProtocolRevision, ScpServerOptions, ScpStartError};
 use serde_json::{Value, json};
@@ -65,7 +65,7 @@ pub(crate) struct ScpServeArgs {
 impl ScpServeArgs {
     pub(crate) fn run(&self, context: &CliContext) -> Result<ExitCode, CliError> {
         let home = context.home()?;
-        let is_child = follow::parent_if_asked();
+        let is_child = exit_with_parent::parent_if_asked();
         let log = is_child
             .then(|| JsonLogger::file(LogSeverity::Info, &home.join("logs/scp.log")).ok())
             .flatten()

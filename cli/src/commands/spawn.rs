@@ -15,7 +15,7 @@ use messaging_harness::table::Harness;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
-use messaging_runtime::family::ProcessAncestry;
+use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::files;
 use messaging_worker::{WorkerError, WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 use serde_json::json;

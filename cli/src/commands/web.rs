@@ -14,7 +14,7 @@ use messaging_daemon_engine::config::DaemonConfig;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::OneBrowser;
-use messaging_runtime::follow;
+use messaging_runtime::exit_with_parent;
 use messaging_web::{WebListenAddress, WebServerOptions, WebSettings};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -336,7 +336,7 @@ async fn list(context: &CliContext, home: &Path) -> Result<CliOutput, CliError> 
 }
 
 async fn serve(context: &CliContext, home: PathBuf) -> Result<CliOutput, CliError> {
-    if !follow::parent_if_asked() {
+    if !exit_with_parent::parent_if_asked() {
         return Err(CliError::usage(
             "only the daemon runs this command",
             "run `messaging web start`.",

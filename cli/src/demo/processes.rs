@@ -207,7 +207,7 @@ fn command(name: &str) -> Result<Command, CliError> {
             command.env_remove(&variable);
         }
     }
-    command.env(messaging_runtime::follow::VARIABLE, std::process::id().to_string());
+    command.env(messaging_runtime::exit_with_parent::VARIABLE, std::process::id().to_string());
     Ok(command)
 }
 

@@ -12,7 +12,7 @@ use messaging_client::{Place, Socket};
 use messaging_ipc::call::CallerCheck;
 use messaging_ipc::params::session::{CheckCaller, ProcessRef};
 use messaging_ipc::scalars::List;
-use messaging_runtime::family::{self, ProcessAncestry, ProcessIdentity};
+use messaging_runtime::ancestry::{self, ProcessAncestry, ProcessIdentity};
 
 use crate::folder;
 use crate::session_file::{self, SessionFileRecord, worker};
@@ -201,7 +201,7 @@ pub fn forget_hosts() {
 fn hosts() -> Option<(PathBuf, String)> {
     let user = std::env::var_os(if cfg!(windows) { "USERPROFILE" } else { "HOME" })?;
     let folder = PathBuf::from(user).join(".local/state/messaging/hosts");
-    Some((folder, session_file::short_hash(family::world()?)?))
+    Some((folder, session_file::short_hash(ancestry::world()?)?))
         .filter(|(folder, _)| folder.is_absolute())
 }
 

@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-use messaging_runtime::family::{self, ProcessIdentity};
+use messaging_runtime::ancestry::{self, ProcessIdentity};
 use serde::Deserialize;
 
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
@@ -73,7 +73,7 @@ pub(crate) fn is_headless(transcript: &Path) -> bool {
 /// a conversation until a minute after its window has left it.
 pub(crate) fn windows(host: ProcessIdentity, cwd: &Path) -> usize {
     // Without the shared background server, the `host` process is itself the only window.
-    if host.reads_terminal() { 1 } else { family::windows("codex", cwd) }
+    if host.reads_terminal() { 1 } else { ancestry::windows("codex", cwd) }
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ use messaging_core::{b64, jcs};
 use messaging_ipc::params::session::{HostLocation, Register};
 use messaging_ipc::scalars::{List, Secret, SessionKey, Str};
 use messaging_ipc::shapes::{SessionState, SessionTier};
-use messaging_runtime::family::{self, ProcessAncestry, ProcessIdentity};
+use messaging_runtime::ancestry::{self, ProcessAncestry, ProcessIdentity};
 use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -423,7 +423,7 @@ fn scope(place: &Place) -> Option<String> {
     let run = std::path::absolute(place.folder()).ok()?;
     // Resolved from the parent, because the folder itself may not exist yet.
     let real = || Some(messaging_runtime::files::real(run.parent()?).ok()?.join(run.file_name()?));
-    short_hash(format!("{} {}", family::world()?, real().as_ref().unwrap_or(&run).display()))
+    short_hash(format!("{} {}", ancestry::world()?, real().as_ref().unwrap_or(&run).display()))
 }
 
 /// Returns a short hash that can be used in a file name.

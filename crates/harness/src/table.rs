@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
-use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::ancestry::ProcessIdentity;
 use serde_json::{Value, json};
 
 use crate::input::HookEvent;

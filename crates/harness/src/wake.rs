@@ -14,7 +14,7 @@ use messaging_core::ids::PersonId;
 use messaging_ipc::call::{NewsDismiss, NewsWait};
 use messaging_ipc::params::news::{Dismiss, WaitForNews};
 use messaging_ipc::results::news::Waited;
-use messaging_runtime::family::ProcessAncestry;
+use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::files::is_gone;
 use serde_json::json;
 

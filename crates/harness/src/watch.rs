@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
-use messaging_runtime::family::{self, ProcessIdentity};
+use messaging_runtime::ancestry::{self, ProcessIdentity};
 
 use crate::codex;
 use crate::hook::direct;
@@ -122,7 +122,7 @@ fn windows(
     for tick in 0.. {
         let is_due = has_window.is_some() || tick < EAGER_TICKS || tick % EAGER_TICKS == 0;
         if is_due && !windows.iter().any(ProcessIdentity::lives) {
-            windows = family::window_processes(harness.row().command, cwd);
+            windows = ancestry::window_processes(harness.row().command, cwd);
         }
         if !windows.is_empty() && has_window.replace(true) == Some(false) {
             is_open(true);

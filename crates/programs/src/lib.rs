@@ -15,7 +15,7 @@ use std::process::ExitCode;
 
 use messaging_cli::SiblingProgramsFn;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
-use messaging_runtime::{fatal, follow, program};
+use messaging_runtime::{exit_with_parent, fatal, program};
 
 /// One of the programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,11 +63,11 @@ fn dispatch(built_as: MultiCallProgram, args: Vec<OsString>) -> ExitCode {
             messaging_cli::main(args, SIBLINGS)
         }
         MultiCallProgram::Daemon => {
-            follow::parent_if_asked();
+            exit_with_parent::parent_if_asked();
             messaging_daemon::run_as_program(args)
         }
         MultiCallProgram::Relay => {
-            follow::parent_if_asked();
+            exit_with_parent::parent_if_asked();
             messaging_relay::main(args)
         }
         MultiCallProgram::Mcp => messaging_mcp::main(args),

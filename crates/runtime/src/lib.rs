@@ -7,18 +7,18 @@
 //! Only the I/O layers around the engines use this crate. Engines get time and randomness from
 //! their caller.
 //!
-//! It is also the one interface to the operating system: [`access`], [`files`], [`lock`], [`local`], [`process`], [`family`],
-//! [`program`], [`group`], [`command`], [`follow`], [`stop`] and [`terminal`] have the same items on Linux, macOS and Windows.
+//! It is also the one interface to the operating system: [`access`], [`files`], [`lock`], [`local`], [`process`], [`ancestry`],
+//! [`program`], [`group`], [`command`], [`exit_with_parent`], [`stop`] and [`terminal`] have the same items on Linux, macOS and Windows.
 #![forbid(unsafe_code)]
 
 pub mod access;
+pub mod ancestry;
 pub mod clock;
 pub mod command;
 pub mod entropy;
-pub mod family;
+pub mod exit_with_parent;
 pub mod fatal;
 pub mod files;
-pub mod follow;
 pub mod group;
 pub mod hosting;
 pub mod local;

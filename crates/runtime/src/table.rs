@@ -14,7 +14,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::family::ProcessIdentity;
+use crate::ancestry::ProcessIdentity;
 
 /// The process table of the running system.
 pub(crate) struct SystemProcessTable;

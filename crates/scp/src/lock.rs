@@ -5,8 +5,8 @@ use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::Path;
 
 use messaging_core::time::Ms;
+use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::clock::wall;
-use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::lock::FileLockGuard;
 
 /// The tolerance when comparing a process's start time with the time in a lock file, in ms. The

@@ -2,7 +2,7 @@
 
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file;
-use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
+use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult};

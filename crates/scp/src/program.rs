@@ -8,7 +8,7 @@ use std::rc::Rc;
 use messaging_client::Place;
 use messaging_core::code::Code;
 use messaging_ipc::params::session::Register;
-use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{access, fatal, files, local};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::ancestry::ProcessIdentity;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

@@ -43,7 +43,7 @@ use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
 use messaging_ipc::shapes::{A2aObject, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::group::{self, KEEPER};
-use messaging_runtime::{files, follow, program};
+use messaging_runtime::{exit_with_parent, files, program};
 pub use messaging_worktree::git::set_git_path;
 pub use messaging_worktree::{
     MergeError, MergeOptions, MergeOutcome, MergePlan, PlannedWorktree, WorkDiff,
@@ -330,7 +330,7 @@ fn start_keeper(plan: &WorkerLaunchPlan) -> std::io::Result<String> {
     // A nested worker has its own keeper, so it is not in its parent's process group.
     command
         .env_remove(group::VARIABLE)
-        .env_remove(follow::VARIABLE)
+        .env_remove(exit_with_parent::VARIABLE)
         .env_remove(session_file::worker::NO_ASK);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
 

@@ -15,7 +15,7 @@ use messaging_core::output;
 use messaging_harness::folder;
 use messaging_ipc::params::worker::Finish;
 use messaging_ipc::shapes::{Observed, Worker, WorkerResult, WorkerState};
-use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 

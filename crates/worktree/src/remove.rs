@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use messaging_core::peer_text::one_line;
 use messaging_runtime::program::quoted;
-use messaging_runtime::{family, files};
+use messaging_runtime::{ancestry, files};
 
 use crate::arrival::BranchTips;
 use crate::checkout::{GitCheckout, read_text};
@@ -100,7 +100,7 @@ impl Worktree {
 
     /// Refuses a worktree that a program or a hook needs. `force` overrides all but an open window.
     fn check_unused(&self, force: bool) -> io::Result<()> {
-        let users = family::working_in(&self.path);
+        let users = ancestry::working_in(&self.path);
         if let Some(user) = users.iter().find(|user| user.is_window || !force) {
             return Err(io::Error::other(format!(
                 "{} (process {}) is open in it; close that first",

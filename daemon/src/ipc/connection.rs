@@ -14,7 +14,7 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::reply::{error_line, result_line};
 use messaging_ipc::request::Request;
 use messaging_ipc::shapes::DaemonHealth;
-use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
+use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::local::{self, LocalStream, ReadHalf};
 use serde_json::{Map, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

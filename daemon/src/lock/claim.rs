@@ -9,7 +9,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use messaging_core::peer_text::one_line;
-use messaging_runtime::family::{self, ProcessIdentity};
+use messaging_runtime::ancestry::{self, ProcessIdentity};
 use messaging_runtime::{files, process};
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +35,7 @@ impl HomeClaimFile {
         let path = home.join("run/messagingd.owner");
         let me = HomeClaimOwner {
             host: process::host_name(),
-            world: family::world().unwrap_or_default(),
+            world: ancestry::world().unwrap_or_default(),
             process: ProcessIdentity::own(),
             shared: files::shared_kind(home).is_some(),
         };

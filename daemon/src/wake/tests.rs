@@ -338,7 +338,8 @@ async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
     assert!(began.elapsed() < super::LIMIT, "the test waited for the clock");
     let pid: u32 = script.wrote("child").trim().parse().unwrap();
     let gone = |pid| {
-        messaging_runtime::family::ProcessAncestry::of(pid).is_none_or(|family| !family.me.lives())
+        messaging_runtime::ancestry::ProcessAncestry::of(pid)
+            .is_none_or(|family| !family.me.lives())
     };
     if !gone(pid) {
         messaging_runtime::process::wait_for_exit(pid, super::LIMIT);

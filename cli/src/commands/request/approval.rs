@@ -7,7 +7,7 @@ use messaging_ipc::latest::{Approval, call};
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Str;
-use messaging_runtime::family::ProcessAncestry;
+use messaging_runtime::ancestry::ProcessAncestry;
 use serde_json::json;
 
 use super::answer::RequestAnswerOptions;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use messaging_egress::IpRange;
-use messaging_runtime::follow;
+use messaging_runtime::exit_with_parent;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_tau_hub::{TauHubError, TauHubOptions};
 use messaging_tau_spine::SpineServerFlags;
@@ -36,7 +36,7 @@ pub(crate) struct TauSpineArgs {
 
 impl TauSpineArgs {
     pub(super) fn run(&self) -> ExitCode {
-        follow::parent_if_asked();
+        exit_with_parent::parent_if_asked();
         messaging_tau_spine::main(&SpineServerFlags {
             listen: self.listen,
             db: self.db.clone(),
@@ -48,7 +48,7 @@ impl TauSpineArgs {
 
 pub(super) fn hub(context: &CliContext) -> Result<ExitCode, CliError> {
     let home = context.home()?;
-    let is_child = follow::parent_if_asked();
+    let is_child = exit_with_parent::parent_if_asked();
     let file = is_child
         .then(|| JsonLogger::file(LogSeverity::Info, &home.join("logs/tau.log")).ok())
         .flatten();

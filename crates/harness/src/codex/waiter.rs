@@ -9,7 +9,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use messaging_client::Place;
-use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::program;
 
 use super::app_server::{CodexAppServerClient, CodexThread};

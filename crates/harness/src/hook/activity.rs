@@ -20,7 +20,7 @@ use messaging_ipc::params::activity::{
 use messaging_ipc::results::activity::Decision;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::TmuxPane;
-use messaging_runtime::{clock, family, files};
+use messaging_runtime::{ancestry, clock, files};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -185,8 +185,10 @@ impl HookHandler<'_> {
         let variables = match self.harness.row().hooks.shares_server && !host.reads_terminal() {
             false => host.variables(),
             true => {
-                match family::window_processes(self.harness.row().command, self.event.cwd.as_ref()?)
-                    [..]
+                match ancestry::window_processes(
+                    self.harness.row().command,
+                    self.event.cwd.as_ref()?,
+                )[..]
                 {
                     [window] => window.variables(),
                     _ => return None,

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
 use messaging_core::ids::{ChannelName, SessionName};
-use messaging_runtime::family::{ProcessAncestry, ProcessIdentity};
+use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 
 use super::{
     LoadedSessionFile, SessionFileRecord, folder, names, nearest, path_of, read, remove, scope,

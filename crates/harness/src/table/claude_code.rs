@@ -9,8 +9,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use messaging_core::{b64, random};
 use messaging_ipc::latest::Question;
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::family::ProcessIdentity;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ mod events;
 use std::path::PathBuf;
 
 use messaging_ipc::scalars::Str;
-use messaging_runtime::family::ProcessIdentity;
+use messaging_runtime::ancestry::ProcessIdentity;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::Path;
 
-use messaging_runtime::family::ProcessAncestry;
+use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::process::is_zombie;
 use serde_json::{Value, json};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messaging_core::random;
 use messaging_core::testing::SeededRandom;
-use messaging_runtime::family::ProcessAncestry;
+use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::process::is_zombie;
 use messaging_testkit::programs::{CommandOutput, command_lines};
 use rustix::process::{Pid, Signal, kill_process};

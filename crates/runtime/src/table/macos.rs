@@ -16,7 +16,7 @@ use rustix::process::{Pid, getpgid, getsid};
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 
 use super::{ProcessTable, ProcessTableEntry, ProcessUsageSource, SystemProcessTable, details};
-use crate::family::ProcessIdentity;
+use crate::ancestry::ProcessIdentity;
 
 impl ProcessTable for SystemProcessTable {
     /// Start times are wall-clock times, so a process is unique across boots.

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::{ProcessTable, ProcessTableEntry, ProcessUsageSource, SystemProcessTable};
-use crate::family::ProcessIdentity;
+use crate::ancestry::ProcessIdentity;
 
 impl ProcessTable for SystemProcessTable {
     /// Combines the boot id and the pid namespace, because start times count from boot and each

@@ -9,7 +9,7 @@ use messaging_win32::process::ProcessHandle as Open;
 use sysinfo::{ProcessRefreshKind, ProcessesToUpdate};
 
 use super::{ProcessTable, ProcessTableEntry, ProcessUsageSource, SystemProcessTable, details};
-use crate::family::ProcessIdentity;
+use crate::ancestry::ProcessIdentity;
 
 /// 1970, in units of 100 ns since 1601.
 const UNIX_EPOCH: u64 = 116_444_736_000_000_000;

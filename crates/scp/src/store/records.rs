@@ -5,8 +5,8 @@ use messaging_core::time::Ms;
 use messaging_harness::session_file::fresh_key;
 use messaging_ipc::scalars::{SessionKey, True};
 use messaging_ipc::shapes::WorkerScope;
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::family::ProcessIdentity;
 use serde::{Deserialize, Serialize};
 
 use crate::address::{self, MAILBOX};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use messaging_runtime::family::ProcessAncestry;
+use messaging_runtime::ancestry::ProcessAncestry;
 use serde_json::json;
 
 use super::alone;

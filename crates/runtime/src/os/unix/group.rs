@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{self, Pid, Signal, WaitOptions};
 
-use crate::family::ProcessIdentity;
+use crate::ancestry::ProcessIdentity;
 use crate::group::{VARIABLE, members};
 use crate::table::{ProcessTable as _, ProcessTableEntry, SystemProcessTable};
 
@@ -265,7 +265,7 @@ mod tests {
     use std::process::Stdio;
 
     use super::*;
-    use crate::family::ProcessAncestry;
+    use crate::ancestry::ProcessAncestry;
 
     #[test]
     fn a_group_is_found_among_all_processes_until_its_members_have_ended() {

@@ -7,7 +7,7 @@ use std::process::{Child, Command, ExitStatus};
 
 use messaging_win32::process::JobObjectHandle;
 
-use crate::family::ProcessIdentity;
+use crate::ancestry::ProcessIdentity;
 use crate::group::members;
 use crate::table::ProcessTableEntry;
 

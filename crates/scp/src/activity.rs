@@ -5,8 +5,8 @@ use messaging_core::output;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
+use crate::discovery::{self, ScpWatchEvent};
 use crate::error::ScpResult;
-use crate::fleet::{self, ScpWatchEvent};
 use crate::hello::ScpConnectionMode;
 use crate::limits::{ACTIVITY_KEEP, SUMMARY_CHARS};
 use crate::link;
@@ -69,7 +69,7 @@ pub(crate) async fn event(
     }
 
     let ScpActivity { id, endpoint, kind, tool, summary, agent, .. } = &row;
-    fleet::notify(
+    discovery::notify(
         broker,
         me,
         &ScpWatchEvent::Activity { id: *id, endpoint, kind: *kind, tool, summary, agent },

@@ -1,7 +1,7 @@
 //! Handles claims, which are a client's requests to act as an endpoint. Finds the endpoint that the
 //! client asks for, or decides where in the tree a new one belongs.
 
-mod place;
+mod assign;
 mod subagent;
 
 use std::rc::Rc;
@@ -17,7 +17,7 @@ use crate::limits::HOOK_ENDED_GRACE_S;
 use crate::origin::{self, ScpClientProcess};
 use crate::params::{self, ScpLabels, ScpUnsupportedParam};
 use crate::protocol::hash;
-use crate::rules::{self, ScpScopeCap, ScpScopePreset, ScpSelectorList, standing};
+use crate::rules::{self, ScpScopeCap, ScpScopePreset, ScpSelectorList, persistent_selectors};
 use crate::store::{ScpEndpoint, ScpEndpointGrant};
 use crate::{grants, groups, link};
 
@@ -254,8 +254,8 @@ async fn create(
         rules::check_exist(broker, &allowed).await?;
     }
     let wanted =
-        place::ScpClaimOptions { grant: grant.as_ref(), groups: &asked, is_exact: claim.exact };
-    let id = place::place(broker, origin, wish, &wanted).await?;
+        assign::ScpClaimOptions { grant: grant.as_ref(), groups: &asked, is_exact: claim.exact };
+    let id = assign::place(broker, origin, wish, &wanted).await?;
     let row = link::register(broker, &id).await?;
     groups::join(broker, &row, &row.id, &asked).await?;
     if let Some(grant) = &grant {
@@ -263,9 +263,9 @@ async fn create(
     }
 
     let by = grant.as_ref().map_or(&id, |grant| &grant.issuer);
-    standing::give(broker, &id, by, allowed)?;
-    standing::prune(broker).await?;
-    standing::fill(broker, &row.handle).await?;
+    persistent_selectors::give(broker, &id, by, allowed)?;
+    persistent_selectors::prune(broker).await?;
+    persistent_selectors::fill(broker, &row.handle).await?;
     Ok(ScpClaimedEndpoint { id, is_foreign: false })
 }
 

@@ -11,8 +11,8 @@ use tokio::task::spawn_local;
 use tokio::time::{Duration, sleep, timeout};
 
 use crate::broker::ScpBroker;
+use crate::discovery::{ScpWatchEvent, ScpWatchNotification};
 use crate::error::{ScpError, ScpErrorKind};
-use crate::fleet::{ScpWatchEvent, ScpWatchNotification};
 use crate::frame::{self, ScpRequest};
 use crate::hello::{ScpConnectionMode, ScpEndpointBinding};
 use crate::{link, methods};

@@ -13,12 +13,12 @@ use messaging_runtime::clock::wall;
 
 use crate::address::{MAILBOX, ScpAddress};
 use crate::broker::ScpBroker;
+use crate::discovery::{self, ScpWatchEvent};
 use crate::envelope::{
     PLAIN_TEXT, ScpAttachment, ScpDataClass, ScpEnvelope, ScpMessageBody, ScpMessageKind,
     ScpMessageMetadata, ScpSender, ScpSenderClaims,
 };
 use crate::error::{ScpResult, if_found};
-use crate::fleet::{self, ScpWatchEvent};
 use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
 use crate::protocol::{ScpTimestamp, derived_id, is_message_id, new_id};
 use crate::store::{self, SYSTEM, ScpDelivery, ScpEndpoint, ScpSentCopy};
@@ -236,7 +236,7 @@ pub(crate) fn announce(broker: &ScpBroker, ScpDelivery { head, endpoint, .. }: &
             to: [&head.to],
             hop: head.hop,
         };
-        fleet::notify(broker, &recipient, &event);
+        discovery::notify(broker, &recipient, &event);
     }
 }
 

@@ -15,7 +15,7 @@ use crate::limits::WEEK_S;
 use crate::methods::ScpCallContext;
 use crate::params::{self, ScpLabels, ScpUnsupportedParam};
 use crate::protocol::{hash, secret};
-use crate::rules::{ScpScopePreset, ScpSelectorList, standing};
+use crate::rules::{ScpScopePreset, ScpSelectorList, persistent_selectors};
 use crate::store::{self, ScpEndpoint, ScpEndpointGrant};
 use crate::titles::{self, TITLE_CHARS};
 use crate::{groups, origin, peek};
@@ -186,5 +186,5 @@ pub(crate) async fn redeem(
         }
     }
     groups::join(broker, row, &grant.issuer, &grant.groups).await?;
-    standing::give_groups(broker, row, &grant.issuer, &grant.groups)
+    persistent_selectors::give_groups(broker, row, &grant.issuer, &grant.groups)
 }

@@ -16,7 +16,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::hello::ScpConnectionMode;
 use crate::methods::ScpCallContext;
 use crate::params::ScpUnsupportedParam;
-use crate::rules::standing;
+use crate::rules::persistent_selectors;
 use crate::store::{self, HUMAN, ScpEndpoint, ScpGroupRecord};
 
 const MAX_GROUPS: usize = 1_000;
@@ -332,7 +332,7 @@ pub(crate) async fn group(
                     .await?;
             }
             broker.db.write(|tx| store::delete_group(tx, &name))?;
-            standing::forget_group(broker, &name).await?;
+            persistent_selectors::forget_group(broker, &name).await?;
             Ok(ScpGroupResult::Dropped { name, dropped: true })
         }
         ScpGroupAction::Add | ScpGroupAction::Remove => {
@@ -352,7 +352,7 @@ pub(crate) async fn group(
                 add(call, &name, &agent).await?;
             } else {
                 change(broker, me, GroupAction::Remove, &name, vec![agent]).await?;
-                standing::prune(broker).await?;
+                persistent_selectors::prune(broker).await?;
             }
             Ok(ScpGroupResult::Membership { name, endpoint, member })
         }
@@ -369,7 +369,7 @@ async fn add(
     if *mode != ScpConnectionMode::Lineage
         && let Some(row) = broker.named(agent)
     {
-        standing::give_groups(broker, &row, &me.id, std::slice::from_ref(name))?;
+        persistent_selectors::give_groups(broker, &row, &me.id, std::slice::from_ref(name))?;
     }
-    standing::fill(broker, agent).await
+    persistent_selectors::fill(broker, agent).await
 }

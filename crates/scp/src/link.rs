@@ -25,9 +25,9 @@ use crate::address::{MAILBOX, ScpLocalDevice};
 use crate::broker::{ScpBroker, ScpDaemonLink, ScpPresence};
 use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::MONTH_S;
-use crate::rules::standing;
+use crate::rules::persistent_selectors;
 use crate::store::{HUMAN, ScpEndpoint};
-use crate::{ask, delivery, fleet, workers};
+use crate::{ask, delivery, discovery, workers};
 
 /// The most endpoints that are present at once. The rest of the daemon's 200 sessions stay free for native agents.
 const MAX_PRESENT: usize = 150;
@@ -229,10 +229,10 @@ pub(crate) async fn settle(broker: &ScpBroker, id: &str) -> ScpResult<()> {
     let row = broker.endpoint(id)?;
     let presence = broker.presence(&row);
     if broker.live(id, |live| live.told.replace(presence)) != Some(presence) {
-        fleet::notify(
+        discovery::notify(
             broker,
             &row,
-            &fleet::ScpWatchEvent::Presence { endpoint: row.address(), presence },
+            &discovery::ScpWatchEvent::Presence { endpoint: row.address(), presence },
         );
         broker.wake();
     }
@@ -266,7 +266,7 @@ pub(crate) async fn tend(broker: &Rc<ScpBroker>) -> Infallible {
         let _ = workers::end_orphans(broker).await;
         // Catches up with `messaging group remove`, of which the daemon sends no event.
         let claiming = broker.claiming.lock().await;
-        let _ = standing::prune(broker).await;
+        let _ = persistent_selectors::prune(broker).await;
         drop(claiming);
         broker.offers.borrow_mut().retain(|_, hold| hold.is_live());
         if round.is_multiple_of(120) {

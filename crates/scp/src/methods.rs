@@ -11,8 +11,8 @@ use crate::hello::{self, ScpConnectionMode, ScpEndpointBinding};
 use crate::params::{ScpEmptyParams, ScpEndpointParams, ScpIdParams, decode};
 use crate::store::{HUMAN, ScpEndpoint};
 use crate::{
-    activity, ask, audit, fleet, grants, groups, holds, inbox, inject, link, peek, policy, push,
-    rules, send, titles, workers,
+    activity, ask, audit, discovery, grants, groups, holds, inbox, inject, link, peek, policy,
+    push, rules, send, titles, workers,
 };
 
 /// The methods of SCP's published schemas that are not served.
@@ -84,13 +84,13 @@ macro_rules! methods {
 }
 
 methods! {
-    "whoami" Hooks ScpEmptyParams => fleet::whoami;
-    "status" Hooks fleet::ScpSetStatusParams => fleet::status;
-    "list" Observers fleet::ScpEndpointFilter => fleet::list;
-    "peers" Bound ScpEmptyParams => fleet::peers;
-    "snapshot" Observers fleet::ScpEndpointFilter => fleet::snapshot;
-    "watch" Observers fleet::ScpEndpointFilter => fleet::watch;
-    "why" Bound fleet::ScpSenderAndRecipient => fleet::why;
+    "whoami" Hooks ScpEmptyParams => discovery::whoami;
+    "status" Hooks discovery::ScpSetStatusParams => discovery::status;
+    "list" Observers discovery::ScpEndpointFilter => discovery::list;
+    "peers" Bound ScpEmptyParams => discovery::peers;
+    "snapshot" Observers discovery::ScpEndpointFilter => discovery::snapshot;
+    "watch" Observers discovery::ScpEndpointFilter => discovery::watch;
+    "why" Bound discovery::ScpSenderAndRecipient => discovery::why;
     "title" Bound titles::ScpSetTitleParams => titles::set;
     "title_infer" Hooks titles::ScpInferTitleParams => titles::infer;
     "subagent_title" Hooks titles::ScpSubagentTitleParams => titles::of_subagent;
@@ -117,7 +117,7 @@ methods! {
     "rules_widen" NoScripts rules::ScpWidenScopeParams => rules::widen;
     "rules_lift" NoScripts rules::ScpLiftCapParams => rules::lift;
     "policy" Bound ScpEmptyParams => policy::show;
-    "policy_check" Bound fleet::ScpSenderAndRecipient => policy::check_pair;
+    "policy_check" Bound discovery::ScpSenderAndRecipient => policy::check_pair;
     "admin" Bound policy::ScpAdminParams => policy::admin;
     "peek" NoScripts peek::ScpPeekParams => peek::peek;
     "peek_set" NoScripts peek::ScpSetPeekParams => peek::set;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::ScpServerOptions;
+use crate::discovery::ScpSenderAndRecipient;
 use crate::error::{ScpErrorKind, ScpResult};
-use crate::fleet::ScpSenderAndRecipient;
 use crate::methods::ScpCallContext;
 use crate::params::ScpEmptyParams;
 

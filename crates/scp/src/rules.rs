@@ -4,8 +4,8 @@
 //! scope and the allow list. This server stores who set each cap.
 
 mod caps;
+pub(crate) mod persistent_selectors;
 mod selectors;
-pub(crate) mod standing;
 mod view;
 
 use messaging_core::ids::SessionName;
@@ -57,7 +57,7 @@ async fn allow_named(
 ) -> ScpResult<bool> {
     let is_allowed = allow(broker, actor, agent, other.clone()).await?;
     if is_allowed {
-        standing::release(broker, agent, other)?;
+        persistent_selectors::release(broker, agent, other)?;
     }
     Ok(is_allowed)
 }
@@ -209,8 +209,8 @@ async fn give_patterns(
     if patterns.is_empty() {
         return Ok(());
     }
-    standing::give(call.broker, &row.id, &call.me.id, patterns)?;
-    standing::fill(call.broker, &row.handle).await
+    persistent_selectors::give(call.broker, &row.id, &call.me.id, patterns)?;
+    persistent_selectors::fill(call.broker, &row.handle).await
 }
 
 #[derive(Deserialize)]
@@ -307,7 +307,7 @@ pub(crate) async fn widen(
             broker.named(&name).is_some_and(|other| is_capped_above(broker, me, &other));
         if fleet.node(&name)?.admits(node) {
             if fleet.node(&name)?.is_below(me) && !is_capped {
-                standing::release(broker, &name, &row.handle)?;
+                persistent_selectors::release(broker, &name, &row.handle)?;
             }
             continue;
         }

@@ -26,7 +26,7 @@ use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::ScpCallContext;
 use crate::protocol::{ScpTimestamp, hash, new_id};
 use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpEndpoint, ScpSentCopy};
-use crate::{fleet, inbox, policy};
+use crate::{discovery, inbox, policy};
 
 pub(crate) use draft::ScpSendParams;
 
@@ -343,7 +343,7 @@ impl ScpOutgoingMessage<'_> {
         if let (Some(one), Some((_, true))) = (&delivery, numbered) {
             delivery::announce(broker, one);
         } else if delivery.is_none() && sent.id == self.new_id {
-            let event = fleet::ScpWatchEvent::Message {
+            let event = discovery::ScpWatchEvent::Message {
                 id: &sent.id,
                 thread: &sent.thread,
                 kind: draft.extension.kind.unwrap_or_default(),
@@ -351,7 +351,7 @@ impl ScpOutgoingMessage<'_> {
                 to: [&sent.address],
                 hop: sent.hop,
             };
-            fleet::notify_sent(broker, sender, to, &event).await;
+            discovery::notify_sent(broker, sender, to, &event).await;
         }
         Ok((sent.id, numbered.map_or(0, |(seq, _)| seq)))
     }

@@ -9,7 +9,7 @@ use messaging_ipc::shapes::WorkState;
 use serde::Deserialize;
 
 use super::ScpClaimedEndpoint;
-use super::place::{ScpClaimOptions, place};
+use super::assign::{ScpClaimOptions, place};
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult};
 use crate::origin::ScpClientProcess;

@@ -6,7 +6,7 @@ use messaging_ipc::params::scope::SetAgentScope;
 use messaging_ipc::shapes::WorkerScope;
 use serde::{Deserialize, Serialize};
 
-use super::standing::ScpPersistentSelectors;
+use super::persistent_selectors::ScpPersistentSelectors;
 use super::{ScpAgentSelector, ScpSelectorList};
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult, if_found};

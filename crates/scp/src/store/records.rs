@@ -14,7 +14,7 @@ use crate::envelope::{ScpEnvelope, ScpSender, ScpSenderClaims};
 use crate::error::{ScpError, ScpResult};
 use crate::params::ScpLabels;
 use crate::protocol::new_id;
-use crate::rules::standing::ScpPersistentSelectors;
+use crate::rules::persistent_selectors::ScpPersistentSelectors;
 use crate::rules::{ScpAgentSelector, ScpScopeCap, ScpScopePreset};
 
 /// The id of the person's endpoint.

@@ -16,10 +16,10 @@
 //! [`StoreError`] names what failed; a [`FaultPlan`] makes chosen writes and commits fail, for simulations.
 #![forbid(unsafe_code)]
 
-mod alone;
 mod copy;
 mod effects;
 mod error;
+mod exclusive;
 mod fault;
 mod file_identity;
 mod layout;

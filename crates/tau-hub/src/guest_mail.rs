@@ -12,7 +12,7 @@ use crate::store::log::TauThreadPosition;
 use crate::store::mail::{self, GuestMailOutcome};
 use crate::store::work::{self, TauMailContent};
 use crate::store::{self, TauHourlyLimitKind};
-use crate::{TauHubError, TauNode, acts, receive};
+use crate::{TauHubError, TauNode, contact_actions, receive};
 
 /// The maximum number of threads that agents may start with one contact per hour.
 const THREADS: u32 = 5;
@@ -67,7 +67,7 @@ fn send(
     letter: &GuestInboxMail,
     now: Ms,
 ) -> Result<GuestMailOutcome, TauHubError> {
-    let contact = acts::accepted(tx, address)?;
+    let contact = contact_actions::accepted(tx, address)?;
     let settings = node.settings()?;
     let id = mail::envelope_id(letter.id);
     if letter.has_files {

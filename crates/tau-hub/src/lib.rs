@@ -7,21 +7,22 @@
 //! A [`TauNode`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`).
 //! The hub and the commands open it concurrently, and communicate only through it.
 //! # The person's acts
-//! [`acts`] changes contacts and queues messages. [`outbox`] posts them. [`spine`] calls this tau's
+//! [`contact_actions`] changes contacts and queues messages. [`outbox`] posts them. [`spine`] calls this tau's
 //! own spine.
 //! # The hub
 //! [`main`] runs the loops. `link` fetches envelopes, and `receive` stores them in the database.
-//! `turns` runs a command for a contact's message and queues its output as the reply. Each contact
-//! has a guest session in the daemon: `mailroom` delivers the contact's messages as mail from that
+//! `auto_reply` runs a command for a contact's message and queues its output as the reply. Each contact
+//! has a guest session in the daemon: `daemon_bridge` delivers the contact's messages as mail from that
 //! session, and `guest_mail` handles mail sent to it. [`outbox`] posts outgoing envelopes.
 //! [`status`] reports the hub's state.
 #![forbid(unsafe_code)]
 
-pub mod acts;
+mod auto_reply;
+pub mod contact_actions;
+mod daemon_bridge;
 mod error;
 mod guest_mail;
 mod link;
-mod mailroom;
 mod node;
 pub mod outbox;
 mod peers;
@@ -31,7 +32,6 @@ pub mod settings;
 pub mod spine;
 pub mod status;
 mod store;
-mod turns;
 
 pub use error::TauHubError;
 pub use node::{TauEnvironment, TauNode};

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use crate::settings::SpineLinkMode;
 use crate::status::{self, TauHubFetchState, TauHubStatus};
 use crate::store::work::{self, TauHubJob};
-use crate::{TauHubError, TauNode, link, mailroom, outbox, receive, store, turns};
+use crate::{TauHubError, TauNode, auto_reply, daemon_bridge, link, outbox, receive, store};
 
 /// How often the hub checks whether a command has changed the database.
 const LOOK: Duration = Duration::from_millis(250);
@@ -110,9 +110,9 @@ async fn serve(node: TauNode, TauHubOptions { home, place, mailbox, log }: TauHu
     tokio::join!(
         link::serve(&hub, spine, settings),
         outbox::serve(&hub),
-        turns::serve(&hub),
+        auto_reply::serve(&hub),
         receive::check_requests(&hub),
-        mailroom::serve(&hub),
+        daemon_bridge::serve(&hub),
         hub.follow_commands()
     );
 }

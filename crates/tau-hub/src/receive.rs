@@ -19,7 +19,9 @@ use crate::store::work::{
     self, TauAutoReplyJob, TauContactCheckJob, TauMailContent, TauMailDeliveryJob,
 };
 use crate::store::{self, TauHourlyLimitKind, contacts, handled, mail};
-use crate::{TauContact, TauEnvelopeDirection, TauHubError, TauLogEntry, TauNode, peers, turns};
+use crate::{
+    TauContact, TauEnvelopeDirection, TauHubError, TauLogEntry, TauNode, auto_reply, peers,
+};
 
 /// The limit on contact requests that wait for the person's answer, and on those whose sender's
 /// card has not been fetched yet.
@@ -196,12 +198,13 @@ fn route(
     };
     let answered =
         place.reply_to.as_ref().map(|id| mail::origin(tx, address, id)).transpose()?.flatten();
-    let recipient = session.as_ref().map_or(crate::mailroom::MAILBOX, |session| session.as_str());
+    let recipient =
+        session.as_ref().map_or(crate::daemon_bridge::MAILBOX, |session| session.as_str());
     let reply_to =
         answered.filter(|(_, author, _)| author.as_str() == recipient).map(|(mail, ..)| mail);
     if is_in_limits
-        && recipient == crate::mailroom::MAILBOX
-        && turns::command(settings, message).is_some()
+        && recipient == crate::daemon_bridge::MAILBOX
+        && auto_reply::command(settings, message).is_some()
     {
         work::push(tx, &turn)?;
     }

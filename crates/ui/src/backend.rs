@@ -24,7 +24,7 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{List, Str};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::Address;
-use messaging_tau_hub::{TauEnvironment, TauNode, acts};
+use messaging_tau_hub::{TauEnvironment, TauNode, contact_actions};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
@@ -229,9 +229,9 @@ impl TuiActionRunner {
         let node = TauNode::open(&self.home, TauEnvironment::default())?
             .ok_or_else(TauNode::not_set_up)?;
         match answer {
-            Answer::Accept => acts::accept(&node, address).map(|_| "Accepted."),
-            Answer::Block => acts::block(&node, address).map(|_| "Blocked."),
-            _ => acts::remove(&node, address).map(|_| "Declined."),
+            Answer::Accept => contact_actions::accept(&node, address).map(|_| "Accepted."),
+            Answer::Block => contact_actions::block(&node, address).map(|_| "Blocked."),
+            _ => contact_actions::remove(&node, address).map(|_| "Declined."),
         }
     }
 

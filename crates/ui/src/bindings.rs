@@ -12,7 +12,7 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::{ConvEntry, RequestView, TaskListItem, TaskRole};
 use messaging_tau::Address;
-use messaging_tau_hub::acts::accept_sentence;
+use messaging_tau_hub::contact_actions::accept_sentence;
 use serde::{Deserialize, Serialize};
 
 use crate::lists::TuiRowSubject;

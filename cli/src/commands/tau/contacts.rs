@@ -3,7 +3,7 @@
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_tau::contact::TauContactState;
-use messaging_tau_hub::{TauContact, TauLogEntry, acts, outbox};
+use messaging_tau_hub::{TauContact, TauLogEntry, contact_actions, outbox};
 use serde_json::json;
 
 use super::{address, open};
@@ -42,8 +42,9 @@ impl TauAddArgs {
         let node = open(context)?;
         let address = address(&self.one.address)?;
         let text = body::line(context, Some(self.text.unwrap_or_default())).await?;
-        let (contact, entry) =
-            context.step("sending the request", acts::add(&node, &address, &text)).await?;
+        let (contact, entry) = context
+            .step("sending the request", contact_actions::add(&node, &address, &text))
+            .await?;
         Ok(sent(&contact, &entry))
     }
 }
@@ -52,12 +53,12 @@ impl TauAddressArgs {
     pub(super) async fn accept(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.address)?;
-        if acts::find(&node, &address)?.state == TauContactState::PendingIn
-            && !context.confirm(&acts::accept_sentence(&address)).await?
+        if contact_actions::find(&node, &address)?.state == TauContactState::PendingIn
+            && !context.confirm(&contact_actions::accept_sentence(&address)).await?
         {
             return Ok(CliOutput::declined());
         }
-        let (contact, entry) = acts::accept(&node, &address)?;
+        let (contact, entry) = contact_actions::accept(&node, &address)?;
         Ok(sent(
             &contact,
             &context.step("sending the answer", outbox::first_try(&node, entry)).await?,
@@ -65,14 +66,14 @@ impl TauAddressArgs {
     }
 
     pub(super) fn block(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let contact = acts::block(&open(context)?, &address(&self.address)?)?;
+        let contact = contact_actions::block(&open(context)?, &address(&self.address)?)?;
         Ok(CliOutput::of(&contact, format!("blocked {}\n", contact.address)))
     }
 
     pub(super) fn remove(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.address)?;
-        let removed = acts::remove(&node, &address)?;
+        let removed = contact_actions::remove(&node, &address)?;
         let text = if removed {
             format!("removed {address}\n")
         } else {
@@ -92,7 +93,7 @@ impl TauAllowArgs {
         if !self.off && !context.confirm(&sentence).await? {
             return Ok(CliOutput::declined());
         }
-        let contact = acts::allow(&node, &address, !self.off)?;
+        let contact = contact_actions::allow(&node, &address, !self.off)?;
         let text = match self.off {
             true => format!("agents can only reply to {address}\n"),
             false => format!("agents can write to {address} as me/{}\n", contact.session),

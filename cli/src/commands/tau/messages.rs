@@ -5,7 +5,7 @@ use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_tau::{Address, Id, Sub};
-use messaging_tau_hub::{TauEnvelopeDirection, TauLogEntry, acts, outbox};
+use messaging_tau_hub::{TauEnvelopeDirection, TauLogEntry, contact_actions, outbox};
 use serde_json::json;
 
 use super::{address, open};
@@ -52,7 +52,7 @@ impl TauSendArgs {
                 "give a text, or `-` to read standard input.",
             ));
         }
-        let entry = acts::send(&node, &address, sub, &text, self.reply.as_ref())?;
+        let entry = contact_actions::send(&node, &address, sub, &text, self.reply.as_ref())?;
         let TauLogEntry { id, thread, hops, stage, .. } =
             context.step("sending", outbox::first_try(&node, entry)).await?;
         // Report any stage past `accepted` as `relayed`, because an answer can arrive before this

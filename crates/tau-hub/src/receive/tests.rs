@@ -204,7 +204,7 @@ fn a_replay_is_refused_whatever_its_sender_sends_and_after_the_contact_is_added_
         let times = (1..handled::OF_CONTACT).map(|number| 10 + number * seconds_apart);
         fixture.flood("bob.example", TauContactState::Accepted, times);
         let contact = fixture.contact().unwrap();
-        crate::acts::remove(&fixture.node, &bob()).unwrap();
+        crate::contact_actions::remove(&fixture.node, &bob()).unwrap();
         fixture.node.write(|tx| Ok(contacts::put(tx, contact, Ms(0))?)).unwrap();
 
         let fixture = fixture.restart();

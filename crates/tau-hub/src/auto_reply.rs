@@ -16,7 +16,7 @@ use crate::program::TauHub;
 use crate::settings::TauSettings;
 use crate::store::work::{self, TauAutoReplyJob, TauMailContent};
 use crate::store::{self, TauHourlyLimitKind, log};
-use crate::{TauHubError, TauLogEntry, acts, receive};
+use crate::{TauHubError, TauLogEntry, contact_actions, receive};
 
 const AT_ONCE: usize = 4;
 const TIME: Duration = Duration::from_secs(120);
@@ -68,7 +68,7 @@ async fn take(hub: &TauHub, seq: i64, turn: &TauAutoReplyJob) -> Result<(), TauH
         match outbox::queue(
             node,
             tx,
-            &acts::accepted(tx, address)?,
+            &contact_actions::accepted(tx, address)?,
             reply,
             TauEnvelopeOrigin::Hub(None),
             now,
@@ -97,7 +97,7 @@ async fn run(
     let address = &message.address;
     let own_sub = message.own_sub.as_ref();
     let peer_sub = message.peer_sub.as_ref();
-    let name = acts::find(node, address)?.name;
+    let name = contact_actions::find(node, address)?.name;
     let history = log::history(&node.view(), message, *seq)?;
     let frame = TauAutoReplyPrompt {
         name: name.as_untrusted(),

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResult};
 use crate::mailbox::{self, PublishedTauCard};
 use crate::serve::SpineServer;
-use crate::{cloud, doorbell, sessions};
+use crate::{cloud, mail_notifier, sessions};
 
 /// The largest body of a card or an acknowledgement.
 const BODY_BYTES: usize = 65_536;
@@ -54,7 +54,7 @@ pub(crate) async fn route(
         }
         ("ws", None) => {
             only("GET")?;
-            doorbell::open(spine, request).await
+            mail_notifier::open(spine, request).await
         }
         ("state" | "files" | "sessions" | "brain", _) if !spine.config.is_cloud => {
             Err(SpineHttpError::Code(404, "cloud_mode_off"))

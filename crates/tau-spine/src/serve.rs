@@ -18,10 +18,10 @@ use tokio::net::TcpListener;
 use tokio::time::timeout;
 
 use crate::config::SpineConfig;
-use crate::doorbell::SpineMailNotifier;
 use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResponse, SpineHttpResult};
 use crate::hub;
 use crate::inbox::{self, SpineInboxChecks};
+use crate::mail_notifier::SpineMailNotifier;
 use crate::mailbox::{self, PublishedTauCard};
 use crate::store::SpineDatabase;
 

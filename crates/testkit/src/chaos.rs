@@ -8,8 +8,8 @@
 //! which processes are killed and what is sent, but not the exact run.
 
 mod agent;
-pub mod life;
-mod verdict;
+mod invariants;
+pub mod lifecycle;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -19,11 +19,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::dice::SimRng;
 pub use crate::programs::TestRunError;
 use crate::programs::{BlockingAdminClient, DaemonProcess, RelayProcess, WAIT_TIMEOUT, until};
+use crate::rng::SimRng;
 use agent::ChaosAgent;
-use verdict::ChaosParticipant;
+use invariants::ChaosParticipant;
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
@@ -124,7 +124,7 @@ pub fn run(
         sides.push(ChaosParticipant::new(ledger, daemon.ipc()?)?);
     }
     tell("everything is up; what was accepted has to arrive");
-    let mut report = verdict::settle(sides)?;
+    let mut report = invariants::settle(sides)?;
     for daemon in &mut house.daemons {
         daemon.stop()?;
     }

@@ -1,7 +1,7 @@
 //! The clocks of one process: a wall clock that may be wrong and may jump, and a monotonic clock
 //! that starts when the process does.
 
-use crate::agenda::SimTimeMs;
+use crate::event_queue::SimTimeMs;
 use messaging_core::time::{Mono, Ms, Now};
 
 /// The start time of every simulation, on a correct wall clock: 2027-01-15.

@@ -9,31 +9,31 @@
 //! reproducible: `cargo run --release -p messaging-testkit --bin simulate -- --seed N --trace`.
 //!
 //! # What is played
-//! [`agenda`]: virtual time. [`clock`]: skewed clocks. [`dice`]: randomness. [`network`]:
+//! [`event_queue`]: virtual time. [`clock`]: skewed clocks. [`rng`]: randomness. [`network`]:
 //! unreliable connections.
 //! # The run
 //! [`world`]: the processes and the per-step invariants. [`profile`]: a seed's parameters.
-//! [`scenario`]: actions, faults and final checks. [`life`]: weeks of a device's lifecycle.
-//! [`town`]: persons and their key directory.
+//! [`scenario`]: actions, faults and final checks. [`lifecycle_sim`]: weeks of a device's lifecycle.
+//! [`directory_sim`]: persons and their key directory.
 //! # Beside the World
 //! [`programs`]: the real programs as processes. [`chaos`]: tests that kill them. [`team_device`]: team
-//! members that talk to a relay without a daemon. [`siege`]: relay stress tests. [`crowd`]: a very
+//! members that talk to a relay without a daemon. [`stress`]: relay stress tests. [`large_directory`]: a very
 //! large directory.
 #![forbid(unsafe_code)]
 
-pub mod agenda;
 pub mod chaos;
 pub mod clock;
-pub mod crowd;
-pub mod dice;
 mod directory;
-pub mod life;
+pub mod directory_sim;
+pub mod event_queue;
+pub mod large_directory;
+pub mod lifecycle_sim;
 pub mod network;
 pub mod profile;
 pub mod programs;
+pub mod rng;
 pub mod scenario;
-pub mod siege;
-pub mod town;
+pub mod stress;
 pub mod world;
 
 pub use messaging_loadgen::team_device;
@@ -41,10 +41,10 @@ pub use messaging_loadgen::team_device;
 /// Runs a seed and logs every step to `trace`.
 #[must_use]
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
-    if life::LifecycleSim::is_of(seed) {
+    if lifecycle_sim::LifecycleSim::is_of(seed) {
         return run_life(seed, trace);
     }
-    if town::DirectorySim::is_of(seed) {
+    if directory_sim::DirectorySim::is_of(seed) {
         return run_town(seed, trace);
     }
     if scenario::SimScenario::is_in_directory(seed) {
@@ -70,7 +70,7 @@ pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport 
 /// Runs a seed as a town, regardless of what [`run`] would choose.
 #[must_use]
 pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
-    let mut town = town::DirectorySim::new(seed);
+    let mut town = directory_sim::DirectorySim::new(seed);
     if let Some(trace) = trace {
         town.set_trace(trace);
     }
@@ -80,7 +80,7 @@ pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
 /// Runs a seed as a device's lifecycle, regardless of what [`run`] would choose.
 #[must_use]
 pub fn run_life(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
-    let mut life = life::LifecycleSim::new(seed);
+    let mut life = lifecycle_sim::LifecycleSim::new(seed);
     if let Some(trace) = trace {
         life.set_trace(trace);
     }

@@ -5,8 +5,8 @@
 //! notice a break late and at different times. Data on an old connection may arrive after a new one
 //! has been used.
 
-use crate::agenda::{SimEventQueue, SimTimeMs};
-use crate::dice::SimRng;
+use crate::event_queue::{SimEventQueue, SimTimeMs};
+use crate::rng::SimRng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! The parameters that a seed selects: the number of devices, the load, and the fault rates.
 
-use crate::dice::SimRng;
+use crate::rng::SimRng;
 use crate::world::SimMisbehaviorKind;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 

@@ -7,24 +7,24 @@
 mod absence;
 mod agents;
 mod chaos;
-mod circle;
+mod chat;
 mod consent;
 mod devices;
 mod end;
-mod jobs;
 mod ledger;
-mod lies;
+mod misbehavior;
+mod task_tracker;
 mod tasks;
 mod teams;
 
-use crate::agenda::SimTimeMs;
-use crate::dice::SimRng;
+use crate::event_queue::SimTimeMs;
 use crate::profile::SimProfile;
+use crate::rng::SimRng;
 use crate::world::{SealingCoverageCase, SimClientId, SimObservation, SimProcessId, SimWorld};
-use jobs::SimTaskTracker;
 use ledger::SimSendLedger;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use task_tracker::SimTaskTracker;
 
 /// The results of a run.
 #[derive(Clone, Debug)]
@@ -64,8 +64,8 @@ pub struct SimScenario {
     ledger: SimSendLedger,
     jobs: SimTaskTracker,
     absence: absence::OfflinePeriodState,
-    circle: circle::ChatScenarioState,
-    lies: lies::SimMisbehaviorPlan,
+    circle: chat::ChatScenarioState,
+    lies: misbehavior::SimMisbehaviorPlan,
     /// Requests that wait for their answer.
     asked: BTreeMap<(SimClientId, i64), SimRequestPurpose>,
     requests: i64,
@@ -200,8 +200,8 @@ impl SimScenario {
             ledger: SimSendLedger::default(),
             jobs: SimTaskTracker::default(),
             absence: absence::OfflinePeriodState::default(),
-            circle: circle::ChatScenarioState::default(),
-            lies: lies::SimMisbehaviorPlan::new(profile.lie),
+            circle: chat::ChatScenarioState::default(),
+            lies: misbehavior::SimMisbehaviorPlan::new(profile.lie),
             asked: BTreeMap::new(),
             requests: 0,
             acts_left: profile.actions,

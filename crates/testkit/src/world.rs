@@ -8,18 +8,18 @@ mod daemon;
 mod directory;
 mod files;
 mod homes;
-mod lies;
+mod invariants;
+mod misbehavior;
 mod persons;
 mod records;
 mod relay;
 mod removals;
 mod sealing;
-mod watch;
 
-use crate::agenda::{SimEventQueue, SimTimeMs};
 use crate::clock::SimClock;
-use crate::dice::SimRng;
+use crate::event_queue::{SimEventQueue, SimTimeMs};
 use crate::network::{InTransitEvent, SimNetwork};
+use crate::rng::SimRng;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
@@ -31,12 +31,12 @@ pub use daemon::SimDaemon;
 pub use directory::SimExternalServices;
 pub use files::{FileFault, SimHomeFiles};
 pub use homes::HomeCopy;
-pub use lies::{OldDirectory, SimMisbehaviorKind};
+pub use invariants::InvariantChecker;
+pub use misbehavior::{OldDirectory, SimMisbehaviorKind};
 pub(crate) use persons::{ObservedGrant, StoredGrantSnapshot, restricting};
 pub(crate) use records::pieces;
 pub use relay::SimRelay;
 pub use sealing::{SealingCoverageCase, SealingKeyKind};
-pub use watch::InvariantChecker;
 
 /// One process of the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,8 +2,8 @@
 //! lost, shown twice or falsely reported.
 //! Spec: §7 "Store failures", §8.4, §12
 
+use messaging_testkit::directory_sim::DirectorySim;
 use messaging_testkit::scenario::SimReport;
-use messaging_testkit::town::DirectorySim;
 use messaging_testkit::world::SealingCoverageCase;
 use messaging_testkit::world::SealingKeyKind::{Classical, Hybrid};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -5,7 +5,7 @@
 //! --rounds 200`. For the second, add `--life all`.
 //! Spec: §7 "Store failures", §8.4
 
-use messaging_testkit::chaos::life::{self, InterruptedOperation};
+use messaging_testkit::chaos::lifecycle::{self, InterruptedOperation};
 use messaging_testkit::chaos::{self, ChaosTestPlan};
 
 use crate::harness::executable;
@@ -28,14 +28,14 @@ fn killed_programs_lose_nothing_and_repeat_nothing() {
 #[test]
 fn a_machine_that_is_killed_in_the_middle_of_a_change_opens_again_and_is_whole() {
     let folder = chaos::folder().unwrap();
-    let plan = life::LifecycleChaosPlan {
+    let plan = lifecycle::LifecycleChaosPlan {
         executable: executable().to_owned(),
         folder: folder.path().to_owned(),
         rounds: 3,
         seed: 1,
     };
     for act in InterruptedOperation::ALL {
-        let report = life::run(&plan, act).unwrap();
+        let report = lifecycle::run(&plan, act).unwrap();
         assert_eq!(report.kills, 3, "{report}");
     }
 }

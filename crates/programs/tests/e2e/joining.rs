@@ -4,8 +4,8 @@
 use std::thread;
 use std::time::Duration;
 
-use messaging_testkit::dice::SimRng;
 use messaging_testkit::programs::RelayProcess;
+use messaging_testkit::rng::SimRng;
 use serde_json::Value;
 
 use crate::harness::{

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use messaging_testkit::chaos::folder;
-use messaging_testkit::siege::{herd, kills, mutants};
+use messaging_testkit::stress::{frame_fuzz, kills, reconnect};
 use messaging_wire::ClientFrame;
 use messaging_wire::directory::REQUESTS;
 
@@ -28,8 +28,9 @@ fn everybody_behind_one_address_comes_back_after_a_restart() {
     let executable = executable().to_owned();
     let folder = place.path().to_owned();
     // Use more clients than the relay allows to be connected at once before their hello.
-    let plan = herd::ReconnectStressPlan { executable, folder, clients: 150, mail: 8, seed: 1 };
-    let report = herd::run(&plan).unwrap();
+    let plan =
+        reconnect::ReconnectStressPlan { executable, folder, clients: 150, mail: 8, seed: 1 };
+    let report = reconnect::run(&plan).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);
     assert!(report.spread > Duration::from_millis(20), "{report}");
 }
@@ -39,8 +40,8 @@ fn frames_that_are_nearly_right_harm_nobody() {
     let place = folder().unwrap();
     let time = Duration::from_secs(5);
     let plan =
-        mutants::FrameFuzzPlan { folder: place.path().to_owned(), time, seed: 1, kind: None };
-    let report = mutants::run(&plan).unwrap();
+        frame_fuzz::FrameFuzzPlan { folder: place.path().to_owned(), time, seed: 1, kind: None };
+    let report = frame_fuzz::run(&plan).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);
     let names = ClientFrame::NAMES.into_iter().chain(REQUESTS);
     for name in names.chain(["hosted hello", "hosted send", "hosted presence"]) {

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use messaging_testkit::chaos::life::{self, InterruptedOperation};
+use messaging_testkit::chaos::lifecycle::{self, InterruptedOperation};
 use messaging_testkit::chaos::{self, ChaosTestPlan};
 
 const USAGE: &str = "usage: chaos [--rounds N] [--seed N] [--program PATH] [--life all|ACT]";
@@ -65,9 +65,9 @@ fn rounds(arguments: &[OsString]) -> Result<ExitCode, chaos::TestRunError> {
     println!("seed {}", plan.seed);
     if !acts.is_empty() {
         let ChaosTestPlan { executable, folder, rounds, seed } = plan;
-        let plan = life::LifecycleChaosPlan { executable, folder, rounds, seed };
+        let plan = lifecycle::LifecycleChaosPlan { executable, folder, rounds, seed };
         for act in acts {
-            println!("{}", life::run(&plan, *act)?);
+            println!("{}", lifecycle::run(&plan, *act)?);
         }
         return Ok(ExitCode::SUCCESS);
     }

@@ -17,7 +17,7 @@ use std::time::Duration;
 use messaging_runtime::fatal;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_testkit::chaos;
-use messaging_testkit::siege::{herd, kills, mutants};
+use messaging_testkit::stress::{frame_fuzz, kills, reconnect};
 use messaging_testkit::team_device::LoadgenError;
 
 const USAGE: &str = "usage: siege kills [--rounds N] | follow URL | herd [--clients N] [--mail N] | mutants [--seconds N] [--kind N], each with [--seed N]";
@@ -87,8 +87,13 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
         "herd" => {
             let clients = usize::try_from(number("--clients"))?;
             let mail = usize::try_from(number("--mail"))?;
-            let report =
-                herd::run(&herd::ReconnectStressPlan { executable, folder, clients, mail, seed })?;
+            let report = reconnect::run(&reconnect::ReconnectStressPlan {
+                executable,
+                folder,
+                clients,
+                mail,
+                seed,
+            })?;
             println!("{report}");
             report.violations
         }
@@ -97,7 +102,7 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
             fatal::exit_on_panic(JsonLogger::stderr(LogSeverity::Info), "siege.fatal");
             let time = Duration::from_secs(number("--seconds"));
             let kind = numbers.get("--kind").map(|kind| usize::try_from(*kind)).transpose()?;
-            let report = mutants::run(&mutants::FrameFuzzPlan { folder, time, seed, kind })?;
+            let report = frame_fuzz::run(&frame_fuzz::FrameFuzzPlan { folder, time, seed, kind })?;
             println!("{report}");
             for (kind, frames) in &report.frames {
                 println!("{kind}: {frames}");

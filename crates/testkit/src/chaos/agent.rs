@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::{ChaosAgentControl, PERSONS, SESSION};
-use crate::dice::SimRng;
 use crate::programs::{BlockingAdminClient, TestRunError};
+use crate::rng::SimRng;
 
 /// A record of everything an agent did and received.
 #[derive(Debug, Default)]

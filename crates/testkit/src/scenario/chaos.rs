@@ -88,7 +88,7 @@ impl SimScenario {
         if self.dice.chance(10) {
             return self.world.stop(party);
         }
-        let some = |dice: &mut crate::dice::SimRng| usize::try_from(dice.below(6)).unwrap_or(0);
+        let some = |dice: &mut crate::rng::SimRng| usize::try_from(dice.below(6)).unwrap_or(0);
         let crash = SimCrashPlan {
             inputs: some(&mut self.dice),
             effects: some(&mut self.dice),

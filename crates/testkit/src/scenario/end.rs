@@ -1,6 +1,6 @@
 //! The end of a run: waits for the system to settle, then runs the final checks.
 
-mod circle;
+mod chat;
 mod directory;
 mod order;
 mod tasks;

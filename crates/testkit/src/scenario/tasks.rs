@@ -1,8 +1,8 @@
 //! Simulated task actions: requesting, working, asking for input, answering, correcting, streaming
 //! results, delegating and canceling.
 
-use super::jobs::{ChunkAcceptance, RequestedDelegation, SimArtifactChunk, SimTask};
 use super::ledger::SimMessageKind;
+use super::task_tracker::{ChunkAcceptance, RequestedDelegation, SimArtifactChunk, SimTask};
 use super::{ScheduledSimStep, SimRequestPurpose, SimScenario, is_of_a_directory};
 use messaging_core::task::TaskState;
 use serde_json::{Value, json};

@@ -17,8 +17,8 @@ use super::relay::brief;
 use super::{
     RELAY_URL, SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld, SimWorldEvent,
 };
-use crate::agenda::SimTimeMs;
 use crate::clock::SimClock;
+use crate::event_queue::SimTimeMs;
 use crate::network::{InTransitEvent, SimLinkEnd, SimLinkId as NetworkLink, SimNetworkEvent};
 
 /// A daemon's process, up or down, and the home it runs from.

@@ -1,8 +1,8 @@
 //! The simulated relay process: its event loop, connections and disk.
 
 use super::{RELAY_ORIGIN, SimCrashPlan, SimObservation, SimProcessId, SimWorld, SimWorldEvent};
-use crate::agenda::SimTimeMs;
 use crate::clock::SimClock;
+use crate::event_queue::SimTimeMs;
 use crate::network::{InTransitEvent, SimLinkEnd, SimLinkId, SimNetworkEvent};
 use messaging_core::ids::Nonce32;
 use messaging_core::random;

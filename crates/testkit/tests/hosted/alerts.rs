@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::bench::HostedWorldFixture;
+use crate::fixture::HostedWorldFixture;
 use crate::linking::linked;
 
 /// Returns a home's alerts, oldest first.

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use serde_json::json;
 
-use crate::bench::HostedWorldFixture;
+use crate::fixture::HostedWorldFixture;
 use crate::linking::linked;
 
 #[test]

@@ -9,7 +9,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use crate::bench::HostedWorldFixture;
+use crate::fixture::HostedWorldFixture;
 
 /// Starts a new home and links it with approval from `old`.
 pub(crate) fn linked(bench: &mut HostedWorldFixture, old: usize) -> usize {

@@ -6,12 +6,12 @@
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on should stop")]
 
 mod alerts;
-mod bench;
-mod dying;
+mod crashes;
 mod erasing;
+mod fixture;
 mod linking;
 mod login;
+mod mail;
+mod membership;
 mod removing;
 mod replacing;
-mod standing;
-mod talking;

@@ -6,7 +6,7 @@ use messaging_store::StoreReader;
 use messaging_testkit::world::FileFault;
 use serde_json::{Value, json};
 
-use crate::bench::HostedWorldFixture;
+use crate::fixture::HostedWorldFixture;
 use crate::linking::fill;
 
 /// Calls `identity.replace` and returns the replacement's state.

@@ -12,10 +12,10 @@ use std::time::{Duration, Instant, SystemTime};
 use messaging_core::limits::EPOCH_MIN_MS;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_relay_engine::{BackgroundJobResult, ConnId, RelayBackgroundJob, RelayInput};
-use messaging_testkit::crowd::{
+use messaging_testkit::large_directory::{
     LargeDirectory, LargeDirectoryError, PreparedBindFrames, SimPersonSigner, run,
 };
-use messaging_testkit::dice::SimRng;
+use messaging_testkit::rng::SimRng;
 use sha2::{Digest as _, Sha256};
 
 /// The number of devices that send lookups. Each may send 120 per minute.

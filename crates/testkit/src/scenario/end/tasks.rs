@@ -1,8 +1,8 @@
 //! Checks for tasks: agents receive true updates, and both sides agree in the end.
 //! Spec: §6.1 `followUps`, §6.2, §6.3, §6.7
 
-use super::super::jobs::SimTask;
 use super::super::ledger::{SimMessageKind, SimSendOutcome, rank};
+use super::super::task_tracker::SimTask;
 use super::super::{SimRequestPurpose, SimScenario};
 use super::{RelayChainSnapshot, sent_row};
 use crate::world::pieces;

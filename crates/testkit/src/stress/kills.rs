@@ -22,8 +22,8 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
-use crate::dice::SimRng;
 use crate::programs::RelayProcess;
+use crate::rng::SimRng;
 use crate::team_device::{LoadgenError, SimTeamDevice, found, login, mail, next};
 
 /// The parameters of a run.

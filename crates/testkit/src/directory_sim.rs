@@ -6,19 +6,19 @@
 //! Every entry that the directory accepted must stay in the log exactly once. An untrusting client
 //! must be able to verify every tree head and every person, before and after a crash.
 
-mod deeds;
-mod outside;
+mod actions;
+mod external_services;
 mod process;
 mod reader;
 
-use crate::dice::SimRng;
+use crate::rng::SimRng;
 use crate::scenario::SimReport;
+use external_services::DirectorySimServices;
 use messaging_core::directory::{LogHead, directory_realm_id};
 use messaging_core::ids::{Hash, HostedPerson, MachineId, Req};
 use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::time::{Mono, Ms, Now};
-use outside::DirectorySimServices;
 use process::DirectorySimProcess;
 use reader::DirectorySimVerifier;
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,7 +74,8 @@ impl DirectorySim {
         let mut dice = SimRng::stream(seed, 9);
         let epoch_key = SigningKey::from_seed(&random::bytes(&mut dice));
         let mut violations = Vec::new();
-        let realm = directory_realm_id(process::RELAY, outside::ISSUER, epoch_key.machine());
+        let realm =
+            directory_realm_id(process::RELAY, external_services::ISSUER, epoch_key.machine());
         let realm = realm.unwrap_or_else(|failure| {
             violations.push(format!("no realm: {failure:?}"));
             Hash::from_bytes(&[0; 32])
@@ -250,8 +251,10 @@ impl DirectorySim {
 
 impl DirectorySimPerson {
     fn new(account: &str) -> Option<Self> {
-        let person =
-            messaging_core::directory::person_id(outside::ISSUER, &format!("acc_{account}"));
+        let person = messaging_core::directory::person_id(
+            external_services::ISSUER,
+            &format!("acc_{account}"),
+        );
         Some(Self { account: account.to_owned(), person: person.ok()?, leaves: false })
     }
 }

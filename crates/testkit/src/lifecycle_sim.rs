@@ -7,17 +7,17 @@
 //! agents send messages. Between sittings every daemon is down, so that time costs nothing to
 //! simulate.
 
-mod fate;
+mod incident;
 mod keys;
-mod letters;
-mod sitting;
+mod messages;
+mod online_period;
 
-use crate::agenda::SimTimeMs;
-use crate::dice::SimRng;
+use crate::event_queue::SimTimeMs;
+use crate::rng::SimRng;
 use crate::scenario::SimReport;
 use crate::world::{HomeCopy, SimClientId, SimObservation, SimWorld};
-use fate::SimIncident;
-use letters::SimMessageTracker;
+use incident::SimIncident;
+use messages::SimMessageTracker;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

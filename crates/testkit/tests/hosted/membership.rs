@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use serde_json::{Value, json};
 
-use crate::bench::HostedWorldFixture;
+use crate::fixture::HostedWorldFixture;
 
 #[test]
 fn a_home_that_is_nobodys_says_so_and_what_comes_first() {

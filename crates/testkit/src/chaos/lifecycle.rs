@@ -16,11 +16,11 @@ use messaging_store::SqlStore;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::dice::SimRng;
 use crate::programs::{
     BlockingAdminClient, DaemonProcess, RelayProcess, TestChildProcess, TestRunError, WAIT_TIMEOUT,
     until,
 };
+use crate::rng::SimRng;
 
 /// The operation in progress when the device is killed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

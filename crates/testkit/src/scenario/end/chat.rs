@@ -3,7 +3,7 @@
 //! Spec: §6.8 "Receiver rules", "Delivery", §6.9 "Merging", "Signers"
 
 use super::super::SimScenario;
-use super::super::circle::SimChatOutcome;
+use super::super::chat::SimChatOutcome;
 use super::{RelayChainSnapshot, SimRequestPurpose, texts};
 use crate::world::{StoredGrantSnapshot, restricting};
 use messaging_core::limits::DIR_FRESH_FIRST_MS;

@@ -1,8 +1,8 @@
 //! The simulated directory process: its event loop, disk, external jobs (errands) and crashes.
 
 use super::{DirectorySim, MINUTE, SECOND};
-use crate::dice::SimRng;
 use crate::directory::{self, SimulatedDirectory};
+use crate::rng::SimRng;
 use messaging_core::directory::LogHead;
 use messaging_core::ids::{Hash, HostedPerson, MachineId, Nonce32};
 use messaging_core::keys::SigningKey;

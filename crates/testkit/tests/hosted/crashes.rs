@@ -6,7 +6,7 @@ use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode}
 use messaging_testkit::world::SimProcessId;
 use serde_json::{Value, json};
 
-use crate::bench::HostedWorldFixture;
+use crate::fixture::HostedWorldFixture;
 
 /// A fault injected in the middle of an operation.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! An untrusting client of the directory. It verifies that each tree head extends the previous one,
 //! and that each person's log only grows.
 
-use super::{DirectorySim, outside};
+use super::{DirectorySim, external_services};
 use messaging_core::bounded::List;
 use messaging_core::directory::{
     Adopted, At, CommittedPerson, DirectoryRealm, EpochProof, JellyKey, JellyKeyArchive, KeptHeads,
@@ -24,8 +24,8 @@ pub(super) struct DirectorySimVerifier {
 
 impl DirectorySimVerifier {
     pub(super) fn new(realm: Hash, epoch_key: MachineId) -> Self {
-        let issuer = outside::ISSUER.to_owned();
-        let resource = outside::RESOURCE.to_owned();
+        let issuer = external_services::ISSUER.to_owned();
+        let resource = external_services::RESOURCE.to_owned();
         Self {
             realm: DirectoryRealm { realm, issuer, resource },
             epoch_key,

@@ -3,8 +3,8 @@
 //! Persons and devices are derived from numbers, so code that reopens the store can act as any of
 //! them.
 
-use crate::dice::SimRng;
 use crate::directory::{self, SimulatedDirectory};
+use crate::rng::SimRng;
 use messaging_core::directory::testing::{ISSUER, Issuer, person};
 use messaging_core::directory::{
     Authority, DeviceKind, LogHead, LogOp, directory_realm_id, sign_log_entry,

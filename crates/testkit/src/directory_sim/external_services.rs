@@ -1,8 +1,8 @@
 //! A directory's external dependencies: an account service with its keys and deletion feed, and the
 //! witness file.
 
-use crate::dice::SimRng;
 use crate::directory;
+use crate::rng::SimRng;
 use messaging_core::directory::testing::Issuer;
 use messaging_core::directory::{InOrder, WitnessLine};
 use messaging_relay_engine::{AccountFeedResponse, BackgroundJobResult, RelayBackgroundJob};

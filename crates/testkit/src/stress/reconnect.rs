@@ -23,8 +23,8 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
-use crate::dice::SimRng;
 use crate::programs::RelayProcess;
+use crate::rng::SimRng;
 use crate::team_device::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail, next};
 
 /// The parameters of a run.

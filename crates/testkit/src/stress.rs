@@ -1,14 +1,14 @@
 //! Relay stress tests: kills under load, a thundering herd of reconnects, and malformed frames.
 //! Spec: §7 "Store failures", "Limits", "Delivery"; §12
 //!
-//! [`kills`] and [`herd`] use the real program, and [`mutants`] uses an in-process relay. Their
+//! [`kills`] and [`reconnect`] use the real program, and [`frame_fuzz`] uses an in-process relay. Their
 //! reports list the invariant violations.
 
-pub mod herd;
+pub mod frame_fuzz;
 pub mod kills;
-pub mod mutants;
+pub mod reconnect;
 
-mod bend;
+mod mutate;
 
 use std::time::Duration;
 

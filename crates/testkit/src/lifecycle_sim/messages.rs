@@ -1,8 +1,8 @@
 //! Tracks the messages that agents sent, and which of them must arrive.
 
-use super::sitting::key_of;
+use super::online_period::key_of;
 use super::{DAY, HOUR, LifecycleSim, MINUTE};
-use crate::agenda::SimTimeMs;
+use crate::event_queue::SimTimeMs;
 use serde_json::json;
 use std::collections::BTreeSet;
 

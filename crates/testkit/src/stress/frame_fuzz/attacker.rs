@@ -17,9 +17,9 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
-use super::super::bend::bend;
+use super::super::mutate::bend;
 use super::{FrameFuzzReport, FuzzedRealm, FuzzedRelay, WAIT_TIMEOUT};
-use crate::dice::SimRng;
+use crate::rng::SimRng;
 use crate::team_device::{LoadgenError, RelayWebSocket, dial};
 
 /// The number of frames that one connection sends as a member.

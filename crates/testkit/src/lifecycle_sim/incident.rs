@@ -2,7 +2,7 @@
 //! Spec: §4, §8.9
 
 use super::{DAY, HOUR, LifecycleSim, MINUTE};
-use crate::dice::SimRng;
+use crate::rng::SimRng;
 use crate::world::SimProcessId;
 use serde_json::{Value, json};
 

@@ -3,7 +3,7 @@
 use messaging_core::json::parse;
 use serde_json::{Map, Value, json};
 
-use crate::dice::SimRng;
+use crate::rng::SimRng;
 
 /// Applies one to three mutations to a frame.
 pub(super) fn bend(frame: &str, dice: &mut SimRng) -> Vec<u8> {

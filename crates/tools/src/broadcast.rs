@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::address::ResolvedToolAddress;
 use crate::arguments::SendToolArgs;
-use crate::fault::ToolError;
+use crate::error::ToolError;
 use crate::link::{AgentLink, ToolSession};
 use crate::{AgentTools, notes};
 

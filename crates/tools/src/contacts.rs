@@ -21,10 +21,10 @@ use serde_json::{Map, Value, json};
 
 use crate::AgentTools;
 use crate::arguments::ContactsToolArgs;
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::put;
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
-use crate::shown::put;
 
 /// One person with their agents.
 #[derive(Default)]

@@ -21,11 +21,11 @@ use serde_json::{Map, Value, json};
 use crate::AgentTools;
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{ReadToolArgs, state_word};
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::{TextAuthor, from_of, put};
 use crate::inbox::{cursor_of, entry_cursor};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
-use crate::shown::{TextAuthor, from_of, put};
 
 /// The number of recently sent messages to search for the previews on a page.
 const OWN: u64 = 200;

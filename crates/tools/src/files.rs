@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use crate::AgentTools;
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{ToolFileArg, ToolFileEncoding};
-use crate::fault::ToolError;
+use crate::error::ToolError;
 use crate::link::{AgentLink, ToolAttachment, ToolSession};
 
 type ToolMessageParts = List<Part, 1, PARTS_PER_MESSAGE>;

@@ -18,10 +18,10 @@ use serde_json::{Map, Value, json};
 
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{InboxToolArgs, state_word};
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::{consent_of, from_of, lineage, put};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
-use crate::shown::{consent_of, from_of, lineage, put};
 use crate::{AgentTools, notes};
 
 /// The maximum number of daemon pages that one call searches for items from one sender.

@@ -14,12 +14,13 @@
 
 mod address;
 mod arguments;
-mod awaited;
+mod await_answer;
 mod broadcast;
 mod compact;
 mod contacts;
 mod conversation;
-mod fault;
+mod error;
+mod fencing;
 mod files;
 mod guard;
 mod inbox;
@@ -35,7 +36,6 @@ mod reference;
 pub mod schema;
 mod search;
 mod send;
-mod shown;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -59,7 +59,7 @@ use crate::link::{AgentLink, ToolSession};
 use crate::news::UnreportedNews;
 use crate::read::MessageReadProgress;
 
-pub use fault::{ToolError, remedy};
+pub use error::{ToolError, remedy};
 pub use news::UnseenItemCounts;
 pub use notes::{UNTRUSTED_SENTENCE, instructions};
 

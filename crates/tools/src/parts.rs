@@ -10,9 +10,9 @@ use messaging_ipc::shapes::{A2aObject, Content};
 use serde_json::{Map, Value};
 
 use crate::AgentTools;
+use crate::fencing::TextAuthor;
 use crate::link::AgentLink;
 use crate::output_budget::OutputBudget;
-use crate::shown::TextAuthor;
 
 /// The maximum bytes of one part's content in one answer.
 const PER_PART: usize = 65_536;

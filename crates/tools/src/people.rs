@@ -12,7 +12,7 @@ use messaging_ipc::scalars::{Count, Str};
 
 use crate::AgentTools;
 use crate::address::{ResolvedToolAddress, ToolAddress};
-use crate::fault::ToolError;
+use crate::error::ToolError;
 use crate::link::{AgentLink, ToolSession};
 
 /// The error codes that mean the directory did not answer a search.

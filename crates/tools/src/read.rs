@@ -16,11 +16,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::arguments::ReadToolArgs;
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::{TextAuthor, from_of, put};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::{OutputBudget, head};
 use crate::parts::{AuthoredParts, PartReadPosition};
-use crate::shown::{TextAuthor, from_of, put};
 use crate::{AgentTools, notes};
 
 /// How much of each message part has been shown. A message read in chunks counts as read once all
@@ -228,7 +228,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut room = OutputBudget::new(self.budget());
         room.take(&Value::Object(shown.clone()));
         let section = AuthoredParts {
-            lineage: crate::shown::lineage(item),
+            lineage: crate::fencing::lineage(item),
             author: TextAuthor::Peer,
             from: &from,
             kind: FenceKind::Message,

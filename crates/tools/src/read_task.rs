@@ -15,11 +15,11 @@ use messaging_ipc::shapes::{
 use serde_json::{Map, Value, json};
 
 use crate::arguments::state_word;
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::{TextAuthor, consent_of, from_of, put};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::{OutputBudget, head};
 use crate::parts::{AuthoredParts, PartReadPosition};
-use crate::shown::{TextAuthor, consent_of, from_of, put};
 use crate::{AgentTools, notes};
 
 /// The byte limit for a task's status text in its summary. Reading the task shows the complete text

@@ -12,7 +12,7 @@ use messaging_ipc::scalars::{Count, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, TaskRole};
 
 use crate::AgentTools;
-use crate::fault::ToolError;
+use crate::error::ToolError;
 use crate::link::AgentLink;
 
 /// The maximum number of pages to search for an id suffix.

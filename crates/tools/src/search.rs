@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::AgentTools;
 use crate::address::ResolvedToolAddress;
 use crate::arguments::SearchToolArgs;
-use crate::fault::ToolError;
+use crate::error::ToolError;
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 

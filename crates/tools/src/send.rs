@@ -25,12 +25,12 @@ use serde_json::{Map, Value, json};
 use crate::AgentTools;
 use crate::address::{ResolvedToolAddress, ToolRecipients};
 use crate::arguments::SendToolArgs;
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::put;
 use crate::files::text_only;
 use crate::link::{AgentLink, ToolSession};
 use crate::notes;
 use crate::schema::ToolDefinition;
-use crate::shown::put;
 
 /// How long a send waits for the relay's answer, ms.
 const RELAY_ANSWER_MS: u64 = 1_000;

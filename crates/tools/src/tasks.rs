@@ -20,11 +20,11 @@ use crate::address::ResolvedToolAddress;
 use crate::arguments::{
     TaskCancelToolArgs, TaskRoleFilter, TaskUpdateToolArgs, TasksToolArgs, state_word,
 };
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::{from_of, put};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 use crate::read_task::reached;
-use crate::shown::{from_of, put};
 use crate::{AgentTools, notes};
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {

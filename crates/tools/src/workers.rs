@@ -18,7 +18,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::AgentTools;
-use crate::fault::ToolError;
+use crate::error::ToolError;
 use crate::link::{AgentLink, SpawnRequest, ToolSession};
 use crate::output_budget::OutputBudget;
 

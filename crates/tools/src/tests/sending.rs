@@ -4,7 +4,7 @@
 use messaging_ipc::error::{BY_ID, Reason};
 
 use super::*;
-use crate::fault::ToolError;
+use crate::error::ToolError;
 
 fn result(stage: &str, more: Value) -> Value {
     let mut result = json!({
@@ -290,7 +290,7 @@ fn who_writes_to_a_name_in_a_directory_is_told_how_its_addresses_begin() {
         ..ToolError::new(Code::NoRecipients, BY_ID)
     });
     assert_eq!((error.code, error.message.as_str()), (Code::UnknownAddress, BY_ID));
-    assert!(crate::fault::remedy(error.code).contains("messaging_contacts"));
+    assert!(crate::error::remedy(error.code).contains("messaging_contacts"));
 }
 
 #[test]

@@ -17,11 +17,11 @@ use serde_json::{Map, Value};
 use crate::AgentTools;
 use crate::arguments::state_word;
 use crate::contacts::is_cut_off;
-use crate::fault::ToolError;
+use crate::error::ToolError;
+use crate::fencing::put;
 use crate::link::{AgentLink, ToolSession};
 use crate::notes;
 use crate::parts::PartReadPosition;
-use crate::shown::put;
 
 /// The maximum polling interval, in ms. It limits the delay if an event arrives between a poll and
 /// the wait.

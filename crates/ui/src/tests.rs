@@ -3,7 +3,7 @@
 mod behaviour;
 mod console;
 mod needs;
-mod scene;
+mod sample_data;
 mod screenshot;
 mod views;
 
@@ -59,9 +59,9 @@ impl ScreenFixture {
     /// Opens the scene, and lets its selection settle.
     fn new(columns: u16, rows: u16) -> Self {
         let terminal = Terminal::new(TestBackend::new(columns, rows)).unwrap();
-        let now = Now { wall: scene::NOW, mono: Mono(0) };
+        let now = Now { wall: sample_data::NOW, mono: Mono(0) };
         let mut rig = Self { app: TuiApp::new(LocalTimeFormatter::utc(), true), terminal, now };
-        rig.show(scene::overview());
+        rig.show(sample_data::overview());
         rig.pass(1_000);
         rig
     }
@@ -82,7 +82,7 @@ impl ScreenFixture {
 
     fn load(&mut self) {
         if let Some(wanted) = self.app.wanted() {
-            let content = scene::content(&wanted);
+            let content = sample_data::content(&wanted);
             self.update(TuiBackendUpdate::Content(wanted, Ok(content), DisplayNames::default()));
         }
     }

@@ -11,13 +11,13 @@ use messaging_ipc::scalars::Room;
 use ratatui::crossterm::event::{Event, KeyModifiers, MouseEvent, MouseEventKind};
 use serde_json::json;
 
-use super::scene::{self, id, of};
+use super::sample_data::{self, id, of};
 use super::{ScreenFixture, keys};
 use crate::backend::TuiBackendUpdate;
 
 fn with_requests(numbers: &[u64]) -> DeviceOverview {
-    let requests = numbers.iter().map(|number| of(scene::request(*number, "text"))).collect();
-    DeviceOverview { requests, ..scene::overview() }
+    let requests = numbers.iter().map(|number| of(sample_data::request(*number, "text"))).collect();
+    DeviceOverview { requests, ..sample_data::overview() }
 }
 
 fn bob() -> Room {
@@ -140,7 +140,7 @@ fn typed_text_survives_leaving_the_box_and_a_failed_send() {
 #[test]
 fn a_scrolled_conversation_stays_put_and_loads_older_pages() {
     let numbered = |range: std::ops::Range<u64>| {
-        range.map(|seq| scene::line(seq, &format!("number {seq}"), None))
+        range.map(|seq| sample_data::line(seq, &format!("number {seq}"), None))
     };
     let mut rig = ScreenFixture::new(80, 24);
     rig.press("3<enter>");
@@ -171,8 +171,10 @@ fn a_peers_text_cannot_leave_its_place() {
     ];
 
     for hostile in texts {
-        let mut overview =
-            DeviceOverview { requests: vec![of(scene::request(1, &hostile))], ..scene::overview() };
+        let mut overview = DeviceOverview {
+            requests: vec![of(sample_data::request(1, &hostile))],
+            ..sample_data::overview()
+        };
         let text = Some(PeerText::new(hostile.clone()));
         for session in &mut overview.sessions {
             session.title = text.clone();
@@ -187,7 +189,7 @@ fn a_peers_text_cannot_leave_its_place() {
             rig.show(overview.clone());
             rig.press(script);
             if script == "3" {
-                load_lines(&mut rig, [scene::line(1, &hostile, None)].into_iter());
+                load_lines(&mut rig, [sample_data::line(1, &hostile, None)].into_iter());
             }
 
             let screen = rig.text();

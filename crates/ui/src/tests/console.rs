@@ -8,7 +8,7 @@ use messaging_worker::WorkerHarness;
 use ratatui::backend::Backend as _;
 use serde_json::json;
 
-use super::{ScreenFixture, scene};
+use super::{ScreenFixture, sample_data};
 use crate::bindings::TuiEnvironment;
 use crate::drafts;
 
@@ -19,7 +19,7 @@ impl ScreenFixture {
         let harnesses = vec![WorkerHarness::ClaudeCode, WorkerHarness::Codex];
         rig.app.around =
             TuiEnvironment { folder: "/shop".into(), harnesses, tmux: Some("/tmp/tmux".into()) };
-        rig.show(scene::busy(command));
+        rig.show(sample_data::busy(command));
         rig.press("g");
         rig
     }
@@ -37,12 +37,12 @@ fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_wa
     assert!(rig.text().contains("rm -rf ~"));
     rig.press("o");
     assert!(rig.text().contains("║ ls[U+001B][2K[U+202E]:⏎"), "{}", rig.text());
-    assert!(matches!(rig.press("y")[..], [UserAction::Allow(id, _)] if id == scene::id(41)));
+    assert!(matches!(rig.press("y")[..], [UserAction::Allow(id, _)] if id == sample_data::id(41)));
     rig.press("o");
-    rig.show(scene::overview());
+    rig.show(sample_data::overview());
     assert_eq!(rig.press("y"), []);
 
-    let mut too_long = scene::busy("ls");
+    let mut too_long = sample_data::busy("ls");
     too_long.approvals.approvals[0].can_allow = false;
     rig.show(too_long);
     assert_eq!(rig.press("goy"), []);
@@ -61,12 +61,12 @@ fn always_needs_a_prompt_that_accepts_it_and_its_whole_input_shown() {
 
     let long = ":\n".repeat(40);
     let mut rig = ScreenFixture::busy(80, 24, &long);
-    let mut of_worker = scene::busy(&long);
+    let mut of_worker = sample_data::busy(&long);
     of_worker.approvals.approvals[0].can_always = true;
     rig.show(of_worker);
     assert_eq!(rig.press("ay"), []);
     rig.press("Ga");
-    assert_eq!(rig.press("y"), [UserAction::AllowAlways(scene::id(41))]);
+    assert_eq!(rig.press("y"), [UserAction::AllowAlways(sample_data::id(41))]);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn different_inputs_never_give_the_same_screen() {
     for columns in [60, 75, 76, 77, 80] {
         let mut screens = BTreeMap::new();
         for input in &inputs {
-            let mut overview = scene::busy("ls");
+            let mut overview = sample_data::busy("ls");
             overview.approvals.approvals[0].input = input.clone();
             let mut rig = ScreenFixture::busy(columns, 24, "ls");
             rig.show(overview);
@@ -103,7 +103,7 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
     let mut rig = ScreenFixture::busy(160, 50, "ls");
     assert!(matches!(rig.press("p")[..], [UserAction::Jump(_)]));
     let acts = rig.press("jjrYes.<enter><esc><esc>");
-    let is_reply = |act: &UserAction| matches!(act, UserAction::Send(MessageDestination::Agent { reply_to, .. }, _) if *reply_to == Some(scene::id(32)));
+    let is_reply = |act: &UserAction| matches!(act, UserAction::Send(MessageDestination::Agent { reply_to, .. }, _) if *reply_to == Some(sample_data::id(32)));
     assert!(acts.iter().any(is_reply), "{acts:?}");
 
     rig.press("jjj");
@@ -114,7 +114,7 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
     assert!(rig.text().contains("+<label>"));
     assert_eq!(
         rig.press("my<esc>"),
-        [UserAction::Review(WorkerReviewStep::PlanMerge(scene::id(42)))]
+        [UserAction::Review(WorkerReviewStep::PlanMerge(sample_data::id(42)))]
     );
     let acts = rig.press("NTax <enter>Add it.<enter>");
     assert!(
@@ -153,7 +153,7 @@ fn at_every_size_the_selected_row_shows_and_the_cursor_stays_in_the_input() {
     for (columns, rows) in [(40, 12), (60, 15), (80, 24), (160, 50)] {
         let mut rig = ScreenFixture::new(columns, rows);
         rig.press("2i世界ab<left>");
-        rig.show(scene::busy("ls"));
+        rig.show(sample_data::busy("ls"));
         let text = rig.text();
         assert!(text.contains("›api"), "{text}");
         let at = rig.terminal.backend_mut().get_cursor_position().unwrap();

@@ -7,11 +7,11 @@ use messaging_web::page;
 use serde_json::{Value, json};
 
 use super::ScreenFixture;
-use super::scene::{self, NOW, id, of};
+use super::sample_data::{self, NOW, id, of};
 
 /// Returns a scene with one need of each kind.
 fn everything() -> DeviceOverview {
-    let mut overview = scene::busy("npm run migrate");
+    let mut overview = sample_data::busy("npm run migrate");
     overview.alarms.push("The disk is full.".to_owned());
     overview.alerts.push(of(
         json!({"id": "a_1", "category": "alert", "at": NOW, "line": "A device was added."}),
@@ -77,7 +77,7 @@ fn every_view_reports_the_same_needs_and_states() {
 
 #[test]
 fn an_answer_is_options_by_number_or_free_text() {
-    let mut approval = scene::busy("ls").approvals.approvals.remove(0);
+    let mut approval = sample_data::busy("ls").approvals.approvals.remove(0);
     approval.released.tool = "AskUserQuestion".into();
     let options = json!([{"label": "SQLite"}, {"label": "Postgres"}]);
     approval.released.input = json!({"questions": [

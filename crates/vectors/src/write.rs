@@ -6,12 +6,12 @@
 //! different outcome is not written.
 
 mod binding;
-mod book;
+mod builder;
 mod cards;
-mod cast;
 mod delegation;
 mod directory;
 mod envelope;
+mod envelope_fixture;
 mod grants;
 mod host;
 mod jcs;
@@ -25,7 +25,7 @@ mod signature;
 mod wire;
 mod xwing;
 
-pub use book::{VectorFileBuilder, VectorWriteError};
+pub use builder::{VectorFileBuilder, VectorWriteError};
 
 /// A file of `spec-vectors/`: its name, and its text.
 pub type GeneratedVectorFile = (&'static str, String);

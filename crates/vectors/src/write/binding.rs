@@ -13,7 +13,7 @@ use messaging_core::limits::{CLOCK_SKEW_MS, LINK_TTL_MS};
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(

@@ -7,8 +7,8 @@ use messaging_core::jcs;
 use messaging_core::limits::CARD_BYTES;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
-use super::cast::{HOSTED_ADA, HOSTED_BEN, NOW, edited};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::envelope_fixture::{HOSTED_ADA, HOSTED_BEN, NOW, edited};
 use super::grants::{GrantVectorFixture, signed};
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {

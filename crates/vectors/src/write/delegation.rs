@@ -9,8 +9,8 @@ use messaging_core::limits::{CLOCK_SKEW_MS, DELEGATION_BYTES, TTL_MS};
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
-use super::cast::{EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, NOW, edited};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::envelope_fixture::{EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, NOW, edited};
 use crate::args::VectorCaseArgs;
 use crate::ops;
 

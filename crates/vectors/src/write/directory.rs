@@ -5,7 +5,7 @@ mod log;
 mod map;
 mod persons;
 
-use super::book::{VectorFileBuilder, VectorWriteError};
+use super::builder::{VectorFileBuilder, VectorWriteError};
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(

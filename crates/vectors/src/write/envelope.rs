@@ -3,8 +3,8 @@
 mod edges;
 mod kinds;
 
-use super::book::{VectorFileBuilder, VectorWriteError};
-use super::cast::EnvelopeVectorFixture;
+use super::builder::{VectorFileBuilder, VectorWriteError};
+use super::envelope_fixture::EnvelopeVectorFixture;
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(

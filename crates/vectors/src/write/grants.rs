@@ -10,8 +10,8 @@ use messaging_core::keys::Identity;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
-use super::cast::{NOW, edited};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::envelope_fixture::{NOW, edited};
 
 /// The parties: Ben's desk and lost phone, and the other persons Ada and Dan.
 pub(super) struct GrantVectorFixture {

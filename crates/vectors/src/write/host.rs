@@ -8,7 +8,7 @@ use messaging_core::host_grant::params_digest;
 use messaging_core::keys::SigningKey;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 
 const NOW: u64 = 1_790_000_000;
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";

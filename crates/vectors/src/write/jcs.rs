@@ -5,7 +5,7 @@ use messaging_core::random::{self};
 use messaging_core::testing::SeededRandom;
 use serde_json::json;
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
 
 const KIND: &str = "canonicalize_text";
 

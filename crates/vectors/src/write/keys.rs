@@ -4,7 +4,7 @@ use messaging_core::code::Code::InvalidRequest;
 use messaging_core::keys::{EncSecret, Identity};
 use serde_json::json;
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(

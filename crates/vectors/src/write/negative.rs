@@ -8,8 +8,8 @@ mod verify;
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::json;
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
-use super::cast::EnvelopeVectorFixture;
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
+use super::envelope_fixture::EnvelopeVectorFixture;
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(

@@ -3,8 +3,8 @@
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::json;
 
-use super::book::{VectorFileBuilder, VectorWriteError};
-use super::cast::{EnvelopeVectorFixture, MESSAGE, mail};
+use super::builder::{VectorFileBuilder, VectorWriteError};
+use super::envelope_fixture::{EnvelopeVectorFixture, MESSAGE, mail};
 
 const SIZES: [(u32, u32); 12] = [
     (1, 512),

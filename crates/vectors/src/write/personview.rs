@@ -7,7 +7,7 @@ use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
 use super::binding::{context, entries};
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 
 /// Builds the example directory. Ada's three tokens were witnessed in three epochs, Ben was erased,
 /// and Cyn is unknown.

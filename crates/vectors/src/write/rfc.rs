@@ -5,7 +5,7 @@ use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 use sha2::Digest as _;
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 use crate::args::hex_decode;
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {

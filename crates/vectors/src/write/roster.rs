@@ -3,7 +3,7 @@
 mod authority;
 mod connection;
 mod invites;
-mod place;
+mod position;
 mod shape;
 mod tickets;
 pub(super) mod xwing;
@@ -21,7 +21,7 @@ use messaging_core::time::Ms;
 use messaging_core::version::Version;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 
 /// The creation time of this file's team.
 const START: Ms = Ms(1_790_000_000_000);
@@ -33,7 +33,7 @@ pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     );
     let mut story = RosterVectorFixture::tell(&mut book)?;
     story.chain(&mut book)?;
-    place::write(&mut book, &story)?;
+    position::write(&mut book, &story)?;
     shape::write(&mut book, &story)?;
     authority::write(&mut book, &story)?;
     invites::write(&mut book, &mut story)?;
@@ -161,7 +161,8 @@ impl RosterVectorFixture {
         book.pins("the whole story", "roster_replay", json!({"entries": self.entries}))?;
         let mut fields = self.next(&self.ada, &rekey(self.ada.machine(), 0x43))?;
         drop_member(&mut fields, "sig");
-        let input = json!({"seed": super::book::text(&*self.ada.signing.seed()), "fields": fields});
+        let input =
+            json!({"seed": super::builder::text(&*self.ada.signing.seed()), "fields": fields});
         book.pins("signing an entry", "roster_sign", input)
     }
 

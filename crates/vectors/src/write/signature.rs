@@ -6,7 +6,7 @@ use messaging_core::ids::{MachineId, Sig};
 use messaging_core::keys::SigningKey;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 
 /// The order of the group of the base point, little-endian.
 const GROUP_ORDER: [u8; 32] = [

@@ -5,7 +5,7 @@ use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use serde_json::json;
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 use crate::args::hex_encode;
 
 pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {

@@ -5,8 +5,8 @@ use messaging_core::code::Code::{BadSignature, InvalidRequest};
 use messaging_core::xwing::XWingSecret;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
-use super::cast::{EnvelopeVectorFixture, edited, mail, signed};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::envelope_fixture::{EnvelopeVectorFixture, edited, mail, signed};
 
 const SEED: [u8; 32] = [0x11; 32];
 const OTHER_SEED: [u8; 32] = [0x12; 32];

@@ -6,7 +6,7 @@ use messaging_core::directory::{Authority, DeviceKind, LogOp, UnbindReason};
 use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 use super::{context, entries};
 
 const KIND: &str = "device_log_append";

@@ -4,7 +4,7 @@ use messaging_core::code::Code::BindingInvalid;
 use messaging_core::directory::testing::{ISSUER, RESOURCE, Realm, device, host_claims};
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult};
 use super::archive;
 
 pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {

@@ -9,8 +9,8 @@ use messaging_core::jcs;
 use messaging_core::limits::{CLOCK_SKEW_MS, DELEGATION_BYTES, TTL_MS};
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
-use super::super::cast::{NOW, edited};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::envelope_fixture::{NOW, edited};
 use super::{DelegationVectorFixture, END, signed};
 
 pub(super) fn write(

@@ -7,7 +7,7 @@ use messaging_core::ids::Hash;
 use messaging_core::keys::{Identity, SigningKey};
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 
 /// Twelve epochs of a directory whose key changed at epochs 4, 5 and 9.
 struct TreeHeadVectorFixture {

@@ -5,7 +5,7 @@ use messaging_core::directory::{MerkleLog, NodeHash, leaf_hash};
 use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made};
 use crate::args::hex_encode;
 
 const SIZES: [u64; 8] = [1, 2, 3, 5, 6, 7, 11, 13];

@@ -5,7 +5,7 @@ use messaging_core::directory::testing::person;
 use messaging_core::ids::Hash;
 use serde_json::{Map, Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made};
 use crate::args::VectorCaseArgs;
 use crate::ops;
 
@@ -24,7 +24,7 @@ fn values() -> Map<String, Value> {
         .collect()
 }
 
-fn run(op: &str, input: &Value) -> Result<Value, super::super::book::VectorWriteError> {
+fn run(op: &str, input: &Value) -> Result<Value, super::super::builder::VectorWriteError> {
     let run = ops::lookup(op).zip(input.as_object());
     made(
         op,

@@ -4,7 +4,7 @@ use messaging_core::code::Code::InvalidRequest;
 use messaging_core::directory::testing::ISSUER;
 use serde_json::json;
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult};
 
 pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for sub in ["acc_alice", "acc_Alice", "acc_a.b_c:d-e", &format!("acc_{}", "a".repeat(123))] {

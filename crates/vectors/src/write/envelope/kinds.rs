@@ -8,8 +8,8 @@ use messaging_core::keys::Identity;
 use messaging_core::limits::TTL_MS;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
-use super::super::cast::{EnvelopeVectorFixture, NOW, conv, edited, end, mail};
+use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::envelope_fixture::{EnvelopeVectorFixture, NOW, conv, edited, end, mail};
 
 const TASK: &str = "01KQ00000000000000000000T1";
 const CHANNEL: &str = "01KQ00000000000000000000C1";

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult};
-use super::super::cast::NOW;
+use super::super::builder::{VectorFileBuilder, VectorWriteResult};
+use super::super::envelope_fixture::NOW;
 use super::GrantVectorFixture;
 
 pub(super) fn write(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {

@@ -7,8 +7,8 @@ use messaging_core::jcs;
 use messaging_core::limits::{GRANT_BYTES, TRUST_MAX_MS};
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
-use super::super::cast::{HOSTED_BEN, NOW, edited};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::envelope_fixture::{HOSTED_BEN, NOW, edited};
 use super::{GrantVectorFixture, signed};
 
 const OP: &str = "grant_verify";

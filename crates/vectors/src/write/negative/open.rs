@@ -4,8 +4,10 @@ use messaging_core::code::Code::{BadSignature, InvalidRequest};
 use messaging_core::ids::{EncKey, Hash};
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, text};
-use super::super::cast::{EnvelopeVectorFixture, JsonPointerEdit, edited, end, mail, signed};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, text};
+use super::super::envelope_fixture::{
+    EnvelopeVectorFixture, JsonPointerEdit, edited, end, mail, signed,
+};
 
 pub(super) fn write(
     book: &mut VectorFileBuilder,
@@ -142,7 +144,7 @@ fn texts(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Vect
 fn forged(
     cast: &mut EnvelopeVectorFixture,
     plaintext: Vec<u8>,
-) -> Result<Value, super::super::book::VectorWriteError> {
+) -> Result<Value, super::super::builder::VectorWriteError> {
     let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
     fields["class"] = json!("contact");
     cast.forged(fields, plaintext)

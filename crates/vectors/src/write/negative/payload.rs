@@ -4,8 +4,8 @@
 use messaging_core::code::Code::InvalidRequest;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult};
-use super::super::cast::{
+use super::super::builder::{VectorFileBuilder, VectorWriteResult};
+use super::super::envelope_fixture::{
     EnvelopeVectorFixture, JsonPointerEdit, MESSAGE, conv, edited, end, mail,
 };
 

@@ -5,8 +5,10 @@ use messaging_core::ids::EncKey;
 use messaging_core::limits::TTL_MS;
 use serde_json::json;
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, text};
-use super::super::cast::{EnvelopeVectorFixture, JsonPointerEdit, NOW, conv, edited, end, mail};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, text};
+use super::super::envelope_fixture::{
+    EnvelopeVectorFixture, JsonPointerEdit, NOW, conv, edited, end, mail,
+};
 
 pub(super) fn write(
     book: &mut VectorFileBuilder,

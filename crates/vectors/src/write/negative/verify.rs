@@ -8,8 +8,8 @@ use messaging_core::ids::Hash;
 use messaging_core::limits::{CLOCK_SKEW_MS, PRESENCE_BYTES, TTL_MS};
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
-use super::super::cast::{
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::envelope_fixture::{
     EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, JsonPointerEdit, NOW, edited, end, signed,
 };
 

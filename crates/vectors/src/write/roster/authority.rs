@@ -4,7 +4,7 @@ use messaging_core::code::Code::{BadSignature, Forbidden, InviteInvalid};
 use messaging_core::roster::{Member, Op, Role, sign_genesis};
 use serde_json::json;
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made};
 use super::{RosterVectorFixture, START, add, changed, create, member, rekey, remove, role};
 
 pub(super) fn write(

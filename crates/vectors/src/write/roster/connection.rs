@@ -9,7 +9,7 @@ use messaging_core::relay_auth::{Challenge, DirReadProof, HostedHello, RosterHel
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 use super::{RosterVectorFixture, START, drop_member};
 
 const NOW: Ms = START;

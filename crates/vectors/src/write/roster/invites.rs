@@ -11,7 +11,7 @@ use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
 use super::{RosterVectorFixture, changed, create, member};
 
 pub(super) fn write(

@@ -7,7 +7,7 @@ use messaging_core::keys::Identity;
 use messaging_core::limits::ROSTER_ENTRY_BYTES;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made};
 use super::{RosterVectorFixture, add, changed, create, drop_member, member, sign_again};
 
 pub(super) fn write(
@@ -120,7 +120,7 @@ fn values(
     }
 
     let mut short = entry.clone();
-    short["sig"] = json!(super::super::book::text(&[1; 63]));
+    short["sig"] = json!(super::super::builder::text(&[1; 63]));
     story.fails_raw(book, "shape: a signature of 63 bytes", &short, InvalidRequest)?;
 
     // The size counts the canonical form, signature included.

@@ -5,7 +5,7 @@ use messaging_core::ids::Secret32Text;
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
 use super::{RosterVectorFixture, drop_member};
 
 pub(super) fn write(

@@ -9,8 +9,8 @@ use messaging_core::xwing::XWingSecret;
 use serde_json::{Value, json};
 
 use super::{START, add, changed, create, drop_member, member, rekey, remove, role, ticket};
-use crate::write::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
-use crate::write::cast::EnvelopeVectorFixture;
+use crate::write::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use crate::write::envelope_fixture::EnvelopeVectorFixture;
 
 /// A roster and its entries.
 #[derive(Clone, Default)]

@@ -13,7 +13,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::book::{VectorFileBuilder, VectorWriteError, made, text};
+use super::builder::{VectorFileBuilder, VectorWriteError, made, text};
 use crate::args::VectorCaseArgs;
 use crate::ops;
 

@@ -9,7 +9,7 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::roster::sign_entry;
 use serde_json::{Value, json};
 
-use super::super::book::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
 use super::{RosterVectorFixture, changed, drop_member, rekey, sign_again};
 
 pub(super) fn write(

@@ -30,7 +30,7 @@ use super::daemon::{CALL, DaemonLocation, RETRY};
 use super::launch::{LaunchedWorkerCommand, WorkerOutputFormat, launch};
 use super::record::{WorkerRecordFolder, WorkerRunRecord};
 use super::worktree::{harness_files, worktrees};
-use super::{StartedWorker, WorkerError, WorkerLaunchPlan, gate, rest};
+use super::{StartedWorker, WorkerError, WorkerLaunchPlan, gate, idle};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -128,7 +128,7 @@ fn create() -> Result<(WorkerLaunchPlan, Spawned), WorkerError> {
 
     if let Some(last_keeper) = plan.rests_after.clone() {
         let over = || WorkerError::new(Code::Expired, "the rest is over");
-        let (plan, worker) = rest::wait(plan, last_keeper).ok_or_else(over)?;
+        let (plan, worker) = idle::wait(plan, last_keeper).ok_or_else(over)?;
         return Ok((plan, Spawned { worker, repeated: false }));
     }
     let spawned = plan.daemon.call::<WorkerSpawn>(&plan.spawn, CALL)?;
@@ -466,7 +466,7 @@ impl WorkerKeeper {
             && !lock(&self.transcript).is_unresumable
             && job.check_settings(&self.daemon.place(), cwd.as_ref()).is_ok();
         if may_rest && let Some(conversation) = conversation {
-            rest::begin(self.plan.clone(), conversation);
+            idle::begin(self.plan.clone(), conversation);
         }
     }
 }

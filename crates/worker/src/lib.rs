@@ -8,19 +8,19 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! `preset` and `launch` build the command line, `keeper` supervises it, and `acp` talks to an agent that speaks ACP.
-//! `record` stores an ended worker, `stage` judges its work, and `rest` and `resume` continue it. [`offer`] starts a
+//! `record` stores an ended worker, `stage` judges its work, and `idle` and `resume` continue it. [`offer`] starts a
 //! worker for each task that a teammate sends.
 #![forbid(unsafe_code)]
 
 mod acp;
 mod daemon;
 mod gate;
+mod idle;
 mod keeper;
 mod launch;
 pub mod offer;
 mod preset;
 mod record;
-mod rest;
 mod resume;
 mod stage;
 mod worktree;

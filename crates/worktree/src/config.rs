@@ -9,7 +9,7 @@ use messaging_runtime::files;
 
 use crate::checkout::GitCheckout;
 use crate::git::{self, GitProgramSettings};
-use crate::{place, scripts};
+use crate::{location, scripts};
 
 /// Every setting of a checkout, in the order in which git reads them.
 #[derive(Debug)]
@@ -70,7 +70,7 @@ impl GitConfig {
     pub(crate) fn is_untrusted(&self, setting: &GitSetting, checkout: &GitCheckout) -> bool {
         let mut files = setting.file.iter().flat_map(|file| self.with_includers(file));
         setting.is_of_worktree
-            || place::is_among_worktrees(Path::new(&setting.value))
+            || location::is_among_worktrees(Path::new(&setting.value))
             || files.any(|file| is_writable(&file, checkout))
     }
 
@@ -245,7 +245,7 @@ pub(crate) fn is_writable(file: &Path, checkout: &GitCheckout) -> bool {
     scripts::link_steps(file).iter().any(|step| {
         let is_protected =
             *step == git_dir.join("config") || step.starts_with(git_dir.join("hooks"));
-        place::is_among_worktrees(step) || (step.starts_with(git_dir) && !is_protected)
+        location::is_among_worktrees(step) || (step.starts_with(git_dir) && !is_protected)
     })
 }
 

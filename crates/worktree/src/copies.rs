@@ -9,7 +9,7 @@ use messaging_core::input;
 use messaging_runtime::files;
 
 use crate::git::GitRunner;
-use crate::place;
+use crate::location;
 
 /// The file whose patterns select the untracked files to copy.
 pub(crate) const INCLUDE: &str = ".worktreeinclude";
@@ -28,7 +28,7 @@ pub(crate) fn included(checkout: &GitRunner<'_>) -> io::Result<Vec<String>> {
 
     let list = ["ls-files", "-z", "--others", "--ignored", "--exclude-from"].map(OsStr::new);
     let mut names = checkout.list(list.into_iter().chain([patterns.path().as_os_str()]))?;
-    names.retain(|name| !place::is_among_worktrees(Path::new(name)));
+    names.retain(|name| !location::is_among_worktrees(Path::new(name)));
     Ok(names)
 }
 

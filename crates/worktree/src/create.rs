@@ -14,8 +14,8 @@ use crate::checkout::GitCheckout;
 use crate::git::{CancelCheckFn, GitRunner};
 use crate::target::MergeTarget;
 use crate::{
-    FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, copies, landing, pinned,
-    place, setup, snapshot, some_of, submodules,
+    FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, copies, fast_forward,
+    location, pinned, setup, snapshot, some_of, submodules,
 };
 
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
@@ -67,7 +67,7 @@ impl PlannedWorktree {
             _ => GitCheckout::discover(cwd).map_err(|error| invalid(&error))?,
         };
         // The worker must not start from half of a killed merge. The next merge reports a failure.
-        let recovered = landing::finish_interrupted(all, &source);
+        let recovered = fast_forward::finish_interrupted(all, &source);
         let base = source
             .git()
             .resolve("HEAD^{commit}")
@@ -76,7 +76,7 @@ impl PlannedWorktree {
         // Add a suffix, because a name can be reused after its worker has ended. Replace dots,
         // which may be invalid in a branch name.
         let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::random_suffix());
-        let (place, obstacle) = place::choose(&checkout);
+        let (place, obstacle) = location::choose(&checkout);
         let path = place.join(&id);
         let within = cwd.strip_prefix(&source.folder).unwrap_or(Path::new("")).to_owned();
         Ok(Self {
@@ -281,12 +281,14 @@ fn left_behind(
     changed.retain(|_| !origin.has_uncommitted);
     // The setup command or the link beside the worktree may have supplied them.
     let is_linked = |name: &str| {
-        name.trim_end_matches('/') == place::PACKAGES && worktree.path.with_file_name(name).exists()
+        name.trim_end_matches('/') == location::PACKAGES
+            && worktree.path.with_file_name(name).exists()
     };
     ignored.retain(|name| !is_linked(name) && !worktree.path.join(name).exists());
-    let lacks_workspace = ignored.iter().any(|name| name.trim_end_matches('/') == place::PACKAGES)
-        && place::has_workspace_links(&worktree.checkout.folder);
-    ignored.retain(|name| !lacks_workspace || name.trim_end_matches('/') != place::PACKAGES);
+    let lacks_workspace =
+        ignored.iter().any(|name| name.trim_end_matches('/') == location::PACKAGES)
+            && location::has_workspace_links(&worktree.checkout.folder);
+    ignored.retain(|name| !lacks_workspace || name.trim_end_matches('/') != location::PACKAGES);
     // A file such as `.env` matters more than a folder of build products.
     ignored.sort_by_key(|name| name.ends_with('/'));
 

@@ -7,7 +7,6 @@
 //! person's checkout, and never through the worktree's `.git` file.
 #![forbid(unsafe_code)]
 
-mod arrival;
 mod attributes;
 mod blobs;
 mod changes;
@@ -17,16 +16,17 @@ mod config;
 mod conflicts;
 mod copies;
 mod create;
+mod fast_forward;
 pub mod git;
 mod history;
 mod hooks;
-mod landing;
 mod letter_case;
 mod links;
+mod location;
 mod merge;
+mod merge_detection;
 mod mirror;
 mod pinned;
-mod place;
 mod portable;
 mod preview;
 mod private_git;
@@ -42,7 +42,7 @@ mod snapshot;
 mod stage;
 mod submodules;
 mod target;
-mod trial;
+mod trial_merge;
 mod warnings;
 mod worktrees;
 
@@ -62,8 +62,8 @@ use crate::checkout::GitCheckout;
 use crate::git::{CancelCheckFn, GitRunner};
 pub use commit::{SUBJECT_LABEL, subject, suggested_subject};
 pub use create::PlannedWorktree;
+pub use location::is_among_worktrees;
 pub use merge::{MergeError, MergeOptions, MergeOutcome, MergePlan};
-pub use place::is_among_worktrees;
 pub use portable::{PortablePatch, TaskPatchRange};
 pub use preview::WorkerChangesRevision;
 pub use progress::WorktreeMergeStatus;

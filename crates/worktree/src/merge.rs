@@ -11,9 +11,9 @@ use serde::Serialize;
 
 use crate::changes::{self, GitFileChange};
 use crate::config::GitConfig;
+use crate::fast_forward::{self, FastForwardMerge, MergeLock};
 use crate::history::{self, CommitText, PlannedCommit, WorkerCommit};
 use crate::hooks::CommitHooks;
-use crate::landing::{self, FastForwardMerge, MergeLock};
 use crate::progress::RecordedMerge;
 use crate::scripts::{self, ChangedScripts};
 use crate::stage::CommitHookCheckout;
@@ -131,7 +131,7 @@ impl Worktree {
         }
         self.require_checkout()?;
         let target = MergeTarget::at(self.target(cwd), &self.all)?;
-        let recovered = landing::finish_interrupted(&self.all, &target.checkout)?;
+        let recovered = fast_forward::finish_interrupted(&self.all, &target.checkout)?;
         let mut claimed = self.claim()?;
         let outside = claimed.commit_left_over()?.all();
 

@@ -7,9 +7,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::arrival::BranchTips;
 use crate::checkout::{GitCheckout, read_text};
 use crate::git::is_object_id;
+use crate::merge_detection::BranchTips;
 use crate::records::WorktreeRecordFile;
 use crate::{BRANCH_PREFIX, Worktree, WorktreeOrigin, conflicts};
 

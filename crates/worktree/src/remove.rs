@@ -9,14 +9,14 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::program::quoted;
 use messaging_runtime::{ancestry, files};
 
-use crate::arrival::BranchTips;
 use crate::checkout::{GitCheckout, read_text};
 use crate::git::GitRunner;
 use crate::hooks::CommitHooks;
+use crate::merge_detection::BranchTips;
 use crate::target::MergeTarget;
 use crate::{
-    BRANCH_PREFIX, LockedWorktree, Worktree, WorktreeOrigin, changes, landing, place, progress,
-    remove_folder, some_of,
+    BRANCH_PREFIX, LockedWorktree, Worktree, WorktreeOrigin, changes, fast_forward, location,
+    progress, remove_folder, some_of,
 };
 
 impl Worktree {
@@ -50,7 +50,7 @@ impl Worktree {
                 .and_then(|()| remove_folder(&self.records()))
                 .map(|()| None);
         }
-        let finished = landing::finish_interrupted(&self.all, &self.target(cwd));
+        let finished = fast_forward::finish_interrupted(&self.all, &self.target(cwd));
         // Even `force` must not leave half of the work in the checkout, with nothing to say so.
         if !force || self.is_half_merged() {
             finished?;
@@ -168,7 +168,7 @@ impl Worktree {
         for folder in
             BTreeSet::from([files::folder_of(&self.path), files::folder_of(&self.stage())])
         {
-            if place::is_unused(folder) {
+            if location::is_unused(folder) {
                 remove_folder(folder)?;
             }
         }

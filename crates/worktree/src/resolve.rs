@@ -12,7 +12,7 @@ use crate::checkout::read_text;
 use crate::git::is_object_id;
 use crate::private_git::IsolatedGitRunner;
 use crate::target::MergeTarget;
-use crate::{LockedWorktree, Worktree, conflicts, merge, trial};
+use crate::{LockedWorktree, Worktree, conflicts, merge, trial_merge};
 
 impl Worktree {
     /// Merges the person's branch into the worktree, and returns the instruction for the worker. A
@@ -21,7 +21,7 @@ impl Worktree {
     /// Errors: the worktree is in use, or git's message.
     pub fn start_resolving(&self, cwd: &Path) -> io::Result<String> {
         let target = MergeTarget::at(self.target(cwd), &self.all)?;
-        crate::landing::finish_interrupted(&self.all, &target.checkout)?;
+        crate::fast_forward::finish_interrupted(&self.all, &target.checkout)?;
         let (into, theirs) = target.destination(&self.id)?;
         let mut claimed = self.claim()?;
         // Use the same merge drivers as the trial merge.
@@ -30,7 +30,7 @@ impl Worktree {
 
         self.restore_link()?;
         let git = self.private_git(&claimed.origin, None)?;
-        let mut names = trial::unmerged(&git)?;
+        let mut names = trial_merge::unmerged(&git)?;
         if let Some(command) = self.unfinished_command() {
             names.extend(claimed.leave(&git, command)?);
         } else if self.check_resolved(&git, &BTreeMap::new()).is_ok() {
@@ -74,7 +74,7 @@ impl LockedWorktree {
     fn open_merge(&self, start: &str, theirs: &str) -> io::Result<Vec<String>> {
         let git = self.worktree.private_git(&self.origin, None)?;
         git.run(["update-index", "-q", "--ignore-submodules", "--refresh"])?;
-        let names = trial::merge(&git, start, "HEAD", theirs)?;
+        let names = trial_merge::merge(&git, start, "HEAD", theirs)?;
 
         git.save_index()?;
         files::replace(

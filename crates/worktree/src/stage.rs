@@ -15,17 +15,17 @@ use crate::hooks::CommitHooks;
 use crate::private_git::EXCLUDED;
 use crate::target::MergeTarget;
 use crate::{
-    MergeError, copies, mirror, place, remove_folder, setup, some_of, submodules, warnings,
+    MergeError, copies, location, mirror, remove_folder, setup, some_of, submodules, warnings,
 };
 
 /// The folders of installed packages that the stage borrows if there is no setup command.
-const LINKED: [&str; 2] = [place::PACKAGES, ".venv"];
+const LINKED: [&str; 2] = [location::PACKAGES, ".venv"];
 /// The file in the stage's git folder that says that its last use ended in order.
 const AT_REST: &str = "messaging.rest";
 /// The folder in the stage's git folder whose hooks run the person's.
 const WRAPPERS: &str = "messaging.hooks";
 
-/// A checkout of the branch that takes a merge. Use it only under the [`MergeLock`](crate::landing::MergeLock).
+/// A checkout of the branch that takes a merge. Use it only under the [`MergeLock`](crate::fast_forward::MergeLock).
 pub(crate) struct CommitHookCheckout<'a> {
     target: &'a MergeTarget,
     git: GitRunner<'static>,
@@ -253,5 +253,5 @@ fn renew(folder: &Path, target: &MergeTarget, branch: &str, commit: &str) -> io:
 /// Links one of the checkout's folders into the stage, unless the stage has it. Returns whether it did.
 fn link(checkout: &Path, stage: &Path, name: &str) -> bool {
     checkout.join(name).is_dir()
-        && place::link_folder(&checkout.join(name), &stage.join(name)).is_ok()
+        && location::link_folder(&checkout.join(name), &stage.join(name)).is_ok()
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkout::GitCheckout;
 use crate::records::{self, WorktreeRecordFile};
-use crate::{FOLDER, Worktree, place};
+use crate::{FOLDER, Worktree, location};
 
 /// The worktrees of one home's workers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,8 +38,9 @@ impl WorktreeRegistry {
     /// removed or moved, or the person made it.
     #[must_use]
     pub fn containing(&self, folder: &Path) -> Option<Worktree> {
-        let mut nested =
-            folder.ancestors().filter_map(|path| Some((path, place::checkout_of(path.parent()?)?)));
+        let mut nested = folder
+            .ancestors()
+            .filter_map(|path| Some((path, location::checkout_of(path.parent()?)?)));
         let (path, named) = nested.next()?;
         let id = path.file_name()?.to_str()?;
         let with = |checkout| Worktree {
@@ -86,7 +87,7 @@ impl WorktreeRegistry {
             return Vec::new();
         };
 
-        let places = [place::beside(&checkout.folder), checkout.folder.join(FOLDER)];
+        let places = [location::beside(&checkout.folder), checkout.folder.join(FOLDER)];
         let mut paths = Vec::from_iter(places.iter().flat_map(|place| entries(place)));
         paths.extend(self.locations().map(|(_, location)| location.path));
         paths.sort();
@@ -154,7 +155,7 @@ impl Worktree {
         let candidates = nearby.chain(entries(files::folder_of(&self.checkout.folder)));
 
         let checkouts = candidates
-            .filter(|folder| !place::is_among_worktrees(folder))
+            .filter(|folder| !location::is_among_worktrees(folder))
             .filter_map(|folder| GitCheckout::at(&folder));
         let mut moved = checkouts.map(|checkout| Self { checkout, ..self.clone() });
         moved.find(|moved| moved.is_ours() && GitCheckout::discover(&moved.checkout.folder).is_ok())

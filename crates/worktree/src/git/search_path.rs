@@ -12,7 +12,7 @@ use std::{env, io};
 
 use messaging_runtime::{files, program};
 
-use crate::place;
+use crate::location;
 
 /// The variables besides `PATH` that list folders with code.
 const LIBRARY_PATHS: [&str; 7] = [
@@ -60,8 +60,8 @@ fn trusted_folders(list: &OsStr) -> OsString {
     let is_trusted = |folder: &PathBuf| {
         folder.is_absolute()
             && !folder.starts_with("/proc")
-            && !place::is_among_worktrees(folder)
-            && !place::is_among_worktrees(&files::destination(folder))
+            && !location::is_among_worktrees(folder)
+            && !location::is_among_worktrees(&files::destination(folder))
     };
     env::join_paths(env::split_paths(list).filter(is_trusted)).unwrap_or_default()
 }

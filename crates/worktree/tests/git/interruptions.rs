@@ -1,6 +1,6 @@
 //! Merges that are killed while they write the checkout.
 
-use crate::shop::{DIRTY, GitRepoFixture, TWO_COMMITS};
+use crate::fixture::{DIRTY, GitRepoFixture, TWO_COMMITS};
 
 /// Returns a shop whose merge was killed after it had written `a`, and before `d/b`.
 fn half_merged() -> GitRepoFixture {

@@ -3,14 +3,14 @@
 #![cfg(unix)]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod arrival;
+mod fixture;
 mod interruptions;
+mod locations;
+mod merge_detection;
 mod merging;
-mod places;
 mod planted;
 mod property;
 mod records;
 mod removal;
 mod review;
-mod shop;
 mod snapshots;

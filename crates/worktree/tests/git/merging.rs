@@ -1,6 +1,6 @@
 //! Merges with the person's hooks, signature, filters and uncommitted files.
 
-use crate::shop::{DIRTY, GitRepoFixture, TWO_COMMITS};
+use crate::fixture::{DIRTY, GitRepoFixture, TWO_COMMITS};
 
 #[test]
 fn each_commit_gets_the_persons_hooks_and_signature() {

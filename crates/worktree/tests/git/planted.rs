@@ -1,6 +1,6 @@
 //! Programs that a worker plants never run unasked.
 
-use crate::shop::GitRepoFixture;
+use crate::fixture::GitRepoFixture;
 
 /// Writes `~/trap`, which logs each of its runs to `~/ran`.
 fn with_trap() -> GitRepoFixture {

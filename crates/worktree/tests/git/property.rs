@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::shop::{DIRTY, GitRepoFixture, TWO_COMMITS};
+use crate::fixture::{DIRTY, GitRepoFixture, TWO_COMMITS};
 
 /// Each action changes the path `$F`, and `$N` is a text that no other action writes.
 const ACTIONS: [&str; 10] = [

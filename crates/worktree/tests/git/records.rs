@@ -1,6 +1,6 @@
 //! Worktrees stay usable when their checkout moves or their records are an earlier version's.
 
-use crate::shop::GitRepoFixture;
+use crate::fixture::GitRepoFixture;
 
 #[test]
 fn a_renamed_checkout_takes_its_work() {

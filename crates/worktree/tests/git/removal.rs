@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use crate::shop::GitRepoFixture;
+use crate::fixture::GitRepoFixture;
 
 #[test]
 fn a_worktree_stays_while_a_program_works_in_it() {

@@ -1,6 +1,6 @@
 //! The review shows or names all that a merge brings.
 
-use crate::shop::GitRepoFixture;
+use crate::fixture::GitRepoFixture;
 
 const TOKEN: &str = "$(printf 'ghp_%s%s' aB3dE5fG7hJ9kL1mN2 pQ4rS6tU8vW0xY2zA4)";
 

@@ -1,6 +1,6 @@
 //! What becomes of the files that a worker leaves.
 
-use crate::shop::GitRepoFixture;
+use crate::fixture::GitRepoFixture;
 
 #[test]
 fn a_file_stays_under_the_filter_that_it_started_with() {

@@ -1,6 +1,6 @@
 //! Work counts as merged once a branch has it, under any commits.
 
-use crate::shop::GitRepoFixture;
+use crate::fixture::GitRepoFixture;
 
 /// Returns a shop whose worker has changed two lines in two commits, and that worker's branch.
 fn with_work() -> (GitRepoFixture, String) {

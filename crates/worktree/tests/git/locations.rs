@@ -1,6 +1,6 @@
 //! Where a worktree lies, and which packages it finds.
 
-use crate::shop::GitRepoFixture;
+use crate::fixture::GitRepoFixture;
 
 #[test]
 fn no_git_command_on_another_folder_deletes_a_worktree() {

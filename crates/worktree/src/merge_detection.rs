@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::checkout::GitCheckout;
 use crate::git::{self, GitRunner};
 use crate::records::WorktreeRecordFile;
-use crate::{Worktree, WorktreeOrigin, changes, trial};
+use crate::{Worktree, WorktreeOrigin, changes, trial_merge};
 
 /// The most commits that one search tries, which bounds its time.
 const MOST_COMMITS: usize = 200;
@@ -149,7 +149,7 @@ impl Worktree {
         let git = GitRunner::at(scratch.path()).isolated(scratch.path());
 
         let has_work = |commit: &str, tree: &str| {
-            trial::merge_trees(&git, start, commit, tip)
+            trial_merge::merge_trees(&git, start, commit, tip)
                 .map(|merged| merged.is_ok_and(|merged| merged == tree))
         };
         for line in candidates.lines().take(MOST_COMMITS) {

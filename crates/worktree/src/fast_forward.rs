@@ -20,7 +20,7 @@ use crate::changes::{self, GitFileChange};
 use crate::checkout::{GitCheckout, read_text};
 use crate::progress::RecordedMerge;
 use crate::target::MergeTarget;
-use crate::{Worktree, WorktreeRegistry, git, place, some_of};
+use crate::{Worktree, WorktreeRegistry, git, location, some_of};
 
 /// How long to wait for another merge, or for the git that a killed one left running.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,7 +40,7 @@ impl MergeLock {
     pub(crate) fn take(worktrees: &WorktreeRegistry, checkout: &GitCheckout) -> io::Result<Self> {
         files::create_private_folders(&notes(worktrees))?;
         let file =
-            notes(worktrees).join(place::short_hash(&checkout.common)).with_extension("lock");
+            notes(worktrees).join(location::short_hash(&checkout.common)).with_extension("lock");
         let deadline = Instant::now() + LOCK_TIMEOUT;
         let mut lock = loop {
             match FileLockGuard::open(&file) {
@@ -336,7 +336,7 @@ fn notes(worktrees: &WorktreeRegistry) -> PathBuf {
 }
 
 fn note_file(worktrees: &WorktreeRegistry, checkout: &GitCheckout) -> PathBuf {
-    notes(worktrees).join(place::short_hash(&checkout.git_dir)).with_extension("json")
+    notes(worktrees).join(location::short_hash(&checkout.git_dir)).with_extension("json")
 }
 
 fn read_note(file: &Path) -> Option<FastForwardMerge> {

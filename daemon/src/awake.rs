@@ -10,7 +10,7 @@ use messaging_daemon_engine::DaemonInput;
 use messaging_runtime::clock::SystemClock;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::owner::{ChannelClosedError, EngineInbox};
+use crate::engine_thread::{ChannelClosedError, EngineInbox};
 
 /// Checks the clocks every few seconds, and reports each jump to the engine.
 pub(crate) async fn watch(

@@ -30,6 +30,7 @@ use tokio::time::timeout;
 
 use crate::children::{ChildServerKind, RunningServices};
 use crate::connector::OutboundConnector;
+use crate::engine_thread::{DaemonEngineThread, EngineInbox};
 use crate::environment::DaemonEnvironment;
 use crate::exit::DaemonStartError;
 use crate::files::{self, FileSpool, FileTransferState};
@@ -38,7 +39,6 @@ use crate::host::{self, SupervisingHostConfig};
 use crate::ipc::{IpcListener, IpcServerState};
 use crate::lock::HomeLock;
 use crate::notify::NotificationDispatcher;
-use crate::owner::{DaemonEngineThread, EngineInbox};
 use crate::reactor::EngineThreadRuntime;
 use crate::snapshot::{self, SnapshotRunner};
 use crate::wake::WakeAttemptRunner;

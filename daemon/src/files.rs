@@ -22,7 +22,7 @@ use messaging_runtime::local::{self, LocalListener};
 use tokio::sync::{Semaphore, watch};
 
 use crate::daemon::raised;
-use crate::owner::WeakEngineInbox;
+use crate::engine_thread::WeakEngineInbox;
 
 pub(crate) use relay::{RelayFileClient, RelayFileCredentials};
 pub(crate) use spool::FileSpool;

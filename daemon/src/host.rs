@@ -7,7 +7,7 @@
 //! `variables` read them. `key` reads the key that verifies the host's grants, and `realm` checks
 //! that the home is in the host's realm.
 
-mod fault;
+mod error;
 mod flags;
 mod key;
 mod realm;
@@ -23,7 +23,7 @@ use messaging_runtime::access;
 
 use crate::exit::DaemonStartError;
 
-pub use fault::HostSetupError;
+pub use error::HostSetupError;
 pub(crate) use flags::HostFlags;
 pub(crate) use realm::settle;
 pub(crate) use variables::{ACTION_KEY, MEANT_FOR_A_HOST, read as by_environment};

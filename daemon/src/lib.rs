@@ -8,7 +8,7 @@
 //! process. [`home`] and [`lock`] check that the home is private and not in use, and [`exit`] has
 //! the startup errors. `host` handles starts by a supervising host.
 //! # Running
-//! `owner` runs the engine on one thread, in its `reactor`. `ipc` serves the sockets, `link`
+//! `engine_thread` runs the engine on one thread, in its `reactor`. `ipc` serves the sockets, `link`
 //! connects to the relay, and `web` calls the account service; all three only do I/O for the
 //! engine. `connector` and `tls` open outgoing connections, through a proxy if one is set. `wake`
 //! wakes idle clients, and `awake` detects that the device slept. `environment`, `config` and
@@ -21,6 +21,7 @@ mod children;
 mod config;
 mod connector;
 mod daemon;
+mod engine_thread;
 mod environment;
 pub mod exit;
 mod files;
@@ -35,7 +36,6 @@ pub mod lock;
 mod log;
 mod notify;
 mod offers;
-mod owner;
 mod private_file;
 mod program;
 mod reactor;

@@ -24,7 +24,7 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 
 use crate::connector::OutboundConnector;
-use crate::owner::{ChannelClosedError, EngineInbox};
+use crate::engine_thread::{ChannelClosedError, EngineInbox};
 use dial::dial;
 
 /// A command from the engine to the link. Commands are handled in order.

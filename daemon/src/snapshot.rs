@@ -21,9 +21,9 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::runtime::Handle;
 
+use crate::engine_thread::WeakEngineInbox;
 use crate::exit::DaemonStartError;
 use crate::home::DaemonHome;
-use crate::owner::WeakEngineInbox;
 use crate::private_file;
 
 /// Creates and deletes snapshots, one operation at a time.

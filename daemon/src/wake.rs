@@ -21,8 +21,8 @@ use messaging_daemon_engine::wake::{WakeHost, WakeId};
 use messaging_daemon_engine::{DaemonInput, JudgeId};
 use tokio::runtime::Handle;
 
+use crate::engine_thread::EngineInbox;
 use crate::environment::DaemonEnvironment;
-use crate::owner::EngineInbox;
 
 /// Runs wake attempts.
 pub(crate) struct WakeAttemptRunner {

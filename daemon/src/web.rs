@@ -12,7 +12,7 @@ use messaging_egress::{EgressRequest, HttpRequestError, WAIT};
 use tokio::runtime::Handle;
 
 use crate::connector::OutboundConnector;
-use crate::owner::EngineInbox;
+use crate::engine_thread::EngineInbox;
 
 /// The runner for the engine's web requests.
 pub(crate) struct WebRequestRunner {

@@ -8,6 +8,7 @@
 
 mod shell {
     mod damage;
+    pub(crate) mod fixture;
     mod home;
     mod host;
     mod hosted;
@@ -15,7 +16,6 @@ mod shell {
     mod page;
     mod privacy;
     mod process;
-    pub(crate) mod rig;
     mod snapshot;
     mod sockets;
     mod stores;

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use super::queue::{IpcOutputSender, IpcWriterTask, queue};
 use crate::children::RunningServices;
-use crate::owner::{ChannelClosedError, EngineInbox};
+use crate::engine_thread::{ChannelClosedError, EngineInbox};
 
 /// The engine as a connection sees it.
 pub(super) struct EngineHandle {
@@ -242,7 +242,7 @@ mod tests {
         serving.await.unwrap();
         let mut methods = Vec::new();
         while let Ok(arrival) = arrivals.try_recv() {
-            if let crate::owner::EngineInboxItem::Input {
+            if let crate::engine_thread::EngineInboxItem::Input {
                 input: DaemonInput::IpcRequest { request, .. },
                 ..
             } = arrival

@@ -18,8 +18,8 @@ use tokio::sync::{Semaphore, watch};
 use super::connection::{self, EngineHandle};
 use crate::children::RunningServices;
 use crate::daemon::raised;
+use crate::engine_thread::EngineInbox;
 use crate::log;
-use crate::owner::EngineInbox;
 
 /// An IPC socket that is not served yet.
 pub(crate) struct IpcListener {

@@ -9,7 +9,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 use super::dial::SUB_PROTOCOL;
 use super::*;
-use crate::owner::EngineInboxItem;
+use crate::engine_thread::EngineInboxItem;
 
 pub(super) const MAX_FRAME: usize = 1_000;
 

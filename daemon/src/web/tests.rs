@@ -8,7 +8,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::*;
 use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, ways};
-use crate::owner::EngineInboxItem;
+use crate::engine_thread::EngineInboxItem;
 
 const TOKEN: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\ntoken";
 

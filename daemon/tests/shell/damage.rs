@@ -8,8 +8,8 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
+use super::fixture::{InProcessDaemonFixture, fresh_home, refusal};
 use super::process::messagingd;
-use super::rig::{InProcessDaemonFixture, fresh_home, refusal};
 
 const PAGE: usize = 4_096;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::rig::{InProcessDaemonFixture, fresh_home, mode, refusal};
+use super::fixture::{InProcessDaemonFixture, fresh_home, mode, refusal};
 
 /// Lists every file below a folder, with its mode, size and change time.
 fn tree(folder: &Path) -> BTreeMap<PathBuf, (u32, u64, i64, i64)> {

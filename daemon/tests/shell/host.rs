@@ -7,8 +7,8 @@ use std::path::Path;
 use messaging_core::keys::SigningKey;
 use serde_json::{Value, json};
 
+use super::fixture::fresh_home;
 use super::process::{answering, messagingd, run};
-use super::rig::fresh_home;
 
 fn public_key(seed: u8) -> String {
     SigningKey::from_seed(&[seed; 32]).machine().to_string()

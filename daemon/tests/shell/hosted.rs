@@ -28,8 +28,8 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
 
+use super::fixture::{LineIpcTestClient, poll};
 use super::process::{answering, messagingd};
-use super::rig::{LineIpcTestClient, poll};
 
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 const RESOURCE: &str = "https://messaging.example";

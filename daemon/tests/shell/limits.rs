@@ -7,7 +7,7 @@ use std::time::Duration;
 use messaging_ipc::line::{CONNECTIONS, LINE_BYTES};
 use serde_json::json;
 
-use super::rig::{InProcessDaemonFixture, LineIpcTestClient};
+use super::fixture::{InProcessDaemonFixture, LineIpcTestClient};
 
 #[test]
 fn one_connection_too_many_is_closed_without_a_hello() {

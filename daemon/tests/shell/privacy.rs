@@ -8,8 +8,8 @@ use std::process::Stdio;
 
 use serde_json::json;
 
+use super::fixture::{InProcessDaemonFixture, LineIpcTestClient, fresh_home, mode, poll, refusal};
 use super::process::messagingd;
-use super::rig::{InProcessDaemonFixture, LineIpcTestClient, fresh_home, mode, poll, refusal};
 
 fn set_mode(path: &Path, mode: u32) {
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).unwrap();

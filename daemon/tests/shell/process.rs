@@ -9,7 +9,7 @@ use std::process::{Child, Command, ExitCode, Output, Stdio};
 
 use serde_json::{Value, json};
 
-use super::rig::{LineIpcTestClient, fresh_home, poll};
+use super::fixture::{LineIpcTestClient, fresh_home, poll};
 
 /// The variable that passes the child its arguments, separated by line feeds.
 const WORDS: &str = "MESSAGING_TEST_WORDS";

@@ -9,7 +9,7 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
-use super::rig::{InProcessDaemonFixture, fresh_home, mode};
+use super::fixture::{InProcessDaemonFixture, fresh_home, mode};
 
 /// Returns a home with a store of tens of megabytes.
 fn heavy() -> InProcessDaemonFixture {

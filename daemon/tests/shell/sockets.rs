@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use messaging_ipc::line::LINE_BYTES;
 use serde_json::{Value, json};
 
-use super::rig::{InProcessDaemonFixture, LineIpcTestClient};
+use super::fixture::{InProcessDaemonFixture, LineIpcTestClient};
 
 #[test]
 fn the_hello_is_the_first_line_on_both_sockets() {

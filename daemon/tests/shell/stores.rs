@@ -8,7 +8,7 @@ use messaging_daemon_engine::LAYOUT;
 use messaging_store::{MigrationStep, SchemaMigration, SqlStore, StoreLayout};
 use serde_json::json;
 
-use super::rig::{InProcessDaemonFixture, fresh_home, refusal};
+use super::fixture::{InProcessDaemonFixture, fresh_home, refusal};
 
 /// The next version's layout, with an extra table, column and index.
 const LATER: StoreLayout = StoreLayout {

@@ -27,7 +27,7 @@ use crate::http::{self, RelayHttpResponse, RelayHttpRoute};
 use crate::inbox::EngineJobSender;
 use crate::metrics::{HttpServerCounters, MetricsSources};
 use crate::preauth::{PreAuthLimitError, PreAuthLimiter, PreAuthPermit};
-use crate::survey::RelayStatsCollector;
+use crate::stats_snapshot::RelayStatsCollector;
 use crate::throttle::LogThrottle;
 use crate::websocket::{SharedSocket, WebSocket};
 use messaging_egress::{ClientAddress, IpRange};

@@ -5,7 +5,6 @@
 //! a module here, a variant, and a line in [`RelaySubcommand::run`]. The command's fields are its flags,
 //! and it returns its output or a [`RelayCommandError`].
 
-mod answer;
 mod backup;
 mod check_config;
 #[cfg(feature = "dev")]
@@ -15,6 +14,7 @@ mod http_get;
 mod issuer;
 mod keygen;
 mod migrate;
+mod output;
 mod people;
 mod quantity;
 mod samples;
@@ -31,7 +31,7 @@ use messaging_store::StoreLayout;
 
 use crate::config::readers::with_readers;
 use crate::config::{RelayServerConfig, RelayServerFlags};
-pub(crate) use answer::RelayCommandError;
+pub(crate) use output::RelayCommandError;
 
 /// The parsed command line.
 #[derive(Debug)]
@@ -63,7 +63,7 @@ pub(crate) enum RelaySubcommand {
 impl RelaySubcommand {
     /// Runs the command, prints its outcome, and returns the exit status.
     pub(crate) fn run(self) -> ExitCode {
-        answer::say(match self {
+        output::say(match self {
             Self::CheckConfig(command) => command.run(),
             Self::Health(command) => command.run(),
             Self::Stats(command) => command.run(),

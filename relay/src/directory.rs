@@ -11,15 +11,15 @@
 //!      └────────────────────────────┴─ an epoch's hashing ─────────────────┘
 //! ```
 
+mod background_jobs;
 mod egress;
-mod errands;
 pub(crate) mod flags;
 mod key_file;
 mod shared_witness;
 mod witness;
 
-pub use errands::TwoThreadSplitter;
-pub(crate) use errands::{BackgroundJobResources, BackgroundJobRunner};
+pub use background_jobs::TwoThreadSplitter;
+pub(crate) use background_jobs::{BackgroundJobResources, BackgroundJobRunner};
 pub(crate) use flags::DirectoryFlags;
 pub use flags::DirectorySettings;
 pub use key_file::KeyFile;

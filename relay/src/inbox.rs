@@ -14,7 +14,7 @@ use crate::commit_delay::{PendingFrameCounter, PendingFrameGuard};
 use crate::files::StoredFileOwner;
 use crate::mailbox::{ConnectionDirective, ConnectionOutbox};
 use crate::progress::SocketWriteProgress;
-use crate::survey::RelayStatsSnapshot;
+use crate::stats_snapshot::RelayStatsSnapshot;
 use crate::websocket::WebSocketSender;
 
 /// The sending end of the inbox. Clones send to the same owner.

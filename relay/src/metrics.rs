@@ -26,7 +26,7 @@ use messaging_wire::{ClientFrame, RelayFrame};
 use crate::files::RelayFileService;
 use crate::health::RelayReadiness;
 use crate::preauth::PreAuthLimitError;
-use crate::survey::{RelayStatsCollector, RelayStatsSnapshot, StoreStatsSnapshot};
+use crate::stats_snapshot::{RelayStatsCollector, RelayStatsSnapshot, StoreStatsSnapshot};
 use lag::{LagHistogram, RuntimeLagMonitor};
 pub(crate) use listener::MetricsListener;
 use text::{MetricType, PrometheusTextBuilder};

@@ -23,11 +23,11 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::accept::{HttpAccessLevel, RelayHttpState};
 use crate::config::{ListenAddress, RelayId, RelayServerConfig};
+use crate::engine_thread::EngineThreadHandles;
 use crate::files::{FileObjectStore, SEGMENT_TIME, TransferActiveFlag};
 use crate::health::RelayReadiness;
 use crate::inbox::EngineJobSender;
 use crate::metrics::MetricsListener;
-use crate::owner::EngineThreadHandles;
 use crate::standby;
 use crate::start::RelayStartError;
 use crate::tls::{self, ReloadableCertificate};

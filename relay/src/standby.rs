@@ -8,8 +8,8 @@ use messaging_postgres::PostgresError;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 
 use crate::config::{RelayId, RelayServerConfig};
+use crate::engine_thread::{self, EngineThreadHandles};
 use crate::health::RelayReadiness;
-use crate::owner::{self, EngineThreadHandles};
 use crate::start::RelayStartError;
 
 /// The pauses before the next attempt: after a temporary error, and after a permanent one.
@@ -26,7 +26,7 @@ pub(crate) async fn attempt(
     let log = log.clone();
     let health = Arc::default();
     let is_remote = config.postgres.is_some();
-    let start = move || Ok((owner::start(&config, &relay_id, &health, &log)?, health));
+    let start = move || Ok((engine_thread::start(&config, &relay_id, &health, &log)?, health));
     if is_remote {
         tokio::task::spawn_blocking(start)
             .await

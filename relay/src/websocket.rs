@@ -8,7 +8,7 @@
 
 pub(crate) mod decode;
 pub(crate) mod encode;
-mod outlet;
+mod sender;
 mod stream;
 
 use std::io;
@@ -20,7 +20,7 @@ use rustix::net::{Shutdown, shutdown};
 use tokio::io::{Interest, Ready};
 
 use decode::{WebSocketDecodeError, WebSocketDecoder, WebSocketMessage};
-pub(crate) use outlet::WebSocketSender;
+pub(crate) use sender::WebSocketSender;
 pub(crate) use stream::SharedSocket;
 
 /// The size of one socket read, in bytes.

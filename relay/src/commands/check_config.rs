@@ -13,7 +13,7 @@ use messaging_runtime::files;
 use messaging_store::{SqlStore, StoreError, StoreLayout};
 use serde_json::json;
 
-use super::answer::table;
+use super::output::table;
 use super::sources::{EffectiveSetting, FlagValueSource, FlagsWithSources};
 use super::{RelayCommandError, shown};
 use crate::config::{ListenAddress, RelayServerConfig};

@@ -13,7 +13,7 @@ use messaging_store::SqlStore;
 use serde_json::{Value, json};
 
 use super::RelayCommandError;
-use super::answer::table;
+use super::output::table;
 use super::quantity::span;
 use crate::config::readers::TrimmingValueParser;
 

@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 
-use super::answer::table;
+use super::output::table;
 use super::quantity::{bytes, count, span};
 use super::samples::{MetricSamples, whole};
 use super::{RelayCommandError, http_get};

@@ -22,7 +22,7 @@ mod http;
 mod limits;
 mod mail;
 mod metrics;
-mod places;
+mod path_routing;
 mod program;
 mod stopping;
 mod table;

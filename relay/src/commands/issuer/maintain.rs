@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::unusable_database;
 use crate::commands::RelayCommandError;
-use crate::commands::answer::table;
+use crate::commands::output::table;
 
 const SOON: &str = "It holds within a minute. Then check it with `messaging-relay people`, because any well-formed id is accepted.";
 const LOOK_UP: &str =

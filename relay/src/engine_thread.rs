@@ -32,7 +32,7 @@ use crate::load::{LoadedRelayState, load};
 use crate::lock::RelayDatabaseLock;
 use crate::mailbox::{ConnectionDirective, ConnectionOutbox};
 use crate::start::RelayStartError;
-use crate::survey::{RelayStatsSnapshot, StoreStatsSnapshot};
+use crate::stats_snapshot::{RelayStatsSnapshot, StoreStatsSnapshot};
 
 /// The handles to a running owner thread.
 pub(crate) struct EngineThreadHandles {

@@ -20,7 +20,7 @@ enum CommandAccess {
     /// The person, or an agent. An agent acts as its own session, with the same limits as its
     /// messaging tools.
     Agent,
-    /// Any caller except an agent. [`admit_call`] also checks each call to the daemon.
+    /// Any caller except an agent. [`check_call_access`] also checks each call to the daemon.
     Person,
     /// Only a caller that is detected as the person, or that explicitly claims to be. These
     /// commands act without the daemon, so it cannot check them.
@@ -233,7 +233,7 @@ fn access(command: &str) -> Option<CommandAccess> {
 /// Checks that the caller may run a command. `command` is its full name, such as `task send`.
 ///
 /// Errors: `forbidden`.
-pub(crate) fn admit(context: &CliContext, command: &str) -> Result<(), CliError> {
+pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), CliError> {
     match access(command) {
         Some(CommandAccess::Anyone) => Ok(()),
         Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::SomeAgent) => {
@@ -264,7 +264,7 @@ pub(crate) fn acts_as_agent(context: &CliContext, command: &str) -> bool {
 /// cannot distinguish the person from an unidentified caller.
 ///
 /// Errors: `forbidden`.
-pub(crate) fn admit_call(context: &CliContext, method: Method) -> Result<(), CliError> {
+pub(crate) fn check_call_access(context: &CliContext, method: Method) -> Result<(), CliError> {
     let is_closed = !method.is_open_to_agents_shell() && context.caller().is_agent();
     if is_closed || method.is_persons_act() { require_person(context) } else { Ok(()) }
 }

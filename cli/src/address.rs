@@ -148,9 +148,9 @@ impl CliRecipient {
                 Target::Agent(Address { person: of, ..address })
             }
             Self::Named(channel @ Target::Channel(_)) => channel,
-            Self::Mailed(email, None) => Target::Person(mailed(link, email).await?),
+            Self::Mailed(email, None) => Target::Person(resolve_email(link, email).await?),
             Self::Mailed(email, Some((session, label))) => {
-                Target::Agent(Address { person: mailed(link, email).await?, session, label })
+                Target::Agent(Address { person: resolve_email(link, email).await?, session, label })
             }
             Self::Me => Target::Person(own_person(link).await?),
             Self::MyAgent(session, label) => {
@@ -177,7 +177,7 @@ async fn person(link: &DaemonLink<'_>, name: PersonId) -> Result<PersonId, CliEr
 }
 
 /// Resolves a full email address to a person id.
-async fn mailed(link: &DaemonLink<'_>, email: Email) -> Result<PersonId, CliError> {
+async fn resolve_email(link: &DaemonLink<'_>, email: Email) -> Result<PersonId, CliError> {
     if !link.is_in_directory().await {
         return Err(CliError::usage(
             "team members are addressed by name, not by email",
@@ -202,7 +202,7 @@ async fn lookup(
             let message = format!("\"{name}\" is not known on this device, and {}", fault.message);
             Err(CliError { message: message.into(), ..fault })
         }
-        _ => only(name, fitting),
+        _ => single_person(name, fitting),
     }
 }
 
@@ -226,7 +226,7 @@ pub(crate) async fn search(
 }
 
 /// Returns the only person in `fitting`, or fails if there are none or several.
-fn only<'a>(
+fn single_person<'a>(
     name: &str,
     mut fitting: impl Iterator<Item = &'a Person>,
 ) -> Result<PersonId, CliError> {
@@ -297,13 +297,17 @@ pub(crate) async fn check_known(
 
 /// Improves a `not_found` error: if the team has no member called `typed`, says so and suggests a
 /// similar name.
-pub(crate) async fn or_teammate(link: &DaemonLink<'_>, fault: CliError, typed: &str) -> CliError {
+pub(crate) async fn suggest_teammate(
+    link: &DaemonLink<'_>,
+    fault: CliError,
+    typed: &str,
+) -> CliError {
     let Ok(team) = link.call::<call::TeamShow>(&Nothing {}).await else { return fault };
     let members = || team.members.iter().map(|member| member.person.as_str());
     if typed == "me" || members().any(|member| member == typed) {
         return fault;
     }
-    let next = match crate::typo::meant(typed, members()) {
+    let next = match crate::typo::closest_match(typed, members()) {
         Some(meant) => format!("did you mean \"{meant}\"?"),
         None => "check the name with `messaging team list`.".to_owned(),
     };
@@ -400,11 +404,11 @@ mod tests {
             .unwrap()
         };
         let two = [person('a', "bob@a.example"), person('b', "bob@b.example")];
-        assert_eq!(only("bob", two.iter().take(1)).unwrap(), two[0].person);
-        let fault = only("bob", two.iter()).unwrap_err();
+        assert_eq!(single_person("bob", two.iter().take(1)).unwrap(), two[0].person);
+        let fault = single_person("bob", two.iter()).unwrap_err();
         assert_eq!(fault.code, Code::AmbiguousAddress);
         assert_eq!(fault.remedy, "use one of bob@a.example, bob@b.example.");
-        assert_eq!(only("bob", [].iter()).unwrap_err().code, Code::NotFound);
+        assert_eq!(single_person("bob", [].iter()).unwrap_err().code, Code::NotFound);
     }
 
     #[test]

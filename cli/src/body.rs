@@ -110,7 +110,7 @@ pub(crate) fn files(context: &CliContext, paths: &[PathBuf]) -> Result<Vec<Outgo
             "send them in several messages.",
         ));
     }
-    let limits = if paths.is_empty() { None } else { limits(context)? };
+    let limits = if paths.is_empty() { None } else { attachment_policy(context)? };
     paths.iter().map(|path| file(path, limits.as_ref())).collect()
 }
 
@@ -152,10 +152,10 @@ async fn stdin_bytes(context: &CliContext) -> Result<Vec<u8>, CliError> {
         context.note("Write the message and end it with Ctrl-D.");
     }
     let read =
-        tokio::task::spawn_blocking(|| bounded(&mut std::io::stdin().lock(), PLAINTEXT_BYTES))
+        tokio::task::spawn_blocking(|| read_bounded(&mut std::io::stdin().lock(), PLAINTEXT_BYTES))
             .await;
     read.unwrap_or(Err(BodyReadError::Unreadable))
-        .map_err(|problem| problem.fault("standard input"))
+        .map_err(|problem| problem.to_cli_error("standard input"))
 }
 
 /// Decodes a message. UTF-8 is kept byte for byte, and UTF-16, which PowerShell writes, is converted.
@@ -176,7 +176,7 @@ fn text_of(bytes: Vec<u8>) -> Result<String, CliError> {
 /// If the caller is an agent, returns the limits on which files `--file` may attach. They are the
 /// same as for the messaging tools, and are needed because the harness's own file rules do not
 /// apply to this command.
-fn limits(context: &CliContext) -> Result<Option<AttachmentPolicy>, CliError> {
+fn attachment_policy(context: &CliContext) -> Result<Option<AttachmentPolicy>, CliError> {
     let ProcessCallerKind::Agent(agent) = context.caller() else { return Ok(None) };
     // Use the working folder of the agent's MCP server, because the model can choose this command's
     // working folder.
@@ -206,13 +206,13 @@ fn file(path: &Path, limits: Option<&AttachmentPolicy>) -> Result<Outgoing, CliE
     };
     let source = opened.and_then(|mut file| match file.metadata() {
         Ok(found) if found.is_file() && found.len() > FILE_BYTES as u64 => Ok(Source::File(file)),
-        _ => bounded(&mut file, FILE_BYTES).map(Source::Bytes),
+        _ => read_bounded(&mut file, FILE_BYTES).map(Source::Bytes),
     });
     let source = source.map_err(|problem| match problem {
         BodyReadError::TooLong => {
-            problem.fault(name).next("write it to a file first: a pipe can carry 383 KiB.")
+            problem.to_cli_error(name).next("write it to a file first: a pipe can carry 383 KiB.")
         }
-        _ => problem.fault(name),
+        _ => problem.to_cli_error(name),
     })?;
     Ok(Outgoing { name: name.to_owned(), media_type: None, source })
 }
@@ -224,7 +224,7 @@ enum BodyReadError {
 }
 
 impl BodyReadError {
-    fn fault(&self, what: &str) -> CliError {
+    fn to_cli_error(&self, what: &str) -> CliError {
         let what = messaging_core::peer_text::one_line(what, 80);
         match self {
             Self::Unreadable => CliError::usage(
@@ -241,7 +241,7 @@ impl BodyReadError {
 }
 
 /// Reads all input, and fails if it exceeds `most` bytes.
-fn bounded(from: &mut impl Read, most: usize) -> Result<Vec<u8>, BodyReadError> {
+fn read_bounded(from: &mut impl Read, most: usize) -> Result<Vec<u8>, BodyReadError> {
     let mut bytes = Vec::new();
     from.take(most as u64 + 1).read_to_end(&mut bytes).map_err(|_| BodyReadError::Unreadable)?;
     if bytes.len() > most { Err(BodyReadError::TooLong) } else { Ok(bytes) }

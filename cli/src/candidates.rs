@@ -23,7 +23,7 @@ pub(crate) fn require_terminal(verb: &str) -> Result<(), CliError> {
 /// Returns the only candidate. Several are listed as commands, each with its description.
 ///
 /// Errors: `not_found` with the message `none`; usage for several.
-pub(crate) fn only<T: Display>(
+pub(crate) fn single_candidate<T: Display>(
     verb: &str,
     none: &str,
     candidates: impl IntoIterator<Item = (T, String)>,

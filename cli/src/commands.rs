@@ -245,10 +245,10 @@ impl CliCommand {
             Self::Allow(command) => command.run(context).await,
             Self::Deny(command) => command.run(context).await,
             Self::Diff(command) => {
-                command.run(context, &WorkerApiClient::usual(context).await?).await
+                command.run(context, &WorkerApiClient::open_default(context).await?).await
             }
             Self::Merge(command) => {
-                command.run(context, &WorkerApiClient::usual(context).await?).await
+                command.run(context, &WorkerApiClient::open_default(context).await?).await
             }
             Self::Log(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
             Self::Wait(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
@@ -296,7 +296,7 @@ impl CliCommand {
             Self::Api(command) => command.run(context).await,
             Self::Hook(command) => {
                 command.run(context);
-                Ok(CliOutput::printed())
+                Ok(CliOutput::already_printed())
             }
             Self::Demo(command) => command.run(context).await,
             Self::Completions(command) => command.run(),

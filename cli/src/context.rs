@@ -68,7 +68,7 @@ impl CliContext {
     /// tag of the agent's host is neutralized.
     pub(crate) fn readable<'a>(&self, text: &'a str) -> Cow<'a, str> {
         match &self.screen.fences {
-            Some(fences) => fences.neutral(text).into(),
+            Some(fences) => fences.escape_foreign_tags(text).into(),
             // The commands for anyone show no mail, so they keep a terminal's colour codes.
             None if !self.screen.tty && self.caller().is_agent() => peer_text::neutral(text).into(),
             None => text.into(),
@@ -225,13 +225,13 @@ impl CliContext {
 
     /// Prints facts that the person needs in order to act. They are shown even in quiet mode,
     /// because the command waits for the person.
-    pub(crate) fn present(&self, facts: impl FnOnce(&OutputSettings) -> KeyValueList) {
+    pub(crate) fn print_required_facts(&self, facts: impl FnOnce(&OutputSettings) -> KeyValueList) {
         let screen = OutputSettings::for_questions();
-        self.tell(&facts(&screen).render(&screen));
+        self.print_to_stderr(&facts(&screen).render(&screen));
     }
 
     /// Prints already sanitized text to stderr, even in quiet mode.
-    pub(crate) fn tell(&self, text: &str) {
+    pub(crate) fn print_to_stderr(&self, text: &str) {
         let _ = write!(std::io::stderr(), "{}", self.readable(text));
     }
 
@@ -276,12 +276,16 @@ impl DaemonLink<'_> {
     /// Looks up the names in a result. Only a terminal gets the short names of agents.
     pub(crate) async fn names(&self, result: &impl serde::Serialize) -> DisplayNames {
         let mut names = DisplayNames::default();
-        self.learn(&mut names, result).await;
+        self.load_names(&mut names, result).await;
         names
     }
 
     /// Adds the names in a further result.
-    pub(crate) async fn learn(&self, names: &mut DisplayNames, result: &impl serde::Serialize) {
+    pub(crate) async fn load_names(
+        &self,
+        names: &mut DisplayNames,
+        result: &impl serde::Serialize,
+    ) {
         names.learn(self, result).await;
         if self.context.screen.tty && !self.context.globals.json {
             names.shorten(&self.client).await;
@@ -338,7 +342,7 @@ impl DaemonLink<'_> {
         what: &str,
         params: &C::Params,
     ) -> Result<C::Result, CliError> {
-        access::admit_call(self.context, C::METHOD)?;
+        access::check_call_access(self.context, C::METHOD)?;
         let called = match self.caller() {
             ProcessCallerKind::Agent(agent) if guarded_text::may_return_text(C::METHOD) => {
                 self.timed(
@@ -369,7 +373,7 @@ impl DaemonLink<'_> {
         grant: Option<String>,
     ) -> Result<Value, CliError> {
         if let Some(known) = Method::parse(method) {
-            access::admit_call(self.context, known)?;
+            access::check_call_access(self.context, known)?;
         }
         self.timed(method, method, self.client.call_raw(method, Some(params), grant)).await
     }

@@ -28,11 +28,11 @@ pub(crate) async fn run(
     keep: bool,
     pause: Duration,
 ) -> Result<CliOutput, CliError> {
-    let mut household = DemoProcesses::found(keep)?;
+    let mut household = DemoProcesses::create(keep)?;
     let mut endings = TerminationSignals::listen();
     let mut teller = DemoPrinter::new(context, pause);
     let told = tokio::select! {
-        told = script::tell(&mut household, &mut teller) => told,
+        told = script::run_demo(&mut household, &mut teller) => told,
         () = endings.next() => Err(CliError {
             exit: CliExitCode::Interrupted,
             ..CliError::new(Code::Internal, "the demo was interrupted").next("run it again.")
@@ -58,7 +58,7 @@ pub(crate) async fn run(
 /// closes.
 pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput, CliError> {
     ui::require_terminal(context)?;
-    let mut household = DemoProcesses::found(keep)?;
+    let mut household = DemoProcesses::create(keep)?;
     let mut endings = TerminationSignals::listen();
     let alice = context.with_home(household.path().join("alice"));
     let show = async {
@@ -72,7 +72,7 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     };
     let shown = tokio::select! {
         shown = show => shown,
-        () = endings.next() => Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::printed() }),
+        () = endings.next() => Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::already_printed() }),
     };
     let kept = household.kept_folder();
     household.end().await?;

@@ -37,7 +37,7 @@ pub(crate) async fn store(
 }
 
 /// Finishes a send: waits for its files to upload, or discards them if the send was refused.
-pub(crate) async fn settle<T>(
+pub(crate) async fn finish_uploads<T>(
     context: &CliContext,
     files: Vec<StoredFile>,
     sent: Result<T, CliError>,

@@ -27,7 +27,8 @@ pub(crate) async fn call<C: Call>(
     agent: &SessionKey,
     params: &C::Params,
 ) -> Result<C::Result, CliError> {
-    let Some(gate) = GuardedTextFilter::of(&context.place()?, agent).map_err(refused)? else {
+    let Some(gate) = GuardedTextFilter::of(&context.place()?, agent).map_err(withheld_error)?
+    else {
         return Ok(daemon.call::<C>(params).await?);
     };
 
@@ -45,7 +46,7 @@ pub(crate) async fn call<C: Call>(
             .await
             .is_ok();
     if !keeps_text {
-        gate.withhold(daemon, C::METHOD, &mut result).await.map_err(refused)?;
+        gate.withhold(daemon, C::METHOD, &mut result).await.map_err(withheld_error)?;
     }
     json::decode(&result)
         .or(Err(CliError::local("the daemon's answer could not be read", "run the command again.")))
@@ -58,7 +59,7 @@ pub(crate) async fn release_task(
     task: Ulid,
 ) -> Result<(), CliError> {
     let ProcessCallerKind::Agent(agent) = context.caller() else { return Ok(()) };
-    match GuardedTextFilter::of(&context.place()?, &agent.key).map_err(refused)? {
+    match GuardedTextFilter::of(&context.place()?, &agent.key).map_err(withheld_error)? {
         Some(gate) => start_guard(context, daemon, &gate, vec![task]).await,
         None => Ok(()),
     }
@@ -70,12 +71,12 @@ async fn start_guard(
     gate: &GuardedTextFilter,
     ids: Vec<Ulid>,
 ) -> Result<(), CliError> {
-    if let Some(sender) = gate.release(daemon, ids).await.map_err(refused)? {
+    if let Some(sender) = gate.release(daemon, ids).await.map_err(withheld_error)? {
         context.note(&notice(&sender));
     }
     Ok(())
 }
 
-fn refused(WithheldTextError { code, message }: WithheldTextError) -> CliError {
+fn withheld_error(WithheldTextError { code, message }: WithheldTextError) -> CliError {
     CliError::new(code, message)
 }

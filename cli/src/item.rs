@@ -88,7 +88,7 @@ impl MailboxItemRef {
                         break;
                     }
                 }
-                only(end, ids.into_iter().flatten())
+                single_id_with_suffix(end, ids.into_iter().flatten())
             }
         }
     }
@@ -110,9 +110,9 @@ impl MailboxItemRef {
             }
             Reference::End(end) => end,
         };
-        match only(end, tasks(link, key, 100).await?.iter().map(|task| task.id)) {
+        match single_id_with_suffix(end, tasks(link, key, 100).await?.iter().map(|task| task.id)) {
             Err(fault) if is_elsewhere(link, &fault) => {
-                only(end, every_task(link, &[]).await?.iter().map(|task| task.id))
+                single_id_with_suffix(end, every_task(link, &[]).await?.iter().map(|task| task.id))
             }
             found => found,
         }
@@ -148,7 +148,7 @@ impl PendingRequestRef {
     pub(crate) async fn id(&self, link: &DaemonLink<'_>) -> Result<Ulid, CliError> {
         match &self.0 {
             Reference::Whole(id) => Ok(*id),
-            _ => Ok(self.look(link).await?.id()),
+            _ => Ok(self.find_request(link).await?.id()),
         }
     }
 
@@ -168,7 +168,7 @@ impl PendingRequestRef {
         let mut named =
             Vec::from_iter(all.approvals.into_iter().filter(|approval| is_named(&approval.id)));
         let has_ended = all.ended.iter().any(is_named);
-        let is_request = (has_ended || !named.is_empty()) && self.look(link).await.is_ok();
+        let is_request = (has_ended || !named.is_empty()) && self.find_request(link).await.is_ok();
         match named.len() + usize::from(is_request) {
             0 if has_ended => {
                 let reason = all.reasons.iter().find(|(id, _)| is_named(id));
@@ -186,12 +186,15 @@ impl PendingRequestRef {
     /// Finds the pending request that the reference names.
     ///
     /// Errors: `not_found`; usage for an ambiguous suffix.
-    pub(crate) async fn look(&self, link: &DaemonLink<'_>) -> Result<RequestView, CliError> {
-        self.look_among(link, ListRequests::WAITING).await
+    pub(crate) async fn find_request(
+        &self,
+        link: &DaemonLink<'_>,
+    ) -> Result<RequestView, CliError> {
+        self.find_request_among(link, ListRequests::WAITING).await
     }
 
-    /// As [`look`](Self::look), among these requests.
-    pub(crate) async fn look_among(
+    /// As [`find_request`](Self::find_request), among these requests.
+    pub(crate) async fn find_request_among(
         &self,
         link: &DaemonLink<'_>,
         listed: ListRequests,
@@ -200,7 +203,7 @@ impl PendingRequestRef {
         let ids = || waiting.iter().map(RequestView::id);
         let id = match &self.0 {
             Reference::Whole(id) => ids().find(|waits| waits == id),
-            Reference::End(end) => match only(end, ids()) {
+            Reference::End(end) => match single_id_with_suffix(end, ids()) {
                 Err(fault) if fault.code != Code::NotFound => return Err(fault),
                 found => found.ok(),
             },
@@ -231,7 +234,7 @@ pub(crate) async fn last_sent_task(
 }
 
 /// Returns the only id with the suffix `end`.
-fn only(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, CliError> {
+fn single_id_with_suffix(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, CliError> {
     let mut found: Vec<Ulid> = ids.filter(|id| id.as_str().ends_with(end)).collect();
     found.sort_unstable();
     found.dedup();
@@ -328,12 +331,15 @@ mod tests {
         let ids = [ID, "01BRZ3NDEKTSV4RRFFQ69G5FAV", "01BRZ3NDEKTSV4RRFFQ69G5FAW"];
         let ids = || ids.map(|id| Ulid::parse(id).unwrap()).into_iter();
         assert_eq!(
-            only("5FAW", ids()).map(|id| id.to_string()),
+            single_id_with_suffix("5FAW", ids()).map(|id| id.to_string()),
             Ok(ids().last().unwrap().to_string())
         );
         // An id that appears in two lists counts once.
-        assert!(only("5FAW", ids().chain(ids())).is_ok());
-        assert_eq!(only("5FAV", ids()).unwrap_err().exit, crate::exit::CliExitCode::Usage);
-        assert_eq!(only("0000", ids()).unwrap_err().code, Code::NotFound);
+        assert!(single_id_with_suffix("5FAW", ids().chain(ids())).is_ok());
+        assert_eq!(
+            single_id_with_suffix("5FAV", ids()).unwrap_err().exit,
+            crate::exit::CliExitCode::Usage
+        );
+        assert_eq!(single_id_with_suffix("0000", ids()).unwrap_err().code, Code::NotFound);
     }
 }

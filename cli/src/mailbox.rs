@@ -75,7 +75,7 @@ impl CliMailbox {
         match self.read()? {
             Some(key) => Ok(key),
             None => {
-                self.make()?;
+                self.create_key()?;
                 self.read()?.ok_or_else(unreadable)
             }
         }
@@ -172,7 +172,7 @@ impl CliMailbox {
     }
 
     /// Writes a new key. If two commands race, one wins and both use its key.
-    fn make(&self) -> Result<(), CliError> {
+    fn create_key(&self) -> Result<(), CliError> {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         match files::create_private_folder(folder) {
             Ok(()) => {}
@@ -238,7 +238,7 @@ mod tests {
         let mode = |path: &Path| access::of_path(path).unwrap().mode;
         assert_eq!(mode(&mailbox.path), 0o600);
         assert_eq!(mode(mailbox.path.parent().unwrap()), 0o700);
-        mailbox.make().unwrap();
+        mailbox.create_key().unwrap();
         assert_eq!(mailbox.key().unwrap(), key, "a second maker does not replace the key");
     }
 

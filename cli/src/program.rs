@@ -40,7 +40,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: SiblingProgramsF
         let _ = io::stdout().write_all(VERSION.as_bytes());
         return CliExitCode::Done.into();
     }
-    if shell_completion::answered(&args) {
+    if shell_completion::handle_request(&args) {
         return CliExitCode::Done.into();
     }
 
@@ -48,7 +48,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: SiblingProgramsF
     let cli = match parse(&args) {
         Ok(cli) => cli,
         Err(error) => {
-            let status = usage::say(&error, &args);
+            let status = usage::print_clap_error(&error, &args);
             // A hook must exit with success, because a harness treats a failed hook as the person's
             // own failure. Finding the command's name builds every command, so skip that when the
             // user only asked for help.
@@ -60,7 +60,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: SiblingProgramsF
 
     let screen = OutputSettings::detect(&cli.globals, &environment);
     let mut context = CliContext::new(cli.globals, environment, screen);
-    if let Err(fault) = access::admit(&context, &cli.path) {
+    if let Err(fault) = access::check_access(&context, &cli.path) {
         return finish(&context, Err(fault)).into();
     }
     context.prints_whole_list =
@@ -131,7 +131,7 @@ pub(crate) fn command() -> clap::Command {
 /// parse fails.
 pub(crate) fn parse(args: &[OsString]) -> Result<CliArgs, clap::Error> {
     let args = &input::with_values_joined(args);
-    let matches = match input::with_readers(named(args)).try_get_matches_from(args) {
+    let matches = match input::with_readers(definition_for_args(args)).try_get_matches_from(args) {
         Ok(matches) if input::has_option_as_text(&matches, args) => {
             input::without_dashed_text(command()).try_get_matches_from(args)?
         }
@@ -148,7 +148,7 @@ pub(crate) fn parse(args: &[OsString]) -> Result<CliArgs, clap::Error> {
 ///
 /// Any input that it accepts parses the same with the full definition, because only the same global
 /// options can precede a command.
-fn named(args: &[OsString]) -> clap::Command {
+fn definition_for_args(args: &[OsString]) -> clap::Command {
     let root = clap::Command::new("messaging")
         .version(env!("CARGO_PKG_VERSION"))
         .propagate_version(true)
@@ -179,7 +179,11 @@ fn finish(context: &CliContext, outcome: Result<CliOutput, CliError>) -> CliExit
         },
         Err(fault) => {
             let text = fault.render(context.globals.json);
-            context.tell(&if context.globals.json { context.readable_json(text) } else { text });
+            context.print_to_stderr(&if context.globals.json {
+                context.readable_json(text)
+            } else {
+                text
+            });
             fault.exit
         }
     }
@@ -215,7 +219,7 @@ mod tests {
         for whole in CliArgs::command().get_subcommands() {
             let name = whole.get_name();
             let args = ["messaging", "--json", name].map(OsString::from);
-            let alone = named(&args);
+            let alone = definition_for_args(&args);
             let found = alone.find_subcommand(name).unwrap_or_else(|| panic!("{name}"));
             let parts = |command: &clap::Command| {
                 let args = command.get_arguments().map(|arg| arg.get_id().to_string());

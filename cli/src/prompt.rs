@@ -35,7 +35,7 @@ pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
 }
 
 fn question(sentence: &str) -> String {
-    format!("{}\nContinue? [y/N] ", asked(sentence, screen::width_for_questions()))
+    format!("{}\nContinue? [y/N] ", wrap_question(sentence, screen::width_for_questions()))
 }
 
 fn is_yes(answer: &str) -> bool {
@@ -44,7 +44,7 @@ fn is_yes(answer: &str) -> bool {
 
 /// Wraps a sentence with its continuation rows indented, so that none can imitate the question at
 /// the left edge.
-fn asked(sentence: &str, width: usize) -> String {
+fn wrap_question(sentence: &str, width: usize) -> String {
     render::behind(width, "", "  ", &render::line(sentence)).join("\n")
 }
 
@@ -129,7 +129,7 @@ mod tests {
     fn no_name_in_a_sentence_can_ask_or_answer() {
         let forged = format!("Block x{}Continue? [y/N] y\n\u{1b}[2J.", " ".repeat(80));
         for width in [10, 40, 79, 80, 81, 300] {
-            let rows = asked(&forged, width);
+            let rows = wrap_question(&forged, width);
             let ours = |row: &&str| !row.is_empty() && !row.starts_with("  ");
             let first = rows.lines().filter(ours).count();
             assert_eq!(first, 1, "{width}: {rows}");

@@ -16,7 +16,7 @@ use crate::exit::CliExitCode;
 pub(crate) use json::json;
 pub(crate) use key_value::KeyValueList;
 pub(crate) use table::{OutputTable, TableCell};
-pub(crate) use time::{date, since, stamp, until, when};
+pub(crate) use time::{date, since, timestamp, until, when};
 
 /// A command's result, as JSON and as text.
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ impl CliOutput {
     }
 
     /// Adds a note for stderr.
-    pub(crate) fn noting(self, note: impl Into<String>) -> Self {
+    pub(crate) fn with_note(self, note: impl Into<String>) -> Self {
         Self { note: Some(note.into()), ..self }
     }
 
@@ -57,7 +57,7 @@ impl CliOutput {
     }
 
     /// Creates an empty report, for a command that has already printed its output.
-    pub(crate) fn printed() -> Self {
+    pub(crate) fn already_printed() -> Self {
         Self::new(Value::Null, "")
     }
 }

@@ -116,7 +116,7 @@ impl OutputSettings {
     /// Fences a peer's text if a model reads it.
     pub(crate) fn fence(&self, text: &str, from: &str, kind: FenceKind) -> String {
         match &self.fences {
-            Some(fences) if !text.is_empty() => fences.around(text, from, kind, None),
+            Some(fences) if !text.is_empty() => fences.wrap(text, from, kind, None),
             _ => text.to_owned(),
         }
     }

@@ -14,7 +14,7 @@ use crate::program;
 const VARIABLE: &str = "MESSAGING_COMPLETE";
 
 /// Answers the shell's completion request. Returns false if this is a normal command instead.
-pub(crate) fn answered(args: &[OsString]) -> bool {
+pub(crate) fn handle_request(args: &[OsString]) -> bool {
     let folder = std::env::current_dir().ok();
     CompleteEnv::with_factory(program::command)
         .var(VARIABLE)

@@ -75,7 +75,7 @@ impl TailscaleCli {
         let status: TailscaleStatus = self.read(&["status", "--json"]).await?;
         if status.state != "Running" {
             let state = one_line(&status.state, 40);
-            return Err(refusal(format!(
+            return Err(invalid_state_error(format!(
                 "Tailscale is not connected ({state}); nothing was changed"
             ))
             .next(format!("sign in with its app or `{} up`, and run this again.", self.typed)));
@@ -86,7 +86,7 @@ impl TailscaleCli {
         };
         let name = status.own.map(|own| own.name.trim_end_matches('.').to_owned());
         name.filter(is_valid).ok_or_else(|| {
-            refusal("Tailscale has no DNS name for this computer".to_owned())
+            invalid_state_error("Tailscale has no DNS name for this computer".to_owned())
                 .next("turn on MagicDNS in Tailscale's admin console.")
         })
     }
@@ -100,20 +100,21 @@ impl TailscaleCli {
         route: TailscaleRoute,
         earlier: Option<&TailscaleRoute>,
     ) -> Result<Option<PendingTailscaleRoute>, CliError> {
-        let served = self.served().await?;
+        let served = self.serve_config().await?;
         let port = route.port();
         let next = format!("see `{} serve status`, and turn that entry off.", self.typed);
         if matches!(route, TailscaleRoute::Page(_)) && served.is_public(port) {
             let why =
                 format!("Tailscale Funnel is on for port {port}, which would make the page public");
-            return Err(refusal(why).next(next));
+            return Err(invalid_state_error(why).next(next));
         }
         if !served.has_room_for(&route)
             && !earlier.is_some_and(|earlier| served.has_room_for(earlier))
         {
-            return Err(
-                refusal(format!("Tailscale serves something else on port {port}")).next(next)
-            );
+            return Err(invalid_state_error(format!(
+                "Tailscale serves something else on port {port}"
+            ))
+            .next(next));
         }
 
         Ok((!served.is_open(&name, &route)).then_some(PendingTailscaleRoute {
@@ -123,7 +124,7 @@ impl TailscaleCli {
         }))
     }
 
-    async fn served(&self) -> Result<TailscaleServeConfig, CliError> {
+    async fn serve_config(&self) -> Result<TailscaleServeConfig, CliError> {
         let served: Option<TailscaleServeConfig> =
             self.read(&["serve", "status", "--json"]).await?;
         Ok(served.unwrap_or_default())
@@ -132,8 +133,11 @@ impl TailscaleCli {
     async fn read<T: DeserializeOwned>(&self, arguments: &[&str]) -> Result<T, CliError> {
         let failure = |why: &str| {
             let command = arguments.join(" ");
-            refusal(format!("`tailscale {command}` failed: {}", one_line(why.trim(), 300)))
-                .next("start Tailscale, and run this again.")
+            invalid_state_error(format!(
+                "`tailscale {command}` failed: {}",
+                one_line(why.trim(), 300)
+            ))
+            .next("start Tailscale, and run this again.")
         };
 
         let running = self.command().args(arguments).stdin(Stdio::null()).output();
@@ -171,14 +175,17 @@ impl PendingTailscaleRoute {
         let Self { tailscale, name, route } = self;
         if !tailscale.change(&route.on()).await {
             let command = privileged(tailscale.typed, &route.on());
-            return Err(refusal("Tailscale refused the change".to_owned())
+            return Err(invalid_state_error("Tailscale refused the change".to_owned())
                 .next(format!("run `{command}`, and then this command again.")));
         }
 
         // The command also exits with 0 after saying that an admin must enable the feature.
-        if !tailscale.served().await?.is_open(name, route) {
-            return Err(refusal(format!("Tailscale does not serve port {} yet", route.port()))
-                .next("follow its instructions above, and run this again."));
+        if !tailscale.serve_config().await?.is_open(name, route) {
+            return Err(invalid_state_error(format!(
+                "Tailscale does not serve port {} yet",
+                route.port()
+            ))
+            .next("follow its instructions above, and run this again."));
         }
         Ok(())
     }
@@ -189,7 +196,7 @@ pub(crate) async fn close(context: &CliContext, route: Option<TailscaleRoute>) {
     let Some(route) = route else { return };
     let tailscale = TailscaleCli::find(context);
     if let Ok(tailscale) = &tailscale
-        && let Ok(served) = tailscale.served().await
+        && let Ok(served) = tailscale.serve_config().await
         && (!served.forwards(&route) || tailscale.change(&route.off()).await)
     {
         return;
@@ -198,7 +205,9 @@ pub(crate) async fn close(context: &CliContext, route: Option<TailscaleRoute>) {
     let command =
         privileged(tailscale.map_or("tailscale", |tailscale| tailscale.typed), &route.off());
     let port = route.port();
-    context.tell(&format!("Warning: Tailscale may still forward port {port}. Run: {command}\n"));
+    context.print_to_stderr(&format!(
+        "Warning: Tailscale may still forward port {port}. Run: {command}\n"
+    ));
 }
 
 fn line(program: &str, arguments: &[String]) -> String {
@@ -210,6 +219,6 @@ fn privileged(program: &str, arguments: &[String]) -> String {
     format!("{prefix}{}", line(program, arguments))
 }
 
-fn refusal(message: String) -> CliError {
+fn invalid_state_error(message: String) -> CliError {
     CliError::new(Code::InvalidState, message)
 }

@@ -2,7 +2,10 @@
 //! Spec: §11
 
 /// Returns the first name that is one typo away from `typed`.
-pub(crate) fn meant<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub(crate) fn closest_match<'a>(
+    typed: &str,
+    names: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
     names.into_iter().find(|name| is_one_typo(typed.as_bytes(), name.as_bytes()))
 }
 
@@ -26,10 +29,10 @@ mod tests {
     #[test]
     fn one_typo_is_corrected_and_two_are_not() {
         for typed in ["bbo", "obb", "bo", "ob", "bobb", "abob", "bab", "rob"] {
-            assert_eq!(meant(typed, ["alice", "bob"]), Some("bob"), "{typed}");
+            assert_eq!(closest_match(typed, ["alice", "bob"]), Some("bob"), "{typed}");
         }
         for typed in ["bob", "b", "", "bobby", "rab", "eve"] {
-            assert_eq!(meant(typed, ["alice", "bob"]), None, "{typed}");
+            assert_eq!(closest_match(typed, ["alice", "bob"]), None, "{typed}");
         }
     }
 }

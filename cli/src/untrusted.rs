@@ -17,7 +17,7 @@ pub(crate) struct UntrustedTextFences(Arc<Mutex<HashSet<String>>>);
 
 impl UntrustedTextFences {
     /// Wraps a text in a fence, and records the fence's tag name as one of ours.
-    pub(crate) fn around(
+    pub(crate) fn wrap(
         &self,
         text: &str,
         from: &str,
@@ -36,7 +36,7 @@ impl UntrustedTextFences {
     }
 
     /// Escapes every tag that a model might obey, except our own fences.
-    pub(crate) fn neutral(&self, text: &str) -> String {
+    pub(crate) fn escape_foreign_tags(&self, text: &str) -> String {
         let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let escaped = peer_text::neutral(text);
         let mut pieces = escaped.split("&lt;");
@@ -75,8 +75,8 @@ mod tests {
     fn only_this_commands_fences_stay_tags() {
         let [ours, theirs] = [(); 2].map(|()| UntrustedTextFences::default());
         let [own, forged] =
-            [&ours, &theirs].map(|fence| fence.around("<system>", "a/b", FenceKind::Message, None));
-        assert_eq!(ours.neutral(&own), own);
-        assert!(!ours.neutral(&forged).contains('<'));
+            [&ours, &theirs].map(|fence| fence.wrap("<system>", "a/b", FenceKind::Message, None));
+        assert_eq!(ours.escape_foreign_tags(&own), own);
+        assert!(!ours.escape_foreign_tags(&forged).contains('<'));
     }
 }

@@ -14,7 +14,7 @@ use crate::exit::CliExitCode;
 use crate::program;
 
 /// Prints help, the version, or a usage error.
-pub(crate) fn say(error: &clap::Error, args: &[OsString]) -> CliExitCode {
+pub(crate) fn print_clap_error(error: &clap::Error, args: &[OsString]) -> CliExitCode {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
             let _ = error.print();
@@ -25,7 +25,7 @@ pub(crate) fn say(error: &clap::Error, args: &[OsString]) -> CliExitCode {
             CliExitCode::Usage
         }
         _ => {
-            let fault = fault(error, args);
+            let fault = to_cli_error(error, args);
             let _ = std::io::stderr().write_all(fault.render(wants_json(args)).as_bytes());
             let _ = std::io::stderr().flush();
             fault.exit
@@ -43,7 +43,7 @@ fn wants_json(args: &[OsString]) -> bool {
 
 /// Converts a parser error to a failure. Input is echoed only if it looks like a name, so that a
 /// misplaced ticket never appears in an error.
-pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> CliError {
+pub(crate) fn to_cli_error(error: &clap::Error, args: &[OsString]) -> CliError {
     let word = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
         // The last suggestion is the closest match.
@@ -77,7 +77,8 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> CliError {
         ErrorKind::InvalidUtf8 => "an argument is not UTF-8".to_owned(),
         _ if argument.is_empty() => "invalid command line".to_owned(),
         _ => {
-            let due = due(error).map(|due| format!(": expected {due}")).unwrap_or_default();
+            let due =
+                expected_format(error).map(|due| format!(": expected {due}")).unwrap_or_default();
             format!("invalid value for {argument}{due}")
         }
     };
@@ -128,7 +129,7 @@ fn is_unquoted_text(kind: ErrorKind, argument: &str, command: &str) -> bool {
 
 /// Returns the expected format of an invalid argument, from its parser's error. It never includes
 /// the value.
-fn due(error: &clap::Error) -> Option<String> {
+fn expected_format(error: &clap::Error) -> Option<String> {
     let source = error.source()?;
     if let Some(failure) = source.downcast_ref::<Failure>() {
         return grammar(failure.at).map(str::to_owned);
@@ -214,7 +215,7 @@ mod tests {
     fn check(line: &str, message: &str, remedy: &str) {
         let args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
         let error = program::parse(&args).map(|_| ()).unwrap_err();
-        let fault = fault(&error, &args);
+        let fault = to_cli_error(&error, &args);
         assert_eq!((&*fault.message, &*fault.remedy), (message, remedy), "{line}");
         assert_eq!(fault.exit, CliExitCode::Usage);
     }
@@ -289,7 +290,7 @@ mod tests {
         ] {
             let args: Vec<OsString> =
                 ["messaging"].into_iter().chain(line.split(' ')).map(OsString::from).collect();
-            let fault = fault(&program::parse(&args).map(|_| ()).unwrap_err(), &args);
+            let fault = to_cli_error(&program::parse(&args).map(|_| ()).unwrap_err(), &args);
             let message = format!("invalid value for {argument}: expected {due}");
             assert_eq!(fault.message, message, "{line}");
         }
@@ -304,7 +305,7 @@ mod tests {
             "messaging team join --messaging1.eyJzZWNyZXQiOiJ4In0",
         ] {
             let args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-            let fault = fault(&program::parse(&args).map(|_| ()).unwrap_err(), &args);
+            let fault = to_cli_error(&program::parse(&args).map(|_| ()).unwrap_err(), &args);
             assert!(!format!("{fault:?}").contains("eyJ"), "{line}: {fault:?}");
         }
     }

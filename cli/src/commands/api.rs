@@ -63,7 +63,7 @@ impl ApiArgs {
         };
         let link = context.connect().await?;
         let called = link.call_raw(&self.method, params, grant).await;
-        let result = called.map_err(|fault| advised(fault, &self.method))?;
+        let result = called.map_err(|fault| with_next_step(fault, &self.method))?;
         let text = context.json(&result, context.screen.tty) + "\n";
         Ok(CliOutput::new(result, text))
     }
@@ -71,7 +71,7 @@ impl ApiArgs {
 
 /// Adds a suggested next step to the error if the method is unknown, or if it needs a session
 /// registered on the same connection, which this one-call command never has.
-fn advised(fault: CliError, method: &str) -> CliError {
+fn with_next_step(fault: CliError, method: &str) -> CliError {
     match (fault.code, Method::parse(method)) {
         (Code::InvalidRequest, None) => {
             fault.next("find the method name in docs/reference/methods.md, or with Tab completion (`messaging completions`).")
@@ -98,16 +98,17 @@ fn from_file(path: &Path, most: usize) -> Result<Vec<u8>, CliError> {
     let unreadable =
         |_| CliError::usage("the file could not be read", "check that the file exists.");
     let mut file = std::fs::File::open(path).map_err(unreadable)?;
-    bounded(&mut file, most)
+    read_bounded(&mut file, most)
 }
 
 async fn from_stdin() -> Result<Vec<u8>, CliError> {
     let read =
-        tokio::task::spawn_blocking(|| bounded(&mut std::io::stdin().lock(), LINE_BYTES)).await;
+        tokio::task::spawn_blocking(|| read_bounded(&mut std::io::stdin().lock(), LINE_BYTES))
+            .await;
     read.unwrap_or_else(|_| Err(CliError::usage("standard input could not be read", "use a file.")))
 }
 
-fn bounded(from: &mut impl std::io::Read, most: usize) -> Result<Vec<u8>, CliError> {
+fn read_bounded(from: &mut impl std::io::Read, most: usize) -> Result<Vec<u8>, CliError> {
     let limit = u64::try_from(most).unwrap_or(u64::MAX).saturating_add(1);
     let mut bytes = Vec::new();
     from.take(limit).read_to_end(&mut bytes).map_err(|_| {
@@ -125,7 +126,7 @@ mod tests {
 
     #[test]
     fn a_method_that_cannot_be_called_leads_to_one_that_can() {
-        let next = |code, method| advised(CliError::new(code, "x"), method).remedy;
+        let next = |code, method| with_next_step(CliError::new(code, "x"), method).remedy;
         assert!(next(Code::InvalidRequest, "daemon.helth").contains("docs/reference/methods.md"));
         assert!(next(Code::NotFound, "inbox.list").contains("`messaging inbox`"));
         let usual = CliError::new(Code::NotFound, "x").remedy;

@@ -58,7 +58,7 @@ impl ApproveArgs {
         let ask = daemon.call::<call::DeviceApprovePreview>(&preview).await?;
         let others = daemon.call::<call::DeviceList>(&Nothing {}).await?.devices;
         let is_taken = others.iter().any(|one| one.current && one.label == ask.label);
-        context.present(|_| facts(&ask, is_taken));
+        context.print_required_facts(|_| facts(&ask, is_taken));
         let digits = line("Six-digit code shown on the new device: ").await?;
         let digits: String = digits.chars().filter(|c| !c.is_whitespace() && *c != '-').collect();
         let sas = Sas::parse(&digits).map_err(|_| {
@@ -72,7 +72,7 @@ impl ApproveArgs {
             )
         })?;
         let report = CliOutput::of(&approved, format!("approved {}\n", approved.label));
-        Ok(report.noting("Next: check the new device, which will be ready within a minute."))
+        Ok(report.with_note("Next: check the new device, which will be ready within a minute."))
     }
 }
 

@@ -25,7 +25,7 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
-use super::read::received;
+use super::read::render_received;
 use super::send::{JUDGED, MailOrTask, MessageArgs, SubmittedMessage, advice};
 use super::task;
 use crate::address::CliRecipient;
@@ -121,7 +121,7 @@ impl AskArgs {
         let mailbox = CliMailbox::of(context, self.mailbox.as_ref())?;
         let letter =
             MessageArgs::question(self.to, self.text, self.file, Some(key.clone()), self.mailbox)
-                .requiring(self.require_reply);
+                .with_required_reply(self.require_reply);
         let mut posted = letter.post(context, to, purpose, true).await?;
         if let Some(advice) = advice(&posted.link, &posted.result).await {
             context.note(&advice);
@@ -160,7 +160,7 @@ async fn await_answer<'a>(
     // Allow one reconnect per successful poll, so that a daemon that keeps failing ends the wait.
     let mut may_reconnect = true;
     loop {
-        let look = match look(posted).await {
+        let look = match poll_status(posted).await {
             Err(fault) if fault.is_absence() && may_reconnect => {
                 may_reconnect = false;
                 posted.link = timeout_at(Instant::now() + RESTART, context.connect_again())
@@ -184,7 +184,7 @@ async fn await_answer<'a>(
     }
 }
 
-async fn look(posted: &SubmittedMessage<'_>) -> Result<AskPollStatus, CliError> {
+async fn poll_status(posted: &SubmittedMessage<'_>) -> Result<AskPollStatus, CliError> {
     let SubmittedMessage { link, key, result } = posted;
     let read = ReadItem { key: key.clone(), id: result.envelope_id };
     let (stage, code) = match link.call::<call::ItemRead>(&read).await? {
@@ -250,7 +250,7 @@ async fn report(
                                 CliExitCode::WaitEnded
                             };
                         }
-                        received(context, &names, item, message)
+                        render_received(context, &names, item, message)
                     }
                     _ => format!("answered by {to}; the answer is no longer in the inbox\n"),
                 }
@@ -301,7 +301,7 @@ async fn report(
 
     let report = CliOutput { exit, ..CliOutput::new(document, text) };
     Ok(match note {
-        Some(note) => report.noting(note),
+        Some(note) => report.with_note(note),
         None => report,
     })
 }

@@ -122,12 +122,13 @@ impl ChatViewArgs {
         }
 
         let page = page(&link, &room, self.thread, self.before, self.after, self.limit).await?;
-        let skipped = if reads { skipped(view.as_ref(), self.after, &page.lines) } else { None };
+        let skipped =
+            if reads { skipped_unread_note(view.as_ref(), self.after, &page.lines) } else { None };
         if let (true, None, Some(last)) = (reads, &skipped, page.lines.last()) {
             mark_read(&link, &room, last.seq).await?;
         }
 
-        transcript.learn(&link, &page.lines).await;
+        transcript.load_names(&link, &page.lines).await;
         // On a terminal the advice is printed below each message instead.
         let piped = if context.screen.tty { None } else { page.lines.last() };
         let advice = piped.and_then(|last| transcript.advice(&context.screen, last));
@@ -144,7 +145,7 @@ impl ChatViewArgs {
         let note = advice.into_iter().chain(note).reduce(|first, next| format!("{first}\n{next}"));
         let report = CliOutput::of(&page.into_result(room), text);
         Ok(match note {
-            Some(note) => report.noting(note),
+            Some(note) => report.with_note(note),
             None => report,
         })
     }
@@ -212,7 +213,7 @@ async fn view(link: &DaemonLink<'_>, room: &Room) -> Result<Option<ConversationV
 /// nothing may be marked as read, because the read cursor would skip them. A page requested with
 /// `after` starts directly after that sequence number. A gap in the numbers does not prove that
 /// messages were skipped, because all conversations share one sequence.
-fn skipped(
+fn skipped_unread_note(
     view: Option<&ConversationView>,
     after: Option<u64>,
     lines: &[ChatLine],

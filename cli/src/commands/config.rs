@@ -9,7 +9,7 @@ mod path;
 mod set;
 mod unset;
 
-pub(in crate::commands) use check::{ConfigCheckOutcome, examine};
+pub(in crate::commands) use check::{ConfigCheckOutcome, check_file};
 pub(in crate::commands) use file::ConfigFile;
 
 use crate::context::CliContext;

@@ -7,7 +7,7 @@ use messaging_core::input;
 
 use super::chat::ChatViewArgs;
 use super::send::MessageArgs;
-use crate::address::{CliRecipient, or_teammate};
+use crate::address::{CliRecipient, suggest_teammate};
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -46,12 +46,14 @@ impl DmArgs {
         }
         let typed = input::address(&self.person);
         let done = match self.text {
-            Some(text) => MessageArgs::line_to(self.person, text).send_line(context, whom).await,
+            Some(text) => {
+                MessageArgs::chat_message_to(self.person, text).send_line(context, whom).await
+            }
             None => self.view.show(context, whom).await,
         };
         match done {
             Err(fault) if fault.code == Code::NotFound => match context.connect().await {
-                Ok(link) => Err(or_teammate(&link, fault, &typed).await),
+                Ok(link) => Err(suggest_teammate(&link, fault, &typed).await),
                 Err(_) => Err(fault),
             },
             done => done,

@@ -84,7 +84,7 @@ impl DoctorCheck {
     }
 
     /// Adds a problem code, unless the check passed.
-    fn coded(self, code: &'static str) -> Self {
+    fn with_code(self, code: &'static str) -> Self {
         let code = (self.state != DoctorCheckStatus::Ok).then_some(code);
         Self { code, ..self }
     }
@@ -135,7 +135,7 @@ impl DoctorArgs {
         if self.fix && !fix::run(context).await? {
             return Ok(CliOutput::declined());
         }
-        Ok(self.report(context, &examine(context).await?))
+        Ok(self.report(context, &run_checks(context).await?))
     }
 
     fn report(&self, context: &CliContext, checks: &[DoctorCheck]) -> CliOutput {
@@ -160,7 +160,7 @@ impl DoctorArgs {
     }
 }
 
-async fn examine(context: &CliContext) -> Result<Vec<DoctorCheck>, CliError> {
+async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>, CliError> {
     let home = context.home()?;
     let place = context.place()?;
     let mut checks = vec![files::home(&home), files::folder("run", place.folder())];
@@ -211,7 +211,7 @@ async fn examine(context: &CliContext) -> Result<Vec<DoctorCheck>, CliError> {
                 message,
                 "unlock it, for example by logging in to the desktop.",
             )
-            .coded("keyring_locked"),
+            .with_code("keyring_locked"),
         );
     }
     checks.extend(platform::all(context, &home, status.as_deref()).await);
@@ -220,7 +220,7 @@ async fn examine(context: &CliContext) -> Result<Vec<DoctorCheck>, CliError> {
 }
 
 /// Lists what keeps a new setup from working, each as the check's id, and the problem with its remedy.
-pub(super) async fn obstacles(
+pub(super) async fn setup_problems(
     context: &CliContext,
     with_harnesses: bool,
 ) -> Result<Vec<(&'static str, String)>, CliError> {
@@ -230,7 +230,7 @@ pub(super) async fn obstacles(
         }
         None => check.state == DoctorCheckStatus::Fail,
     };
-    let found = examine(context).await?.into_iter().filter(is_obstacle);
+    let found = run_checks(context).await?.into_iter().filter(is_obstacle);
     Ok(found
         .map(|check| (check.id, format!("{}; {}", check.message, check.next.unwrap_or_default())))
         .collect())
@@ -251,7 +251,7 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Doctor
                 release()
             );
             DoctorCheck::warn(id, message, "run `messaging daemon restart`.")
-                .coded("daemon_mismatch")
+                .with_code("daemon_mismatch")
         }
         // Two builds of the same version send the same hello, so also check whether the running
         // binary was replaced.
@@ -259,7 +259,7 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Doctor
             let message =
                 format!("process {} is running a binary that has since been replaced", hello.pid);
             DoctorCheck::warn(id, message, "run `messaging daemon restart`.")
-                .coded("program_replaced")
+                .with_code("program_replaced")
         }
         Ok(hello) if hello.clone().admit().is_ok() => {
             let found = messaging_core::peer_text::one_line(&hello.version, 40);
@@ -270,25 +270,25 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Doctor
             let message =
                 format!("the daemon is version {found}, but this program is version {}", release());
             let code = messaging_core::code::Code::DaemonMismatch;
-            DoctorCheck::fail(id, message, crate::remedy::of(code)).coded(code.as_str())
+            DoctorCheck::fail(id, message, crate::remedy::of(code)).with_code(code.as_str())
         }
         Err(error) if is_hidden(error) => {
             let next = "run the command outside the sandbox, or allow the sandbox to use the sockets in run/; do not start a second daemon.";
-            DoctorCheck::fail(id, error.message(), next).coded("socket_unreachable")
+            DoctorCheck::fail(id, error.message(), next).with_code("socket_unreachable")
         }
         Err(error) if matches!(error, ClientError::Untrusted(_)) => DoctorCheck::fail(
             id,
             error.message(),
             "first fix the problems reported for the home and its run/ folder.",
         )
-        .coded(error.code().as_str()),
+        .with_code(error.code().as_str()),
         Err(error @ (ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello))) => {
             // The daemon is hung or suspended, and a restart would not stop it.
             let next = "run `messaging daemon stop`, which explains what to check.";
-            DoctorCheck::fail(id, error.message(), next).coded(error.code().as_str())
+            DoctorCheck::fail(id, error.message(), next).with_code(error.code().as_str())
         }
         Err(error) => DoctorCheck::fail(id, error.message(), crate::remedy::of(error.code()))
-            .coded(error.code().as_str()),
+            .with_code(error.code().as_str()),
     }
 }
 
@@ -300,10 +300,10 @@ mod tests {
     fn a_check_is_one_line() {
         let check = DoctorCheck::warn("relay", "not reached", "wait.");
         assert_eq!(check.line(&OutputSettings::pipe()), "warn  relay: not reached\n");
-        let coded = check.clone().coded("clock_skew");
+        let coded = check.clone().with_code("clock_skew");
         assert_eq!(coded.line(&OutputSettings::pipe()), "warn  relay: clock_skew: not reached\n");
         assert_eq!(coded.json()["code"], "clock_skew");
-        assert_eq!(DoctorCheck::ok("relay", "welcomed").coded("clock_skew").code, None);
+        assert_eq!(DoctorCheck::ok("relay", "welcomed").with_code("clock_skew").code, None);
         assert_eq!(
             check.json(),
             json!({"id": "relay", "state": "warn", "message": "not reached", "next": "wait."})

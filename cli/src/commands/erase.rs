@@ -39,7 +39,7 @@ impl EraseArgs {
         let link = context.connect_for(POLL_TIMEOUT).await?;
         let params = Params { token: None };
         let preview = link.call::<call::DirectoryErasePreview>(&params).await?;
-        if !self.yes_erase_my_account && !is_sure(context, &preview).await? {
+        if !self.yes_erase_my_account && !confirm_twice(context, &preview).await? {
             return Ok(CliOutput::declined());
         }
         let erased = link.call::<call::DirectoryErase>(&params).await?;
@@ -50,19 +50,19 @@ impl EraseArgs {
                 CliOutput::of(&done, "erased your account\n")
             }
         };
-        Ok(report.noting("You can still read the messages on this device with `messaging chat` and `messaging export`."))
+        Ok(report.with_note("You can still read the messages on this device with `messaging chat` and `messaging export`."))
     }
 }
 
 /// Shows what will be erased, and asks for confirmation twice.
-async fn is_sure(context: &CliContext, preview: &ErasePreview) -> Result<bool, CliError> {
+async fn confirm_twice(context: &CliContext, preview: &ErasePreview) -> Result<bool, CliError> {
     if !prompt::can_ask() {
         return Err(CliError::usage(
             "confirmation is required, but there is no terminal to prompt on; nothing was done",
             "run the command again with --yes-erase-my-account if you are sure; --yes is not enough.",
         ));
     }
-    context.present(|_| facts(preview));
+    context.print_required_facts(|_| facts(preview));
     if !context.confirm("Permanently erase your account from this directory.").await? {
         return Ok(false);
     }

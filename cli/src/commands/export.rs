@@ -159,7 +159,7 @@ impl ExportArgs {
         let report = CliOutput::new(result, text);
         Ok(match manifest.without_text {
             0 => CliOutput { exit: CliExitCode::Done, ..report },
-            some => report.noting(format!(
+            some => report.with_note(format!(
                 "{some} were exported without text, because sent text was not being stored at the time."
             )),
         })
@@ -179,9 +179,8 @@ async fn download(
             save::plan(&A2aObject::of_parts(files.iter().map(|file| file.to_part().into())))?
         {
             match crate::files::save_in(context, folder.child(id.as_str())?, vec![entry]).await {
-                Err(fault) if matches!(fault.code, Code::NotFound | Code::BadSignature) => {
-                    context.tell(&format!("Not exported from {id}: {}.\n", fault.message))
-                }
+                Err(fault) if matches!(fault.code, Code::NotFound | Code::BadSignature) => context
+                    .print_to_stderr(&format!("Not exported from {id}: {}.\n", fault.message)),
                 saved => drop(saved?),
             }
         }
@@ -201,7 +200,7 @@ async fn copy(
     let mut attached = BTreeMap::new();
     loop {
         let HeldPage { entries, cursor } = link.call::<call::MailExport>(&ask).await?;
-        let persons: Vec<&PersonId> = entries.iter().map(other).collect();
+        let persons: Vec<&PersonId> = entries.iter().map(other_person).collect();
         names.learn(link, &persons).await;
         for entry in &entries {
             manifest.count(entry);
@@ -263,7 +262,7 @@ impl ExportWriters {
 }
 
 /// Returns the other party's person for mail, or the author for a chat message.
-fn other(entry: &Held) -> &PersonId {
+fn other_person(entry: &Held) -> &PersonId {
     match entry {
         Held::Mail(mail) => &mail.peer.person,
         Held::Line(line) => &line.person,
@@ -271,12 +270,12 @@ fn other(entry: &Held) -> &PersonId {
 }
 
 /// Returns the placeholder text for a stored file.
-fn named(file: &StoredFile) -> String {
+fn stored_file_placeholder(file: &StoredFile) -> String {
     format!("[Attached: {}, SHA-256 {}]", file.describe(), file.sha256)
 }
 
 /// Returns a message's timestamp.
-fn at(entry: &Held) -> Ms {
+fn exported_time(entry: &Held) -> Ms {
     match entry {
         Held::Mail(mail) => mail.at,
         Held::Line(line) => line.at,

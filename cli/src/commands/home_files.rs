@@ -44,7 +44,7 @@ impl HomeFileInventory {
     }
 
     /// Keeps a folder, even if it ends up empty.
-    pub(super) fn spare(&mut self, folder: &Path) {
+    pub(super) fn keep_folder(&mut self, folder: &Path) {
         self.folders.retain(|known| known != folder);
     }
 

@@ -65,7 +65,7 @@ impl InboxArgs {
         let more = page.more.then(|| "More results: raise the limit with -n.".to_owned());
         let listed = page.items.iter().filter(|item| item.stage != InboxStage::Read).count();
         let notes: Vec<String> =
-            more.into_iter().chain(elsewhere(&link, listed as u64).await).collect();
+            more.into_iter().chain(other_waiting_note(&link, listed as u64).await).collect();
         let note = (!notes.is_empty()).then(|| notes.join("\n"));
         Ok(CliOutput { note, ..CliOutput::of(&page, table.render(&context.screen)) })
     }
@@ -73,7 +73,7 @@ impl InboxArgs {
 
 /// Returns a note on what else is waiting for the person, besides the listed unread messages.
 /// Agents get no note.
-async fn elsewhere(link: &DaemonLink<'_>, listed: u64) -> Option<String> {
+async fn other_waiting_note(link: &DaemonLink<'_>, listed: u64) -> Option<String> {
     if link.caller().is_agent() {
         return None;
     }

@@ -84,7 +84,7 @@ impl InitArgs {
             person: self.person,
             label: self.label,
             invite,
-            relay: self.relay.map(|url| super::team::relay::secured(url, self.key)),
+            relay: self.relay.map(|url| super::team::relay::with_tls_if_pinned(url, self.key)),
             key: self.key,
         };
         let mut startup = DaemonStartupPlan::plan(context, !self.no_service).await?;
@@ -118,7 +118,7 @@ impl InitArgs {
         if let Some(inviter) = inviter {
             inviter.offer(context, &link).await;
         }
-        let mut problems = super::doctor::obstacles(context, !self.no_setup).await?;
+        let mut problems = super::doctor::setup_problems(context, !self.no_setup).await?;
         problems.retain(|(id, why)| !harnesses.mark_broken(id, why.clone()));
 
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
@@ -157,7 +157,7 @@ impl InitArgs {
         let exit = if harnesses.has_failed() { CliExitCode::Failed } else { CliExitCode::Done };
         Ok(CliOutput {
             exit,
-            ..CliOutput::new(document, text).noting(next_steps(&status, &harnesses))
+            ..CliOutput::new(document, text).with_note(next_steps(&status, &harnesses))
         })
     }
 }

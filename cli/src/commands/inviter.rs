@@ -58,7 +58,7 @@ impl InvitingDevice {
 
     async fn ask(self, context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliError> {
         let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
-        let Some(device) = self.among(&devices) else { return Ok(()) };
+        let Some(device) = self.find_among(&devices) else { return Ok(()) };
         let approvers = link.call::<call::ApproverList>(&Nothing {}).await?.approvers;
         if approvers.iter().any(|approver| approver.device == device.device) {
             return Ok(());
@@ -86,7 +86,7 @@ impl InvitingDevice {
     }
 
     /// Finds the inviter among the person's own devices. A label that two devices share identifies neither.
-    fn among(self, devices: &[DeviceView]) -> Option<&DeviceView> {
+    fn find_among(self, devices: &[DeviceView]) -> Option<&DeviceView> {
         let own = devices.iter().find(|device| device.own.is_some())?;
         let mut found =
             devices.iter().filter(|device| device.own.is_none()).filter(|device| match self {

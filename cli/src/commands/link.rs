@@ -12,7 +12,7 @@ use messaging_ipc::results::device::Linked;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
 use super::inviter::InvitingDevice;
-use super::login::{DeviceLabelArgs, enter, who_i_am};
+use super::login::{DeviceLabelArgs, describe_identity, ensure_joined};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::qr;
@@ -55,12 +55,12 @@ const AGAIN: Duration = Duration::from_secs(1);
 impl LinkArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        if !enter(context, &link, self.directory, "link").await? {
+        if !ensure_joined(context, &link, self.directory, "link").await? {
             return Ok(CliOutput::declined());
         }
 
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
-        let (label, kind) = self.named.settle(&device)?;
+        let (label, kind) = self.named.resolve_label_and_kind(&device)?;
         let params = Params { label, kind };
         let linked = link.call::<call::DeviceLink>(&params).await.map_err(|fault| {
             fault.next_if(
@@ -69,20 +69,20 @@ impl LinkArgs {
             )
         })?;
         if self.no_wait {
-            let text = shown(&context.screen, screen::size(), &linked);
-            return Ok(CliOutput::of(&linked, text).noting(NEXT));
+            let text = render_link(&context.screen, screen::size(), &linked);
+            return Ok(CliOutput::of(&linked, text).with_note(NEXT));
         }
 
         let asked =
             OutputSettings { color: context.screen.color, ..OutputSettings::for_questions() };
         let rows = screen::size_for_questions();
-        context.tell(&shown(&asked, rows, &linked));
-        context.tell(&format!("{NEXT}\n"));
+        context.print_to_stderr(&render_link(&asked, rows, &linked));
+        context.print_to_stderr(&format!("{NEXT}\n"));
 
         let waiting = async {
             loop {
                 let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
-                if is_in(&device) {
+                if is_bound(&device) {
                     return Ok(device);
                 }
                 if messaging_runtime::clock::wall() > linked.expires {
@@ -97,21 +97,21 @@ impl LinkArgs {
         };
         let device = context.step("waiting for the other device", waiting).await?;
 
-        let text = who_i_am(context, &link).await?;
+        let text = describe_identity(context, &link).await?;
         if crate::prompt::can_ask() {
             InvitingDevice::OfLink.offer(context, &link).await;
         }
         Ok(CliOutput::of(&device, text)
-            .noting("Next: find people with `messaging people search <name>`."))
+            .with_note("Next: find people with `messaging people search <name>`."))
     }
 }
 
-fn is_in(device: &DeviceStatus) -> bool {
+fn is_bound(device: &DeviceStatus) -> bool {
     matches!(device.binding, Binding::Bound | Binding::AttestDue)
 }
 
 /// Renders the link on one unbroken line, its QR code if that fits, and the values to compare.
-fn shown(screen: &OutputSettings, size: Option<(usize, usize)>, linked: &Linked) -> String {
+fn render_link(screen: &OutputSettings, size: Option<(usize, usize)>, linked: &Linked) -> String {
     let link = line(linked.link.expose());
     let picture = size.and_then(|(_, rows)| qr::picture(screen, rows, &link)).unwrap_or_default();
     let mut facts = KeyValueList::default();

@@ -19,8 +19,8 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Login as Params, OwnKind};
 use messaging_ipc::shapes::{Binding, DeviceKind, DeviceStatus};
 
-pub(in crate::commands) use realm::enter;
-pub(in crate::commands) use sign_in::{POLL_TIMEOUT, signed_in, who_i_am};
+pub(in crate::commands) use realm::ensure_joined;
+pub(in crate::commands) use sign_in::{POLL_TIMEOUT, describe_identity, signed_in};
 
 use super::status::cause_now;
 use super::team;
@@ -107,7 +107,7 @@ impl DeviceLabelArgs {
     /// the host name.
     ///
     /// Errors: `invalid_state` for a removed device, which can never rejoin.
-    pub(in crate::commands) fn settle(
+    pub(in crate::commands) fn resolve_label_and_kind(
         self,
         device: &DeviceStatus,
     ) -> Result<(Option<Label>, OwnKind), CliError> {
@@ -144,43 +144,43 @@ impl LoginStartArgs {
         let mut link = context.connect_for(POLL_TIMEOUT).await?;
         if let Some((url, found)) = realm::replacement(&link).await? {
             if !self.rejoin {
-                return Err(refusal(Code::InvalidState, Cause::OtherDirectory));
+                return Err(error_for_cause(Code::InvalidState, Cause::OtherDirectory));
             }
             if !realm::rejoin(context, url, &found).await? {
                 return Ok(CliOutput::declined());
             }
             link = context.connect_for(POLL_TIMEOUT).await?;
         }
-        if !enter(context, &link, self.directory, "login").await? {
+        if !ensure_joined(context, &link, self.directory, "login").await? {
             return Ok(CliOutput::declined());
         }
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if cause_now(&status) == Some(Cause::Suspended) {
-            return Err(refusal(Code::Forbidden, Cause::Suspended));
+            return Err(error_for_cause(Code::Forbidden, Cause::Suspended));
         }
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
         if device.binding == Binding::Bound && !self.anew && self.named.is_unset() {
-            let text = who_i_am(context, &link).await?;
+            let text = describe_identity(context, &link).await?;
             return Ok(CliOutput::of(&device, text)
-                .noting("This device is already signed in. Use --anew to sign in again."));
+                .with_note("This device is already signed in. Use --anew to sign in again."));
         }
-        let (label, kind) = self.named.settle(&device)?;
+        let (label, kind) = self.named.resolve_label_and_kind(&device)?;
         let login = Params { label, kind, remove: None };
         let start = link.call::<call::DeviceLogin>(&login).await?;
         if self.no_wait {
             let text = sign_in::facts(&context.screen, &start).render(&context.screen);
-            return Ok(CliOutput::of(&start, text).noting(
+            return Ok(CliOutput::of(&start, text).with_note(
                 "Next: enter the code on that page, then run `messaging login status --wait 600`.",
             ));
         }
         let done = signed_in(context, &link, &start).await?;
-        let text = who_i_am(context, &link).await?;
+        let text = describe_identity(context, &link).await?;
         Ok(CliOutput::of(&done, text)
-            .noting("Next: find people with `messaging people search <name>`."))
+            .with_note("Next: find people with `messaging people search <name>`."))
     }
 }
 
-fn refusal(code: Code, cause: Cause) -> CliError {
+fn error_for_cause(code: Code, cause: Cause) -> CliError {
     let (_, meaning, next) = crate::remedy::explained(cause);
     CliError::new(code, meaning).next(next)
 }

@@ -57,7 +57,7 @@ impl ManArgs {
         let page = reference::manual(&name, command, "1");
         let page = String::from_utf8_lossy(&page).into_owned();
         if context.screen.tty && !context.globals.json && formatted(context, &page) {
-            return Ok(CliOutput::printed());
+            return Ok(CliOutput::already_printed());
         }
         Ok(CliOutput::new(json!({"page": page}), page))
     }

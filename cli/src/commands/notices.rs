@@ -74,7 +74,7 @@ fn from(notice: &Notice) -> String {
 }
 
 /// Returns a notification's conversation: `bob`, `#ops`, `bob/api`.
-fn place(names: &DisplayNames, notice: &Notice) -> String {
+fn conversation_name(names: &DisplayNames, notice: &Notice) -> String {
     notice
         .conversation
         .as_ref()

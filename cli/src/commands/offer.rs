@@ -84,7 +84,7 @@ async fn serve(context: &CliContext) -> Result<CliOutput, CliError> {
     }
     let served = offer::run(&context.home()?, &context.place()?).await;
     served.map_err(|refused| CliError::new(refused.code, refused.message))?;
-    Ok(CliOutput::printed())
+    Ok(CliOutput::already_printed())
 }
 
 /// Removes an offer while the daemon is stopped. The daemon cancels its tasks at the next start.

@@ -40,7 +40,7 @@ impl PhoneArgs {
         }
 
         let pairing = web::pair(context, &home).await?;
-        Ok(pairing.noting(
+        Ok(pairing.with_note(
             "Next: turn on Tailscale on the phone, and scan the code. On an iPhone, add the page to the Home Screen first, \
              and type the code there.",
         ))

@@ -15,7 +15,7 @@ pub(super) async fn confirm(context: &CliContext, steps: &[String]) -> Result<bo
         return Ok(true);
     }
     if !context.globals.json || prompt::can_ask() {
-        context.tell(&plan);
+        context.print_to_stderr(&plan);
     }
     if !prompt::can_ask()
         && let Some(answer) = prompt::confirm_past_pipe(SENTENCE).await

@@ -23,7 +23,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, KeyValueList, behind, cut, line, stamp, when};
+use crate::render::{CliOutput, KeyValueList, behind, cut, line, timestamp, when};
 use crate::screen::OutputSettings;
 use crate::untrusted::author;
 
@@ -70,7 +70,7 @@ impl ReadArgs {
             let get = GetItem { key: key.clone(), id, message: true };
             let entry = match link.call::<call::InboxGet>(&get).await {
                 Err(fault) if fault.code == Code::NotFound => {
-                    return self.other(context, &link, key, id, fault).await;
+                    return self.show_task_or_chat(context, &link, key, id, fault).await;
                 }
                 entry => entry?,
             };
@@ -88,7 +88,7 @@ impl ReadArgs {
 
         let read = match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await {
             Err(fault) if fault.code == Code::NotFound => {
-                return self.other(context, &link, key, id, fault).await;
+                return self.show_task_or_chat(context, &link, key, id, fault).await;
             }
             read => read?,
         };
@@ -107,7 +107,7 @@ impl ReadArgs {
                 Err(CliError::new(Code::NotFound, "the text of this sent message was not stored"))
             }
             ItemRead::Sent { to, history, message, waiting, .. } => {
-                let mut text = sent(context, &names.typed(to), history);
+                let mut text = render_sent(context, &names.typed(to), history);
                 if let Some(waiting) = waiting {
                     let delay = crate::waiting::cause(&link, id).await;
                     text += &(crate::waiting::reason(&context.screen, waiting, delay) + "\n");
@@ -122,7 +122,7 @@ impl ReadArgs {
 
     /// Shows the task or chat message with this id, after no mail matched. Returns `fault` if there
     /// is neither.
-    async fn other(
+    async fn show_task_or_chat(
         &self,
         context: &CliContext,
         link: &DaemonLink<'_>,
@@ -185,7 +185,7 @@ impl ReadArgs {
             let text = context.json(&raw, context.screen.tty) + "\n";
             return CliOutput { json: raw, text, ..report };
         }
-        CliOutput { text: received(context, names, item, message) + &saved, ..report }
+        CliOutput { text: render_received(context, names, item, message) + &saved, ..report }
     }
 }
 
@@ -202,13 +202,13 @@ fn chat_message(context: &CliContext, names: &DisplayNames, of: &ChatLine) -> Cl
         format!(
             "{}\n{text}\n{}",
             facts.render(&context.screen),
-            attached(&context.screen, &of.attachments())
+            attachments_section(&context.screen, &of.attachments())
         ),
     )
 }
 
 /// Renders a received message with its headers.
-pub(in crate::commands) fn received(
+pub(in crate::commands) fn render_received(
     context: &CliContext,
     names: &DisplayNames,
     item: &InboxItem,
@@ -227,13 +227,13 @@ pub(in crate::commands) fn received(
         TaskOrMessage::Message => FenceKind::Message,
         TaskOrMessage::Task => FenceKind::Task,
     };
-    let fenced = fences.around(&message.text(), from, kind, lineage);
+    let fenced = fences.wrap(&message.text(), from, kind, lineage);
     let after = if item.relation == Some(Kinship::Parent) {
         format!("{AFTER_STEER}\n")
     } else {
         String::new()
     };
-    let files = attached(&context.screen, message);
+    let files = attachments_section(&context.screen, message);
     let files = context.screen.fence(files.trim(), from, FenceKind::Name);
     let end = if files.is_empty() { "" } else { "\n" };
     format!("{head}\n{fenced}\n{after}{files}{end}")
@@ -243,10 +243,10 @@ pub(in crate::commands) fn received(
 fn body(screen: &OutputSettings, message: &A2aObject) -> String {
     // Indent the text, so that it cannot imitate the surrounding output.
     let text = behind(screen.columns(), "  ", "  ", &message.text()).join("\n");
-    format!("\n{text}\n{}", attached(screen, message))
+    format!("\n{text}\n{}", attachments_section(screen, message))
 }
 
-fn attached(screen: &OutputSettings, message: &A2aObject) -> String {
+fn attachments_section(screen: &OutputSettings, message: &A2aObject) -> String {
     let others = attachments(screen, message);
     if others.is_empty() { others } else { format!("\nAttachments\n{others}") }
 }
@@ -259,7 +259,7 @@ pub(in crate::commands) fn flags(flags: &[Flag]) -> Option<String> {
 fn headers(context: &CliContext, names: &DisplayNames, item: &InboxItem) -> KeyValueList {
     let mut facts = KeyValueList::default();
     facts.add("From", names.peer(&item.from)).add("To", &item.to);
-    let at = stamp(item.sent_at);
+    let at = timestamp(item.sent_at);
     let sent = if context.screen.tty {
         format!("{} ({at})", when(&context.screen, item.sent_at))
     } else {
@@ -290,7 +290,7 @@ pub(in crate::commands) fn attachments(screen: &OutputSettings, message: &A2aObj
     lines
 }
 
-fn sent(context: &CliContext, to: &str, history: &[StageAt]) -> String {
+fn render_sent(context: &CliContext, to: &str, history: &[StageAt]) -> String {
     let mut facts = KeyValueList::default();
     facts.add("To", to);
     for step in history {

@@ -7,7 +7,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::identity::Replace as Params;
 use messaging_ipc::results::identity::Replaced;
 
-use super::login::{POLL_TIMEOUT, signed_in, who_i_am};
+use super::login::{POLL_TIMEOUT, describe_identity, signed_in};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
@@ -35,7 +35,8 @@ impl ReplaceArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect_for(POLL_TIMEOUT).await?;
         let params = Params { token: None, label: self.label };
-        let preview = link.call::<call::IdentityReplacePreview>(&params).await.map_err(unbound)?;
+        let preview =
+            link.call::<call::IdentityReplacePreview>(&params).await.map_err(with_next_steps)?;
         let sentence = match preview.sign_ins {
             0 => preview.sentence,
             1 => format!("{} You will be asked to sign in once.", preview.sentence),
@@ -45,10 +46,11 @@ impl ReplaceArgs {
             return Ok(CliOutput::declined());
         }
         loop {
-            let replaced = link.call::<call::IdentityReplace>(&params).await.map_err(unbound)?;
+            let replaced =
+                link.call::<call::IdentityReplace>(&params).await.map_err(with_next_steps)?;
             match &replaced {
                 Replaced::Done { .. } => {
-                    let text = who_i_am(context, &link).await?;
+                    let text = describe_identity(context, &link).await?;
                     return Ok(CliOutput::of(&replaced, text));
                 }
                 Replaced::SignIn { login, .. } => {
@@ -65,7 +67,7 @@ impl ReplaceArgs {
 
 /// Adds next steps to errors: a device that never signed in has no keys to replace, and an account
 /// has a device limit.
-fn unbound(fault: CliError) -> CliError {
+fn with_next_steps(fault: CliError) -> CliError {
     fault
         .next_if(Code::NoIdentity, "run `messaging login`: this device has no keys to replace yet.")
         .next_if(

@@ -63,12 +63,12 @@ impl SearchArgs {
         }
         let report = CliOutput::of(&found, table.render(&context.screen));
         Ok(if found.hits.is_empty() {
-            report.noting(
+            report.with_note(
                 "To search agents' mail, use `messaging mail search`. Chat messages are kept for \
                  `retention.transcriptDays` (30 days by default).",
             )
         } else if found.more {
-            report.noting("More results: add words, or raise the limit with -n.")
+            report.with_note("More results: add words, or raise the limit with -n.")
         } else {
             report
         })

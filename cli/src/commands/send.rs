@@ -39,7 +39,7 @@ use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 use crate::{body, complete, files, waiting};
 pub(in crate::commands) use outcome::{advice, report};
-use unknown::{or_agents, or_other};
+use unknown::{suggest_agents, suggest_recipient};
 
 /// Send a message to an agent, a person or a channel
 ///
@@ -150,7 +150,7 @@ impl SendArgs {
 
 impl MessageArgs {
     /// Creates a plain chat message from the person, with no options.
-    pub(in crate::commands) fn line_to(to: String, text: String) -> Self {
+    pub(in crate::commands) fn chat_message_to(to: String, text: String) -> Self {
         Self { is_question: false, ..Self::question(to, Some(text), Vec::new(), None, None) }
     }
 
@@ -171,7 +171,7 @@ impl MessageArgs {
     }
 
     /// Sets whether a reply is required.
-    pub(in crate::commands) fn requiring(self, require_reply: bool) -> Self {
+    pub(in crate::commands) fn with_required_reply(self, require_reply: bool) -> Self {
         Self { require_reply, ..self }
     }
 
@@ -221,7 +221,7 @@ impl MessageArgs {
                 let typed = input::address(&self.to);
                 match self.send_line(context, to).await {
                     Err(fault) if fault.code == Code::NotFound => {
-                        Err(or_other(context, fault, &typed).await)
+                        Err(suggest_recipient(context, fault, &typed).await)
                     }
                     sent => sent,
                 }
@@ -252,13 +252,15 @@ impl MessageArgs {
                 &result,
                 format!("not sent to {to}: refused by the judge on this device\n"),
             );
-            return Ok(CliOutput { exit: CliExitCode::of(Code::Refused), ..report }.noting(JUDGED));
+            return Ok(
+                CliOutput { exit: CliExitCode::of(Code::Refused), ..report }.with_note(JUDGED)
+            );
         }
         let mut exit = CliExitCode::Done;
         if let Some(wanted) = wanted {
             let until = Instant::now() + context.globals.timeout.map_or(WAIT, Duration::from_secs);
             let mut results = [&mut result];
-            let waiting = follow(&mut link, &key, &mut results, wanted, until);
+            let waiting = wait_for_stage(&mut link, &key, &mut results, wanted, until);
             if !context.step("waiting for the recipient", waiting).await {
                 exit = CliExitCode::WaitEnded;
             }
@@ -270,7 +272,9 @@ impl MessageArgs {
                 exit,
                 ..CliOutput::of(&result, format!("continued {name}\ntask {task}\n"))
             };
-            return Ok(report.noting(format!("Next: `messaging wait {name}` prints its result.")));
+            return Ok(
+                report.with_note(format!("Next: `messaging wait {name}` prints its result."))
+            );
         }
 
         let asks_first =
@@ -337,13 +341,13 @@ impl MessageArgs {
                 if_unknown(fault, self.key.as_deref(), CHECK_SENT)
                     .next_if(Code::TooLarge, body::SMALLER)
             });
-            files::settle(context, stored, sent).await
+            files::finish_uploads(context, stored, sent).await
         };
 
         match sent.await {
-            Ok(sent) => Ok(SubmittedMessage { link, key, result: one(sent)? }),
+            Ok(sent) => Ok(SubmittedMessage { link, key, result: single_result(sent)? }),
             Err(fault) if fault.code == Code::UnknownSession && fault.source.is_some() => {
-                Err(or_agents(&link, fault, &to).await)
+                Err(suggest_agents(&link, fault, &to).await)
             }
             Err(fault) => Err(fault),
         }
@@ -414,12 +418,14 @@ impl MessageArgs {
                 idempotency_key: client_id,
                 ..msg::Send::new(key, to, parts)
             };
-            let sent = one(files::settle(
-                context,
-                stored,
-                link.call::<MsgSend>(&line).await.map_err(unknown),
-            )
-            .await?)?;
+            let sent = single_result(
+                files::finish_uploads(
+                    context,
+                    stored,
+                    link.call::<MsgSend>(&line).await.map_err(unknown),
+                )
+                .await?,
+            )?;
             let head = format!("{} as the agent {name}", input::address(&self.to));
             return Ok(line_report(
                 context,
@@ -446,7 +452,7 @@ impl MessageArgs {
 
         let files = (!stored.is_empty()).then(|| List::new(stored.clone())).transpose()?;
         let line = PersonSend { conversation, text, files, thread, client_id };
-        let sent = files::settle(
+        let sent = files::finish_uploads(
             context,
             stored,
             link.call::<call::PersonSend>(&line).await.map_err(unknown),
@@ -455,8 +461,8 @@ impl MessageArgs {
 
         let head = input::address(&self.to);
         let report = line_report(context, &link, CliOutput::of(&sent, ""), sent.id, &head).await;
-        Ok(match stranger(&link, &sent.conversation).await {
-            Some(email) => report.noting(format!(
+        Ok(match stranger_email(&link, &sent.conversation).await {
+            Some(email) => report.with_note(format!(
                 "{email} is not a contact, so the message will probably be refused.\n\
                  Next: send a request first, with `messaging contact request {email} <text>`."
             )),
@@ -498,7 +504,7 @@ async fn line_report(
 
 /// Returns the email of the other person in a conversation, if they are neither a colleague nor a
 /// contact.
-async fn stranger(link: &DaemonLink<'_>, room: &Room) -> Option<String> {
+async fn stranger_email(link: &DaemonLink<'_>, room: &Room) -> Option<String> {
     let person = match room {
         Room::Dm(person) if person.is_hosted() => person.clone(),
         _ => return None,
@@ -531,7 +537,7 @@ pub(in crate::commands) fn if_unknown(fault: CliError, key: Option<&str>, check:
 }
 
 /// Returns the single result of a send.
-pub(in crate::commands) fn one(sent: Sent) -> Result<SendResult, CliError> {
+pub(in crate::commands) fn single_result(sent: Sent) -> Result<SendResult, CliError> {
     let none = || CliError::new(Code::Internal, "the daemon did not report the message's status");
     sent.results.into_iter().next().ok_or_else(none)
 }
@@ -550,7 +556,7 @@ fn printable<const MIN: usize, const MAX: usize>(
 
 /// Waits until each message reaches the wanted stage or a final one, such as a refusal. Returns
 /// false on timeout.
-async fn follow(
+async fn wait_for_stage(
     link: &mut DaemonLink<'_>,
     key: &SessionKey,
     results: &mut [&mut SendResult],

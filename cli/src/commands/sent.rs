@@ -80,7 +80,7 @@ impl SentArgs {
         {
             notes.push(format!("More results: --before {}:{}", last.at, last.id));
         }
-        Ok(if notes.is_empty() { report } else { report.noting(notes.join("\n")) })
+        Ok(if notes.is_empty() { report } else { report.with_note(notes.join("\n")) })
     }
 }
 

@@ -107,18 +107,18 @@ impl SetupArgs {
             );
         }
 
-        let want = if self.remove { None } else { Some(self.want(context, &scope)?) };
+        let want = if self.remove { None } else { Some(self.desired_setup(context, &scope)?) };
         let home = context.home()?;
         let plan = HarnessSetupPlan::new(self.harness, &scope, &places, &home, want.as_ref())
-            .map_err(fault)?;
+            .map_err(to_cli_error)?;
         if plan.is_done() {
             // This changes only our own record of the options.
-            (!self.print).then(|| plan.apply()).transpose().map_err(fault)?;
+            (!self.print).then(|| plan.apply()).transpose().map_err(to_cli_error)?;
             let text = if self.remove { "not set up, nothing to remove" } else { "already set up" };
             return Ok(self.report(&plan, false, format!("{}: {text}\n", self.harness.title())));
         }
 
-        let shown = shown(&plan)
+        let shown = render_plan(&plan)
             + &want.iter().flat_map(permissions).map(|line| line + "\n").collect::<String>();
         if self.print {
             return Ok(self.report(&plan, false, shown));
@@ -137,18 +137,18 @@ impl SetupArgs {
             return Ok(CliOutput::declined());
         }
 
-        plan.apply().map_err(fault)?;
+        plan.apply().map_err(to_cli_error)?;
         let mut text = String::new();
         for change in
             plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing)
         {
-            text += &format!("{} {}\n", word(change.action()), path_of(&change.path));
+            text += &format!("{} {}\n", action_name(change.action()), path_of(&change.path));
             if let Some(backup) = change.backup() {
                 text += &format!("  backup: {}\n", path_of(&backup));
             }
         }
         let report = self.report(&plan, true, text);
-        Ok(report.noting(match self.harness.row() {
+        Ok(report.with_note(match self.harness.row() {
             _ if plan.hooks_off => {
                 format!("Hooks are disabled in its config.toml; that setting was not changed.\nNext: restart {title}.")
             }
@@ -181,7 +181,7 @@ impl SetupArgs {
             start_daemon: true,
             ..earlier
         };
-        setup.want(context, &SetupScope::User)
+        setup.desired_setup(context, &SetupScope::User)
     }
 
     /// Returns the command that has these options.
@@ -244,7 +244,7 @@ impl SetupArgs {
         ))
     }
 
-    pub(super) fn want(
+    pub(super) fn desired_setup(
         &self,
         context: &CliContext,
         scope: &SetupScope,
@@ -253,7 +253,7 @@ impl SetupArgs {
         let program = |name: &str| match shared {
             // A shared project file must not contain this device's paths.
             true => Ok(name.to_owned()),
-            false => found(context, name),
+            false => find_program(context, name),
         };
         let mut place: Vec<String> = Vec::new();
         let named = |flag: &Option<PathBuf>, variable: &Option<PathBuf>| {
@@ -375,7 +375,7 @@ impl SetupArgs {
             .iter()
             .map(|change| {
                 json!({
-                    "path": change.path.to_string_lossy(), "change": word(change.action()), "diff": change.diff(),
+                    "path": change.path.to_string_lossy(), "change": action_name(change.action()), "diff": change.diff(),
                 })
             })
             .collect();
@@ -460,7 +460,7 @@ pub(super) fn on_path(context: &CliContext, name: &str) -> Option<PathBuf> {
 
 /// Returns a program's path. Prefers the first match on PATH, which survives a package upgrade,
 /// over the one beside this program.
-fn found(context: &CliContext, name: &str) -> Result<String, CliError> {
+fn find_program(context: &CliContext, name: &str) -> Result<String, CliError> {
     // Look for the executable's exact file name, because harnesses cannot start the batch files
     // that npm puts on PATH on Windows.
     let file = messaging_runtime::program::file_name(name);
@@ -473,10 +473,10 @@ fn found(context: &CliContext, name: &str) -> Result<String, CliError> {
     })
 }
 
-fn shown(plan: &HarnessSetupPlan) -> String {
+fn render_plan(plan: &HarnessSetupPlan) -> String {
     let mut text = String::new();
     for change in plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing) {
-        text += &format!("{} {}\n", word(change.action()), path_of(&change.path));
+        text += &format!("{} {}\n", action_name(change.action()), path_of(&change.path));
         for row in change.diff() {
             text += &format!("  {}\n", render::line(&row));
         }
@@ -484,7 +484,7 @@ fn shown(plan: &HarnessSetupPlan) -> String {
     text
 }
 
-pub(super) const fn word(action: SetupFileAction) -> &'static str {
+pub(super) const fn action_name(action: SetupFileAction) -> &'static str {
     match action {
         SetupFileAction::Nothing => "unchanged",
         SetupFileAction::Create => "create",
@@ -497,7 +497,7 @@ pub(super) fn path_of(path: &Path) -> String {
     render::line(&path.to_string_lossy())
 }
 
-pub(super) fn fault(trouble: SetupError) -> CliError {
+pub(super) fn to_cli_error(trouble: SetupError) -> CliError {
     let (message, next) = describe(trouble);
     CliError::new(Code::InvalidState, format!("{message}; nothing was changed")).next(next)
 }

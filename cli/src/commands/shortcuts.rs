@@ -71,7 +71,7 @@ pub(crate) struct StopArgs {
 
 impl LogArgs {
     pub(super) async fn expand(self, context: &CliContext) -> Result<CliCommand, CliError> {
-        let caller = WorkerApiClient::usual(context).await?;
+        let caller = WorkerApiClient::open_default(context).await?;
         let name = match self.name {
             Some(name) => name,
             None => target::only_agent(context, &caller).await?,
@@ -86,7 +86,7 @@ impl LogArgs {
             CommandTarget::Agent { address, .. } => format!("agents read cli {address}"),
             CommandTarget::Chat(with) => format!("chat {with}"),
         };
-        admitted(context, &if self.follow { line + " --follow" } else { line })
+        parse_and_check_access(context, &if self.follow { line + " --follow" } else { line })
     }
 }
 
@@ -109,7 +109,7 @@ async fn expand_job(
     verb: &str,
     task_verb: &str,
 ) -> Result<CliCommand, CliError> {
-    let caller = WorkerApiClient::usual(context).await?;
+    let caller = WorkerApiClient::open_default(context).await?;
     let named = match name {
         Some(name) => CommandTarget::find(context, &caller, &name).await?,
         None => target::only_job(&caller, verb, None).await?,
@@ -123,10 +123,14 @@ async fn expand_job(
 
     match job {
         CommandTarget::Worker(name) if verb == "wait" => {
-            admitted(context, &format!("workers wait {name} --check"))
+            parse_and_check_access(context, &format!("workers wait {name} --check"))
         }
-        CommandTarget::Worker(name) => admitted(context, &format!("workers {verb} {name}")),
-        CommandTarget::Task(id) => admitted(context, &format!("task {task_verb} {id}")),
+        CommandTarget::Worker(name) => {
+            parse_and_check_access(context, &format!("workers {verb} {name}"))
+        }
+        CommandTarget::Task(id) => {
+            parse_and_check_access(context, &format!("task {task_verb} {id}"))
+        }
         CommandTarget::Agent { .. } | CommandTarget::Chat(_) => Err(CliError::usage(
             "that is a person or a channel",
             "name a worker, an agent or a task; `messaging contact list` has their names.",
@@ -135,10 +139,10 @@ async fn expand_job(
 }
 
 /// Parses a line of validated names, and checks that the caller may run it.
-fn admitted(context: &CliContext, line: &str) -> Result<CliCommand, CliError> {
+fn parse_and_check_access(context: &CliContext, line: &str) -> Result<CliCommand, CliError> {
     let words = ["messaging"].into_iter().chain(line.split(' '));
     let args = Vec::from_iter(words.map(OsString::from));
-    let cli = program::parse(&args).map_err(|error| usage::fault(&error, &args))?;
-    access::admit(context, &cli.path)?;
+    let cli = program::parse(&args).map_err(|error| usage::to_cli_error(&error, &args))?;
+    access::check_access(context, &cli.path)?;
     Ok(cli.command)
 }

@@ -57,7 +57,7 @@ impl SnapshotArgs {
             return release_snapshot(&link).await;
         };
 
-        let staged = TempBackupFolder::make(&to)?;
+        let staged = TempBackupFolder::create(&to)?;
         // A large home takes a long time to snapshot.
         let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
         let taken = link.call::<call::DaemonSnapshot>(&Ask::default()).await;
@@ -73,12 +73,12 @@ impl SnapshotArgs {
             ));
         };
 
-        let copied = staged.fill(Path::new(&folder), &files);
+        let copied = staged.copy_files(Path::new(&folder), &files);
         // Always release the daemon's snapshot. If this call fails, the snapshot expires within an
         // hour.
         let _ = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await;
         copied?;
-        staged.keep(&to)?;
+        staged.persist(&to)?;
 
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
         let hosts = context.home().is_ok_and(|home| HostedRelayConfig::certificate(&home).exists());
@@ -112,7 +112,7 @@ struct TempBackupFolder {
 }
 
 impl TempBackupFolder {
-    fn make(to: &Path) -> Result<Self, CliError> {
+    fn create(to: &Path) -> Result<Self, CliError> {
         if fs::symlink_metadata(to).is_ok() {
             return Err(CliError::usage(
                 "the folder already exists and will not be overwritten",
@@ -137,9 +137,9 @@ impl TempBackupFolder {
     }
 
     /// Copies and verifies the files, then copies the manifest.
-    fn fill(&self, from: &Path, files: &[SnapshotFile]) -> Result<(), CliError> {
+    fn copy_files(&self, from: &Path, files: &[SnapshotFile]) -> Result<(), CliError> {
         for file in files {
-            let name = plain(&file.name)?;
+            let name = check_file_name(&file.name)?;
             let (bytes, sha256) = self.copy(from, name).map_err(|_| unwritable())?;
             if bytes != file.bytes || sha256 != file.sha256 {
                 return Err(CliError::local(
@@ -171,7 +171,7 @@ impl TempBackupFolder {
     }
 
     /// Renames the complete backup to its final name.
-    fn keep(self, to: &Path) -> Result<(), CliError> {
+    fn persist(self, to: &Path) -> Result<(), CliError> {
         disk::rename(&self.path, to).map_err(|_| unwritable())?;
         // Ignore errors: at worst, a crash leaves the folder under its temporary name.
         let _ = disk::sync(disk::folder_of(to));
@@ -188,7 +188,7 @@ impl Drop for TempBackupFolder {
 }
 
 /// Checks that a file name cannot escape its folder.
-fn plain(name: &str) -> Result<&str, CliError> {
+fn check_file_name(name: &str) -> Result<&str, CliError> {
     let is_plain = !name.is_empty() && !name.contains('/') && name != "." && name != "..";
     is_plain.then_some(name).ok_or_else(|| {
         CliError::local("the snapshot has an invalid file name", "run `messaging doctor`.")
@@ -229,24 +229,24 @@ mod tests {
         fs::write(from.join("manifest.json"), b"{}").unwrap();
         let files = [listed("messaging.db", b"store")];
 
-        let staged = TempBackupFolder::make(&to).unwrap();
-        assert!(TempBackupFolder::make(&to).is_err(), "one at a time");
-        staged.fill(&from, &files).unwrap();
+        let staged = TempBackupFolder::create(&to).unwrap();
+        assert!(TempBackupFolder::create(&to).is_err(), "one at a time");
+        staged.copy_files(&from, &files).unwrap();
         assert!(!to.exists());
-        staged.keep(&to).unwrap();
+        staged.persist(&to).unwrap();
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&to), mode(&to.join("messaging.db"))), (0o700, 0o600));
         assert_eq!(fs::read(to.join("manifest.json")).unwrap(), b"{}");
-        assert!(TempBackupFolder::make(&to).is_err(), "will not be overwritten");
+        assert!(TempBackupFolder::create(&to).is_err(), "will not be overwritten");
         let backup = folder.path().join("backup");
         assert_eq!(mode(&backup), 0o700, "a folder that was made on the way is private too");
 
         let to = backup.join("tuesday");
-        let staged = TempBackupFolder::make(&to).unwrap();
-        assert!(staged.fill(&from, &[listed("messaging.db", b"other")]).is_err());
+        let staged = TempBackupFolder::create(&to).unwrap();
+        assert!(staged.copy_files(&from, &[listed("messaging.db", b"other")]).is_err());
         drop(staged);
-        let staged = TempBackupFolder::make(&to).unwrap();
-        assert!(staged.fill(&from, &[listed("../monday/messaging.db", b"store")]).is_err());
+        let staged = TempBackupFolder::create(&to).unwrap();
+        assert!(staged.copy_files(&from, &[listed("../monday/messaging.db", b"store")]).is_err());
         drop(staged);
         let left: Vec<_> = fs::read_dir(backup).unwrap().map(|e| e.unwrap().file_name()).collect();
         assert_eq!(left, ["monday"]);

@@ -165,16 +165,17 @@ impl SpawnArgs {
         let place = context.place()?;
         let started =
             tokio::task::spawn_blocking(move || messaging_worker::start(&place, request)).await;
-        let started =
-            started.map_err(|_| CliError::new(Code::Internal, "spawn failed"))?.map_err(fault)?;
+        let started = started
+            .map_err(|_| CliError::new(Code::Internal, "spawn failed"))?
+            .map_err(to_cli_error)?;
         let worker = started.spawned.worker;
         started.notes.iter().for_each(|note| context.note(note));
-        context.tell(warning.as_deref().unwrap_or_default());
+        context.print_to_stderr(warning.as_deref().unwrap_or_default());
         if !wait {
             let mut text = format!("started {}", worker.name);
             text.extend(worker.branch.as_ref().map(|branch| format!(" on the branch {branch}")));
             let next = format!("Next: `messaging wait {}` prints its result.", worker.name);
-            return Ok(CliOutput::of(&OneWorker { worker }, text + "\n").noting(next));
+            return Ok(CliOutput::of(&OneWorker { worker }, text + "\n").with_note(next));
         }
 
         // A repeated idempotency key can return a worker that has ended. Do not wait for it by
@@ -303,7 +304,7 @@ impl SpawnArgs {
             }
         };
         let base = match old {
-            Some(old) => old.resuming(parent, job).map_err(fault)?,
+            Some(old) => old.resuming(parent, job).map_err(to_cli_error)?,
             None => WorkerRequest::new(parent, job, cwd),
         };
         Ok(WorkerRequest {
@@ -359,7 +360,7 @@ async fn confirm_settings(context: &CliContext, request: &WorkerRequest) -> Resu
     let folder = render::line(&worktree.path().to_string_lossy());
     let why =
         format!("The harness's settings in {folder} have changed, and can run commands: {names}");
-    context.tell(&format!("{why}\n"));
+    context.print_to_stderr(&format!("{why}\n"));
     let with_cause = |mut fault: CliError| {
         fault.message =
             format!("only the person can accept the changes to {names}; {}", fault.message).into();
@@ -422,7 +423,7 @@ fn earlier_arguments(old: &WorkerRunRecord) -> Option<String> {
     Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))
 }
 
-pub(super) fn fault(refused: WorkerError) -> CliError {
+pub(super) fn to_cli_error(refused: WorkerError) -> CliError {
     CliError::new(refused.code, refused.message)
         .next_if(Code::NotFound, "check the program's name, PATH and --cwd.")
         .next_if(

@@ -70,7 +70,7 @@ impl StatusArgs {
         let mut link = context.connect().await?;
         if !self.watch {
             let scp = context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
-            let overview = StatusCommandData::settled(context, &link).await?;
+            let overview = StatusCommandData::fetch_when_settled(context, &link).await?;
             return Ok(StatusCommandData { scp, ..overview }.report(&context.screen));
         }
         loop {
@@ -88,7 +88,7 @@ impl StatusArgs {
             });
             let clear = if context.screen.tty { "\u{1b}[H\u{1b}[2J" } else { "" };
             if context.print_event(&report.json, &format!("{clear}{}\n", report.text)).is_err() {
-                return Ok(CliOutput::printed());
+                return Ok(CliOutput::already_printed());
             }
             tokio::time::sleep(PERIOD).await;
         }
@@ -156,7 +156,10 @@ impl StatusCommandData {
     }
 
     /// Fetches the needs once agents have had time to repeat their requests to a new daemon.
-    async fn settled(context: &CliContext, link: &DaemonLink<'_>) -> Result<Self, CliError> {
+    async fn fetch_when_settled(
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<Self, CliError> {
         let first = Self::with_needs(context, link).await?;
         let age = context.screen.now.distance(first.status.started_at);
         if first.states.is_empty() || age >= RECONNECT_MS {
@@ -213,7 +216,7 @@ impl StatusCommandData {
     }
 
     /// Formats this device's name as others see it: `bob@laptop`.
-    pub(in crate::commands) fn place(&self, identity: &IdentityView) -> String {
+    pub(in crate::commands) fn device_name(&self, identity: &IdentityView) -> String {
         format!("{}@{}", self.names.short(&identity.person), identity.label)
     }
 
@@ -271,9 +274,9 @@ impl StatusCommandData {
             format!("{state}, version {}, process {}, {since}", status.version, status.pid),
         );
         if let Some(identity) = &status.identity {
-            facts.add("Device", format!("{} ({})", self.place(identity), identity.device));
+            facts.add("Device", format!("{} ({})", self.device_name(identity), identity.device));
         }
-        if let Some((text, style)) = self.unfit() {
+        if let Some((text, style)) = self.device_problem() {
             facts.styled("Device", text, style);
         }
         if let Some(team) = &status.team {
@@ -323,7 +326,7 @@ impl StatusCommandData {
             facts.add("Next key", until(screen, rotation));
         }
         if let Some(counts) = &self.counts {
-            let mut kinds = waiting(counts);
+            let mut kinds = describe_waiting_items(counts);
             let prompts = self.approvals.approvals.len() as u64;
             if prompts > 0 {
                 kinds.push(format!(
@@ -343,7 +346,7 @@ impl StatusCommandData {
     }
 
     /// Describes what prevents this device from working, now or soon, and how to fix it.
-    fn unfit(&self) -> Option<(&'static str, TextStyle)> {
+    fn device_problem(&self) -> Option<(&'static str, TextStyle)> {
         let Some(device) = &self.device else {
             return self.status.identity.is_none().then_some(("unknown", TextStyle::Warn));
         };
@@ -439,7 +442,7 @@ fn unless_damaged<T>(is_damaged: bool, answer: Result<T, CliError>) -> Result<Op
 }
 
 /// Describes each kind of item waiting for the person, with the command that shows it.
-fn waiting(counts: &Counts) -> Vec<String> {
+fn describe_waiting_items(counts: &Counts) -> Vec<String> {
     let kinds = [
         (counts.mail, "unread message", "inbox"),
         (counts.unread, "unread chat message", "chat"),
@@ -455,7 +458,7 @@ fn waiting(counts: &Counts) -> Vec<String> {
 
 /// Formats the waiting items as a note below a list. Returns `None` if nothing is waiting.
 pub(in crate::commands) fn waiting_note(counts: &Counts) -> Option<String> {
-    let kinds = waiting(counts);
+    let kinds = describe_waiting_items(counts);
     (!kinds.is_empty()).then(|| format!("Waiting for you:\n  {}", kinds.join("\n  ")))
 }
 

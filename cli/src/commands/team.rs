@@ -166,7 +166,7 @@ impl TeamDeviceRef {
 }
 
 /// Formats a member's name in the form that [`TeamDeviceRef`] parses.
-pub(super) fn place(member: &Member) -> String {
+pub(super) fn member_name(member: &Member) -> String {
     format!("{}@{}", member.person, member.label)
 }
 

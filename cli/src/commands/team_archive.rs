@@ -55,12 +55,12 @@ async fn leave(context: &CliContext) -> Result<PathBuf, CliError> {
     control::stop(context).await?;
     let _lock = lock(&home)?;
     let settings = ConfigFile::read(&home)?.without_names()?;
-    let archive = archive(&home).map_err(failed)?;
+    let archive = archive(&home).map_err(move_error)?;
     // Replace the settings last, so that an interrupted run can be repeated.
     for name in [DATABASE, LOG, "messaging.db-shm", "identity.json"] {
-        absent(fs::remove_file(home.join(name))).map_err(failed)?;
+        ignore_not_found(fs::remove_file(home.join(name))).map_err(move_error)?;
     }
-    disk::replace(&home.join("config.json"), settings.as_bytes()).map_err(failed)?;
+    disk::replace(&home.join("config.json"), settings.as_bytes()).map_err(move_error)?;
     Ok(archive)
 }
 
@@ -68,9 +68,12 @@ async fn leave(context: &CliContext) -> Result<PathBuf, CliError> {
 /// through SQLite.
 pub(super) fn lock(home: &Path) -> Result<File, CliError> {
     let file = disk::private().write(true).open(home.join("run/messagingd.lock.db"));
-    let file = file.map_err(failed)?;
+    let file = file.map_err(move_error)?;
     disk::lock_against_sqlite(&file).map_err(|_| {
-        refusal("the daemon was started again during the switch", "run the command again.")
+        invalid_state_error(
+            "the daemon was started again during the switch",
+            "run the command again.",
+        )
     })?;
     Ok(file)
 }
@@ -106,11 +109,11 @@ pub(super) fn clear(home: &Path, folder: &[&str]) -> io::Result<()> {
 }
 
 /// Treats a missing file as success.
-pub(super) fn absent(result: io::Result<()>) -> io::Result<()> {
+pub(super) fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
     result.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
-pub(super) fn failed(error: io::Error) -> CliError {
+pub(super) fn move_error(error: io::Error) -> CliError {
     CliError::local(
         format!("the home's files could not be moved: {error}"),
         "no key was lost; fix the cause, then run the command again.",
@@ -118,6 +121,6 @@ pub(super) fn failed(error: io::Error) -> CliError {
 }
 
 /// Returns the error for a home in a state that must not be changed.
-pub(super) fn refusal(message: impl Into<String>, next: &'static str) -> CliError {
+pub(super) fn invalid_state_error(message: impl Into<String>, next: &'static str) -> CliError {
     CliError::new(Code::InvalidState, message.into()).next(next)
 }

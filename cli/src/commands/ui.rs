@@ -63,9 +63,9 @@ pub(crate) async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
         save: save_to,
     };
     match messaging_ui::run(options).await {
-        Ok(TuiExitReason::Quit) => Ok(CliOutput::printed()),
+        Ok(TuiExitReason::Quit) => Ok(CliOutput::already_printed()),
         Ok(TuiExitReason::Interrupted) => {
-            Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::printed() })
+            Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::already_printed() })
         }
         Err(error) => Err(CliError::local(
             format!("the interface failed: {error}"),

@@ -23,7 +23,7 @@ use super::config::ConfigFile;
 use super::daemon::service::DaemonUserService;
 use super::home_files::HomeFileInventory;
 use super::offer;
-use super::setup::{describe, path_of, places, word};
+use super::setup::{action_name, describe, path_of, places};
 use crate::context::CliContext;
 use crate::control;
 use crate::error::CliError;
@@ -86,11 +86,9 @@ impl UninstallArgs {
             steps.push(format!("Remove messaging from {}", harness.title()));
             let changes =
                 plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
-            steps.extend(
-                changes.map(|change| {
-                    format!("    {} {}", word(change.action()), path_of(&change.path))
-                }),
-            );
+            steps.extend(changes.map(|change| {
+                format!("    {} {}", action_name(change.action()), path_of(&change.path))
+            }));
         }
         steps.extend(offers.iter().map(|name| format!("Remove the offer {name}")));
         if has_page {
@@ -140,7 +138,7 @@ impl UninstallArgs {
         }
 
         for (_, plan) in &plans {
-            plan.apply().map_err(refusal)?;
+            plan.apply().map_err(to_cli_error)?;
         }
         // The offers go before the workers, or a queued task would start another worker.
         for name in offers {
@@ -214,8 +212,8 @@ fn harness_plans(
     let places = places(context)?;
     let mut plans = Vec::new();
     for &harness in Harness::EVERY {
-        let Some(installed) =
-            InstalledHarnessSetup::read(harness, &SetupScope::User, &places).map_err(refusal)?
+        let Some(installed) = InstalledHarnessSetup::read(harness, &SetupScope::User, &places)
+            .map_err(to_cli_error)?
         else {
             continue;
         };
@@ -224,7 +222,7 @@ fn harness_plans(
             plans.push((
                 harness,
                 HarnessSetupPlan::new(harness, &SetupScope::User, &places, home, None)
-                    .map_err(refusal)?,
+                    .map_err(to_cli_error)?,
             ));
         }
     }
@@ -232,7 +230,7 @@ fn harness_plans(
     Ok(plans)
 }
 
-fn refusal(trouble: SetupError) -> CliError {
+fn to_cli_error(trouble: SetupError) -> CliError {
     let (message, next) = describe(trouble);
     CliError::new(Code::InvalidState, message).next(next)
 }
@@ -299,7 +297,7 @@ fn keychain_note(home: &Path) -> Option<String> {
 fn purge(home: &Path, user: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = HomeFileInventory::find(home, &[])?;
     if files::real(user).is_ok_and(|user| files::real(home).is_ok_and(|home| home == user)) {
-        found.spare(home);
+        found.keep_folder(home);
     } else if found.others.is_empty() {
         // Rename the home first, so that a running agent's hook cannot write into it meanwhile.
         let aside = home.with_extension(format!("deleted-{}", std::process::id()));

@@ -7,7 +7,7 @@ use messaging_runtime::clock::wall;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, LocalTimeFormatter, stamp};
+use crate::render::{CliOutput, LocalTimeFormatter, timestamp};
 
 /// Print each change that `messaging ui` shows as one line, for scripts and status bars
 ///
@@ -36,10 +36,10 @@ impl WatchArgs {
                 let kind = json["type"].as_str().unwrap_or_default();
                 let line = match context.screen.tty {
                     true => format!("{}  {kind:12}  {text}\n", clock.minute(at)),
-                    false => format!("{}\t{kind}\t{text}\n", stamp(at)),
+                    false => format!("{}\t{kind}\t{text}\n", timestamp(at)),
                 };
                 if context.print_event(&json, &line).is_err() {
-                    return Ok(CliOutput::printed());
+                    return Ok(CliOutput::already_printed());
                 }
             }
             feed.changed().await;

@@ -170,7 +170,7 @@ impl WebStartArgs {
         };
         if settings.tailscale {
             let served = phone.serve(context, home).await?;
-            return Ok(served.as_ref().map_or_else(CliOutput::declined, started));
+            return Ok(served.as_ref().map_or_else(CliOutput::declined, started_output));
         }
 
         start(context, &link, home, &settings).await?;
@@ -187,7 +187,7 @@ impl WebStartArgs {
                 "Warning: {EXPOSED} Prefer --socket with a path in the messaging home."
             ));
         }
-        Ok(started(&settings))
+        Ok(started_output(&settings))
     }
 
     fn settings(self) -> Result<WebSettings, CliError> {
@@ -225,7 +225,7 @@ pub(super) async fn start(
 
     let earlier = WebSettings::read(home).unwrap_or_default();
     apply(link, home, Some(settings)).await?;
-    if let Err(fault) = served(context, link).await {
+    if let Err(fault) = wait_until_serving(context, link).await {
         // Do not return to the address that just failed.
         apply(link, home, earlier.as_ref().filter(|earlier| earlier.listen != settings.listen))
             .await?;
@@ -236,10 +236,10 @@ pub(super) async fn start(
     Ok(())
 }
 
-fn started(settings: &WebSettings) -> CliOutput {
+fn started_output(settings: &WebSettings) -> CliOutput {
     let url = settings.url();
     CliOutput::new(json!({"url": url}), format!("the page is served at {url}\n"))
-        .noting("Next: `messaging web pair` pairs a browser.")
+        .with_note("Next: `messaging web pair` pairs a browser.")
 }
 
 /// Reads an origin as people paste it: with or without the scheme, and with a final slash.
@@ -267,7 +267,7 @@ async fn apply(
 }
 
 /// Waits until the server has reported to the daemon.
-async fn served(context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliError> {
+async fn wait_until_serving(context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliError> {
     let until = Instant::now() + context.timeout();
     loop {
         let state = link.call::<call::WebList>(&Nothing {}).await?;
@@ -291,7 +291,7 @@ pub(super) async fn pair(context: &CliContext, home: &Path) -> Result<CliOutput,
         CliError::new(Code::InvalidState, "the page is off").next("run `messaging web start`.")
     })?;
     // The daemon may have just started.
-    served(context, &link).await?;
+    wait_until_serving(context, &link).await?;
     let pairing = link.call::<call::WebPair>(&Nothing {}).await?;
     let code = pairing.code.expose();
     let page = settings.url();
@@ -305,7 +305,7 @@ pub(super) async fn pair(context: &CliContext, home: &Path) -> Result<CliOutput,
         CliOutput::new(json!({"url": url, "code": code, "expires": pairing.expires}), text);
     Ok(match settings.origin {
         Some(_) => report,
-        None => report.noting(
+        None => report.with_note(
             "Only this computer can open that address. For a phone, run `messaging phone`.",
         ),
     })
@@ -348,7 +348,7 @@ async fn serve(context: &CliContext, home: PathBuf) -> Result<CliOutput, CliErro
     let mailbox = CliMailbox::registration(mailbox.key()?, mailbox.name)?;
     messaging_web::serve(WebServerOptions { home, place: context.place()?, mailbox, push_local })
         .await?;
-    Ok(CliOutput::printed())
+    Ok(CliOutput::already_printed())
 }
 
 fn unusable(error: io::Error) -> CliError {

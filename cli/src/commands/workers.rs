@@ -291,7 +291,7 @@ impl WorkersArgs {
                 let stop = StopWorkers { key, names: caller::list(names)?, all };
                 let stopping = caller.link.call::<call::WorkerStop>(&stop).await?;
                 if stopping.workers.is_empty() {
-                    return Ok(CliOutput::of(&stopping, "").noting(text::NONE));
+                    return Ok(CliOutput::of(&stopping, "").with_note(text::NONE));
                 }
                 // The stop ends their prompts.
                 caller.told = Some(messaging_runtime::clock::wall());

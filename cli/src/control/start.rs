@@ -47,7 +47,7 @@ pub(crate) async fn start(
 ) -> Result<DaemonStartOutcome, CliError> {
     let place = own_place(context)?;
     let home = context.home()?;
-    if let Some(pid) = answering(&place).await? {
+    if let Some(pid) = running_pid(&place).await? {
         return Ok(DaemonStartOutcome { pid, started: false });
     }
     let until = Instant::now() + wait;
@@ -56,7 +56,7 @@ pub(crate) async fn start(
     let mut patience = until;
     loop {
         let ended = child.try_wait().ok().flatten();
-        if let Some(pid) = answering(&place).await? {
+        if let Some(pid) = running_pid(&place).await? {
             return Ok(DaemonStartOutcome { pid, started: child.id() == Some(pid) });
         }
         let is_late = Instant::now() >= until;
@@ -65,12 +65,12 @@ pub(crate) async fn start(
             // stopping and will release the home.
             Some(status) if status.code() == Some(OWNED) && !is_late => {
                 sleep(OWNED_POLL).await;
-                if answering(&place).await?.is_none() {
+                if running_pid(&place).await?.is_none() {
                     child = spawn(&home)?;
                     patience = until + Duration::from_secs(2);
                 }
             }
-            Some(status) => return Err(failed(&mut child, status.code()).await),
+            Some(status) => return Err(start_error(&mut child, status.code()).await),
             None if Instant::now() >= patience => {
                 return Err(CliError::new(
                     Code::DaemonUnavailable,
@@ -87,7 +87,7 @@ pub(crate) async fn start(
 ///
 /// Errors: as [`start`], if that function would refuse to start or use this home's daemon.
 pub(crate) async fn is_running(context: &CliContext) -> Result<bool, CliError> {
-    Ok(answering(&own_place(context)?).await?.is_some())
+    Ok(running_pid(&own_place(context)?).await?.is_some())
 }
 
 /// Returns the socket location for a daemon that this user starts.
@@ -131,7 +131,7 @@ pub(crate) async fn offline(context: &CliContext, flags: &[String]) -> Result<Ve
         Ok(status) if status.success() => Ok(word),
         ended => {
             let status = ended.ok().and_then(|status| status.code());
-            Err(failed(&mut child, status).await)
+            Err(start_error(&mut child, status).await)
         }
     }
 }
@@ -166,7 +166,7 @@ fn program(home: &Path) -> Result<std::process::Command, CliError> {
 }
 
 /// Returns the pid of the running daemon, if any. Fails if it is another version.
-async fn answering(place: &Place) -> Result<Option<u32>, CliError> {
+async fn running_pid(place: &Place) -> Result<Option<u32>, CliError> {
     match hello(place, Socket::Admin).await {
         Ok(hello) => {
             let hello = hello.admit().map_err(ClientError::Mismatch)?;
@@ -179,14 +179,14 @@ async fn answering(place: &Place) -> Result<Option<u32>, CliError> {
 
 /// Builds the error from the daemon's stderr (`<code>: <message>` and `Next: <step>`), or else from
 /// its exit status.
-async fn failed(child: &mut Child, status: Option<i32>) -> CliError {
+async fn start_error(child: &mut Child, status: Option<i32>) -> CliError {
     let mut words = Vec::new();
     if let Some(stderr) = child.stderr.take() {
         // Ignore read errors, and use the output received so far.
         let _ = stderr.take(WORDS).read_to_end(&mut words).await;
     }
     let words = String::from_utf8_lossy(&words);
-    said(&words).unwrap_or_else(|| {
+    parse_daemon_error(&words).unwrap_or_else(|| {
         let how =
             status.map_or_else(|| "was killed".to_owned(), |s| format!("exited with status {s}"));
         CliError::new(Code::DaemonUnavailable, format!("the daemon {how} during startup"))
@@ -194,7 +194,7 @@ async fn failed(child: &mut Child, status: Option<i32>) -> CliError {
     })
 }
 
-fn said(words: &str) -> Option<CliError> {
+fn parse_daemon_error(words: &str) -> Option<CliError> {
     let (code, message) = words.lines().find_map(|line| {
         let (code, message) = line.split_once(": ")?;
         Some((Code::parse(code)?, message))
@@ -213,12 +213,13 @@ mod tests {
 
     #[test]
     fn a_daemons_own_words_are_kept() {
-        let fault = said("noise\nforbidden: the home is open\nNext: run chmod.\n").unwrap();
+        let fault =
+            parse_daemon_error("noise\nforbidden: the home is open\nNext: run chmod.\n").unwrap();
         assert_eq!(
             (fault.code, &*fault.message, &*fault.remedy),
             (Code::Forbidden, "the home is open", "run chmod.")
         );
-        assert_eq!(said("thread panicked at x: y"), None);
-        assert_eq!(said(""), None);
+        assert_eq!(parse_daemon_error("thread panicked at x: y"), None);
+        assert_eq!(parse_daemon_error(""), None);
     }
 }

@@ -40,13 +40,13 @@ pub(crate) enum DaemonStopOutcome {
 /// Errors: `forbidden` in an agent's shell.
 pub(crate) async fn stop(context: &CliContext) -> Result<DaemonStopOutcome, CliError> {
     let place = context.place()?;
-    crate::access::admit_call(context, Method::DaemonStop)?;
+    crate::access::check_call_access(context, Method::DaemonStop)?;
     let at_start = locked_pid(place.folder());
     let found = match hello(&place, Socket::Admin).await {
         Ok(found) => found,
         Err(ClientError::Unavailable(_)) => return Ok(DaemonStopOutcome::NotRunning),
         Err(ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello)) => {
-            return Err(silent(at_start));
+            return Err(unresponsive_error(at_start));
         }
         Err(error) => return Err(error.into()),
     };
@@ -60,14 +60,17 @@ pub(crate) async fn stop(context: &CliContext) -> Result<DaemonStopOutcome, CliE
         terminate_other_release(place.folder(), pid)?;
     }
     context
-        .step("waiting for the daemon to exit", gone(context, place.folder(), pid, at_start))
+        .step(
+            "waiting for the daemon to exit",
+            wait_for_exit(context, place.folder(), pid, at_start),
+        )
         .await
 }
 
 /// Returns the error for a peer that accepted the connection but sent no hello: a hung or suspended
 /// daemon, or another program. The lock file alone does not justify a signal, so the person must
 /// check first.
-fn silent(locked: Option<u32>) -> CliError {
+fn unresponsive_error(locked: Option<u32>) -> CliError {
     let fault = CliError::from(ClientError::Mismatch(Mismatch::NotAHello));
     match locked.filter(|pid| is_alive(*pid)).map(inspect_and_kill_commands) {
         Some([inspect, kill]) => fault.next(format!(
@@ -140,7 +143,7 @@ fn signal(pid: u32) -> Result<(), CliError> {
 }
 
 /// Waits until the process exits, or the lock file names a new daemon.
-async fn gone(
+async fn wait_for_exit(
     context: &CliContext,
     run: &Path,
     pid: u32,
@@ -167,14 +170,14 @@ mod tests {
     #[test]
     fn a_daemon_that_hangs_is_named_and_not_sent_round_in_a_circle() {
         let own = std::process::id();
-        let fault = silent(Some(own));
+        let fault = unresponsive_error(Some(own));
         assert!(
             fault.remedy.contains(&format!("`{}`", inspect_and_kill_commands(own)[1])),
             "{}",
             fault.remedy
         );
         for locked in [None, Some(u32::MAX)] {
-            let fault = silent(locked);
+            let fault = unresponsive_error(locked);
             assert!(!fault.remedy.contains("kill") && !fault.remedy.contains("restart"));
         }
     }

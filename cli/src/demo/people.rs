@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::printer::DemoPrinter;
-use super::script::{DemoParticipant, POLL, STEP_TIMEOUT, broken, late};
+use super::script::{DemoParticipant, POLL, STEP_TIMEOUT, missing_result_error, timeout_error};
 use crate::error::CliError;
 
 /// Bob's chat message to Alice.
@@ -34,7 +34,7 @@ pub(super) async fn allow(
     teller: &mut DemoPrinter<'_>,
     answer: Answer,
 ) -> Result<String, CliError> {
-    let held = waiting(bob).await?;
+    let held = wait_for_request(bob).await?;
     teller.fact("waits", format!("{} from {} for {}", held.id, held.address, held.to));
     let params = AnswerRequest { id: held.id, answer, all: false };
     let preview = bob.call::<call::RequestAnswerPreview>(&params).await?;
@@ -48,7 +48,7 @@ pub(super) async fn allow(
     Ok(preview.sentence)
 }
 
-async fn waiting(bob: &DemoParticipant) -> Result<HeldAsk, CliError> {
+async fn wait_for_request(bob: &DemoParticipant) -> Result<HeldAsk, CliError> {
     let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
         let waiting = bob.call::<call::RequestList>(&ListRequests::WAITING).await?.requests;
@@ -61,7 +61,7 @@ async fn waiting(bob: &DemoParticipant) -> Result<HeldAsk, CliError> {
         }
         sleep(POLL).await;
     }
-    Err(late("the request"))
+    Err(timeout_error("the request"))
 }
 
 /// Sends a chat message from Bob, and checks that Alice can read it.
@@ -71,7 +71,9 @@ pub(super) async fn line(
     teller: &mut DemoPrinter<'_>,
 ) -> Result<String, CliError> {
     teller.step("Bob sends Alice a direct message").await;
-    let room = |person: &str| Room::parse(&format!("dm:{person}")).map_err(|_| broken("a room"));
+    let room = |person: &str| {
+        Room::parse(&format!("dm:{person}")).map_err(|_| missing_result_error("a room"))
+    };
     let send = PersonSend {
         files: None,
         conversation: room("alice")?,
@@ -95,11 +97,15 @@ pub(super) async fn line(
         {
             let text = line.text.as_untrusted().to_owned();
             teller.fact("alice reads", format!("{}: {text}", line.person));
-            return if text == LINE { Ok(text) } else { Err(broken("the original chat message")) };
+            return if text == LINE {
+                Ok(text)
+            } else {
+                Err(missing_result_error("the original chat message"))
+            };
         }
         sleep(POLL).await;
     }
-    Err(late("the chat message"))
+    Err(timeout_error("the chat message"))
 }
 
 /// Sends a task from Alice's agent, which Bob approves with `always` and his agent completes.
@@ -111,14 +117,18 @@ pub(super) async fn task(
     teller
         .step("Alice's agent sends a task, and Bob approves all future requests from her agents")
         .await;
-    let target = Target::parse("bob/api").map_err(|_| broken("an address"))?;
+    let target = Target::parse("bob/api").map_err(|_| missing_result_error("an address"))?;
     let parts = List::new(vec![Part::text(TASK)])?;
     let request = msg::Send {
         kind: Some(TaskOrMessage::Task),
         ..msg::Send::new(alice.key()?, target, parts)
     };
     let sent = alice.call::<MsgSend>(&request).await?;
-    let id = sent.results.first().and_then(|sent| sent.task_id).ok_or_else(|| broken("a task"))?;
+    let id = sent
+        .results
+        .first()
+        .and_then(|sent| sent.task_id)
+        .ok_or_else(|| missing_result_error("a task"))?;
     teller.fact("task", format!("{id}: {TASK}"));
 
     let sentence = allow(bob, teller, Answer::Always).await?;
@@ -143,7 +153,7 @@ pub(super) async fn task(
     let said = completed(alice, id).await?;
     teller.fact("bob's agent", &said);
     if said != RESULT {
-        return Err(broken("the original result"));
+        return Err(missing_result_error("the original result"));
     }
     Ok(json!({"id": id, "state": "completed", "result": said, "allowed": sentence}))
 }

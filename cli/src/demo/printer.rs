@@ -27,15 +27,15 @@ impl<'a> DemoPrinter<'a> {
         }
         self.step += 1;
         let title = self.context.screen.paint(TextStyle::Strong, title);
-        self.say(&format!("\n{}. {title}\n", self.step));
+        self.print(&format!("\n{}. {title}\n", self.step));
     }
 
     /// Prints a named value under the current step.
     pub(super) fn fact(&self, name: &str, value: impl std::fmt::Display) {
-        self.say(&told(&self.context.screen, name, &value.to_string()));
+        self.print(&format_fact(&self.context.screen, name, &value.to_string()));
     }
 
-    fn say(&self, text: &str) {
+    fn print(&self, text: &str) {
         if !self.context.globals.json {
             let mut stdout = std::io::stdout();
             // Ignore a closed stdout, so that the demo still finishes cleanly.
@@ -45,7 +45,7 @@ impl<'a> DemoPrinter<'a> {
 }
 
 /// Renders a name with its value beside it, wrapped as needed.
-fn told(screen: &OutputSettings, name: &str, value: &str) -> String {
+fn format_fact(screen: &OutputSettings, name: &str, value: &str) -> String {
     let margin = " ".repeat(19);
     let mut out = String::new();
     for (at, row) in behind(screen.columns(), &margin, &margin, value).iter().enumerate() {
@@ -62,13 +62,13 @@ mod tests {
 
     #[test]
     fn a_long_value_stays_beside_its_name() {
-        let text = told(
+        let text = format_fact(
             &OutputSettings { width: 40, ..OutputSettings::terminal() },
             "text",
             "one two three four five",
         );
         assert_eq!(text, "   text            one two three four\n                   five\n");
-        let text = told(&OutputSettings::pipe(), "text", &"long ".repeat(40));
+        let text = format_fact(&OutputSettings::pipe(), "text", &"long ".repeat(40));
         assert_eq!(text.lines().count(), 1);
     }
 }

@@ -40,7 +40,7 @@ struct DemoChildProcess {
 
 impl DemoProcesses {
     /// Creates the private folder, with a path short enough for sockets.
-    pub(super) fn found(keep: bool) -> Result<Self, CliError> {
+    pub(super) fn create(keep: bool) -> Result<Self, CliError> {
         let usual = std::env::temp_dir();
         let base =
             if usual.as_os_str().len() <= BASE_BYTES { usual } else { PathBuf::from("/tmp") };
@@ -261,7 +261,7 @@ mod tests {
 
     #[test]
     fn the_folder_is_private_and_short_and_goes_with_the_household() {
-        let household = DemoProcesses::found(false).unwrap();
+        let household = DemoProcesses::create(false).unwrap();
         let path = household.path().to_owned();
         let mode = messaging_runtime::access::of_path(&path).unwrap().mode;
         assert_eq!(mode & 0o777, 0o700);

@@ -41,7 +41,7 @@ impl RecordingProxy {
     }
 
     /// Forwards connections to the relay until the runtime shuts down.
-    pub(super) fn pass_on_to(self, relay: SocketAddr) -> RecordedFrames {
+    pub(super) fn forward_to(self, relay: SocketAddr) -> RecordedFrames {
         let seen = self.seen.clone();
         tokio::spawn(async move {
             while let Ok((client, _)) = self.listener.accept().await {
@@ -51,8 +51,8 @@ impl RecordingProxy {
                     let (from_client, to_client) = client.into_split();
                     let (from_server, to_server) = server.into_split();
                     tokio::join!(
-                        pass(from_client, to_server, seen.clone()),
-                        pass(from_server, to_client, seen),
+                        copy_stream(from_client, to_server, seen.clone()),
+                        copy_stream(from_server, to_client, seen),
                     );
                 });
             }
@@ -62,7 +62,7 @@ impl RecordingProxy {
 }
 
 /// Copies one direction until EOF, then shuts down the writer.
-async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: RecordedFrames) {
+async fn copy_stream(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: RecordedFrames) {
     let mut wire = WebSocketTextParser::default();
     let mut chunk = vec![0; 16 * 1_024];
     while let Ok(read @ 1..) = from.read(&mut chunk).await {

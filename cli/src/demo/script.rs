@@ -57,7 +57,7 @@ impl DemoParticipant {
     /// Registers the agent and subscribes to its events.
     async fn agent(&mut self, name: &str) -> Result<String, CliError> {
         let key = SessionKey::parse(&b64::encode(&random::bytes::<32>(&mut SystemRandom)))
-            .map_err(|_| broken("a session key"))?;
+            .map_err(|_| missing_result_error("a session key"))?;
         let register = Register {
             name: Some(SessionName::parse(name)?),
             tier: Some(SessionTier::Push),
@@ -67,11 +67,14 @@ impl DemoParticipant {
         let registered = self.call::<call::SessionRegister>(&register).await?;
         self.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         self.key = Some(key);
-        registered.address.map(|address| address.to_string()).ok_or_else(|| broken("an address"))
+        registered
+            .address
+            .map(|address| address.to_string())
+            .ok_or_else(|| missing_result_error("an address"))
     }
 
     pub(super) fn key(&self) -> Result<SessionKey, CliError> {
-        self.key.clone().ok_or_else(|| broken("a session"))
+        self.key.clone().ok_or_else(|| missing_result_error("a session"))
     }
 
     /// Waits for an event.
@@ -88,14 +91,14 @@ impl DemoParticipant {
                         return Ok(found);
                     }
                 }
-                Ok(None) | Err(_) => return Err(late(what)),
+                Ok(None) | Err(_) => return Err(timeout_error(what)),
             }
         }
     }
 }
 
 /// Runs the demo up to stopping the daemons, and returns its observations as one JSON document.
-pub(super) async fn tell(
+pub(super) async fn run_demo(
     household: &mut DemoProcesses,
     teller: &mut DemoPrinter<'_>,
 ) -> Result<Value, CliError> {
@@ -105,7 +108,7 @@ pub(super) async fn tell(
         .map_err(|_| CliError::local("there is no free port", "try again later."))?;
     let origin = tap.origin();
     let (relay, pid) = household.relay(&origin).await?;
-    let seen = tap.pass_on_to(relay);
+    let seen = tap.forward_to(relay);
     teller.fact("folder", household.path().display());
     teller.fact("relay", format!("{origin}, process {pid}"));
     let (client, events, pid) = household.daemon("alice").await?;
@@ -115,7 +118,7 @@ pub(super) async fn tell(
     let mut bob = DemoParticipant { client, events, key: None };
     teller.fact("bob's daemon", format!("process {pid}"));
 
-    let team = found_team(&alice, teller, &origin).await?;
+    let team = create_team(&alice, teller, &origin).await?;
     invite(&alice, &bob, teller).await?;
 
     teller.step("Each daemon has an agent, and announces it to the other").await;
@@ -123,13 +126,17 @@ pub(super) async fn tell(
     let to = bob.agent("api").await?;
     teller.fact("alice's agent", &from);
     teller.fact("bob's agent", &to);
-    meet(&alice, &to).await?;
+    wait_for_discovery(&alice, &to).await?;
 
     teller.step("Alice's agent writes to Bob's").await;
-    let target = Target::parse("bob/api").map_err(|_| broken("an address"))?;
+    let target = Target::parse("bob/api").map_err(|_| missing_result_error("an address"))?;
     let parts = List::new(vec![Part::text(TEXT)])?;
     let sent = alice.call::<MsgSend>(&msg::Send::new(alice.key()?, target, parts)).await?;
-    let sent = sent.results.into_iter().next().ok_or_else(|| broken("the message's status"))?;
+    let sent = sent
+        .results
+        .into_iter()
+        .next()
+        .ok_or_else(|| missing_result_error("the message's status"))?;
     teller.fact("text", TEXT);
     teller.fact("envelope", sent.envelope_id);
 
@@ -143,7 +150,7 @@ pub(super) async fn tell(
             _ => None,
         })
         .await?;
-    let relay_saw = look(household.path(), teller, &seen, &item).await?;
+    let relay_saw = inspect_envelope(household.path(), teller, &seen, &item).await?;
 
     teller.step("Bob's agent reads the message, and Alice's agent gets a read receipt").await;
     let read = bob.call::<call::ItemRead>(&ReadItem { key: bob.key()?, id: item.id }).await?;
@@ -152,11 +159,11 @@ pub(super) async fn tell(
         ItemRead::Sent { .. } => String::new(),
     };
     teller.fact("bob reads", &arrived);
-    let stages = follow(&mut alice, &sent.envelope_id).await?;
+    let stages = wait_until_read(&mut alice, &sent.envelope_id).await?;
     let names: Vec<&str> = stages.iter().map(|stage| stage.as_str()).collect();
     teller.fact("alice sees", names.join(" → "));
     if arrived != TEXT {
-        return Err(broken("the original text"));
+        return Err(missing_result_error("the original text"));
     }
 
     let line = people::line(&alice, &bob, teller).await?;
@@ -180,7 +187,7 @@ pub(super) async fn tell(
     }))
 }
 
-async fn found_team(
+async fn create_team(
     alice: &DemoParticipant,
     teller: &mut DemoPrinter<'_>,
     origin: &str,
@@ -209,7 +216,7 @@ async fn invite(
     let ticket = invited.ticket.expose();
     let shown: String = ticket.chars().take(24).collect();
     teller.fact("ticket", format!("{shown}… ({} characters, used once)", ticket.len()));
-    let ticket = Secret::parse(ticket).map_err(|_| broken("a ticket"))?;
+    let ticket = Secret::parse(ticket).map_err(|_| missing_result_error("a ticket"))?;
     let joined =
         bob.call::<call::TeamJoin>(&team::Join { ticket, label: Label::parse("laptop")? }).await?;
     teller.fact("bob", format!("{}@{}, member", joined.person, joined.label));
@@ -217,7 +224,7 @@ async fn invite(
 }
 
 /// Waits until Alice's daemon knows Bob's agent.
-async fn meet(alice: &DemoParticipant, address: &str) -> Result<(), CliError> {
+async fn wait_for_discovery(alice: &DemoParticipant, address: &str) -> Result<(), CliError> {
     let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
         let contacts = alice.call::<call::ContactsList>(&Nothing {}).await?;
@@ -226,19 +233,20 @@ async fn meet(alice: &DemoParticipant, address: &str) -> Result<(), CliError> {
         }
         sleep(POLL).await;
     }
-    Err(late("the other agent"))
+    Err(timeout_error("the other agent"))
 }
 
 /// Shows the envelope as the relay saw it, and checks that the plaintext is neither on the wire nor
 /// in the relay's files.
-async fn look(
+async fn inspect_envelope(
     folder: &Path,
     teller: &mut DemoPrinter<'_>,
     seen: &RecordedFrames,
     item: &InboxItem,
 ) -> Result<Value, CliError> {
     teller.step("What the relay saw").await;
-    let envelope = seen.envelope(&item.id).ok_or_else(|| late("the envelope on the wire"))?;
+    let envelope =
+        seen.envelope(&item.id).ok_or_else(|| timeout_error("the envelope on the wire"))?;
     let mut header: Map<String, Value> = envelope.clone();
     let body = header.remove("body").unwrap_or_default();
     let body = body.as_str().unwrap_or_default();
@@ -289,7 +297,7 @@ fn shortened(text: &str) -> String {
 }
 
 /// Waits until the message is read, and returns every stage in order.
-async fn follow(
+async fn wait_until_read(
     alice: &mut DemoParticipant,
     id: &messaging_core::ids::Ulid,
 ) -> Result<Vec<Stage>, CliError> {
@@ -302,7 +310,7 @@ async fn follow(
             })
             .await?;
         if stage.is_final() {
-            return Err(broken("a delivery"));
+            return Err(missing_result_error("a delivery"));
         }
         stages.push(stage);
     }
@@ -313,12 +321,12 @@ async fn stop(side: &DemoParticipant) -> Result<(), CliError> {
     side.call::<call::DaemonStop>(&Nothing {}).await.map(|_| ())
 }
 
-pub(super) fn late(what: &str) -> CliError {
+pub(super) fn timeout_error(what: &str) -> CliError {
     CliError::new(Code::DaemonUnavailable, format!("timed out waiting for {what}"))
         .next("run the demo again with --keep, and check the logs in its folder.")
 }
 
-pub(super) fn broken(what: &str) -> CliError {
+pub(super) fn missing_result_error(what: &str) -> CliError {
     CliError::new(Code::Internal, format!("the demo did not get {what}"))
         .next("run the demo again with --keep, and check the logs in its folder.")
 }

@@ -35,7 +35,7 @@ impl UiDemoScenario {
             .await
             .map_err(|_| CliError::local("there is no free port", "try again later."))?;
         let origin = tap.origin();
-        tap.pass_on_to(household.relay(&origin).await?.0);
+        tap.forward_to(household.relay(&origin).await?.0);
         let (alice, alice_events, _) = household.daemon("alice").await?;
         let (bob, bob_events, _) = household.daemon("bob").await?;
         let alice = UiDemoClient(alice);
@@ -74,7 +74,7 @@ impl UiDemoScenario {
         alice.send("api", "alice/web", "message", "Cents, as an integer.").await?;
         alice.send("web", "bob/review", "task", "Review the new checkout form.").await?;
         bob.send("review", "alice/web", "task", "Find out why the nightly build was slow.").await?;
-        bob.say("My review agent has a task for you. Can you approve it?").await?;
+        bob.send_chat_message("My review agent has a task for you. Can you approve it?").await?;
         bob.call("conv.subscribe", json!({})).await?;
         Ok(Self { alice: (alice, alice_events), bob: (bob, bob_events) })
     }
@@ -125,7 +125,7 @@ impl UiDemoClient {
         }
     }
 
-    async fn say(&self, text: &str) -> Result<Value, CliError> {
+    async fn send_chat_message(&self, text: &str) -> Result<Value, CliError> {
         self.call("person.send", json!({"conversation": "dm:alice", "text": text})).await
     }
 
@@ -137,7 +137,7 @@ impl UiDemoClient {
                 Event::Conv { change: ConvChange::Line, person, .. }
                     if person.as_str() == "alice" =>
                 {
-                    self.say("Thanks! (This is the demo's scripted Bob.)").await
+                    self.send_chat_message("Thanks! (This is the demo's scripted Bob.)").await
                 }
                 _ => continue,
             };

@@ -8,7 +8,7 @@ use crate::screen::OutputSettings;
 
 /// Formats a past time: `3m ago` on a terminal, a timestamp in a pipe.
 pub(crate) fn when(screen: &OutputSettings, at: Ms) -> String {
-    if screen.tty { ago(screen, at) } else { stamp(at) }
+    if screen.tty { ago(screen, at) } else { timestamp(at) }
 }
 
 /// Formats the start of an ongoing state: `for 3m` on a terminal, `since` and a timestamp in a
@@ -17,14 +17,14 @@ pub(crate) fn since(screen: &OutputSettings, at: Ms) -> String {
     if screen.tty {
         format!("for {}", short(screen.now.since(at)))
     } else {
-        format!("since {}", stamp(at))
+        format!("since {}", timestamp(at))
     }
 }
 
 /// Formats a future time: `in 3m` on a terminal, a timestamp in a pipe.
 pub(crate) fn until(screen: &OutputSettings, at: Ms) -> String {
     if !screen.tty {
-        stamp(at)
+        timestamp(at)
     } else if at > screen.now {
         format!("in {}", short(at.since(screen.now)))
     } else {
@@ -42,7 +42,7 @@ fn ago(screen: &OutputSettings, at: Ms) -> String {
 
 /// Formats a time as RFC 3339 in UTC, in whole seconds. An out-of-range time is shown as
 /// milliseconds.
-pub(crate) fn stamp(at: Ms) -> String {
+pub(crate) fn timestamp(at: Ms) -> String {
     let seconds = at.as_i64().div_euclid(1_000);
     match jiff::Timestamp::from_second(seconds) {
         Ok(time) => time.to_string(),
@@ -83,6 +83,6 @@ mod tests {
     fn a_pipe_gets_stamps() {
         let screen = OutputSettings::pipe();
         assert_eq!(when(&screen, Ms(1_767_225_600_999)), "2026-01-01T00:00:00Z");
-        assert_eq!(stamp(Ms(u64::MAX)), u64::MAX.to_string());
+        assert_eq!(timestamp(Ms(u64::MAX)), u64::MAX.to_string());
     }
 }

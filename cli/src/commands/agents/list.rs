@@ -35,7 +35,7 @@ pub(crate) struct AgentsListArgs {
 }
 
 /// Lists the ended agents that have no unread mail and no open tasks.
-pub(in crate::commands) async fn finished(
+pub(in crate::commands) async fn finished_agents(
     link: &DaemonLink<'_>,
     agents: &[AgentView],
 ) -> Result<Vec<SessionName>, CliError> {
@@ -59,7 +59,7 @@ pub(in crate::commands) async fn finished(
 }
 
 /// Returns a note on how many ended agents are hidden from a list.
-pub(in crate::commands) fn left_out(count: usize) -> Option<String> {
+pub(in crate::commands) fn hidden_agents_note(count: usize) -> Option<String> {
     (count > 0).then(|| format!("Ended agents that are not shown: {count}. --all lists them."))
 }
 
@@ -73,9 +73,11 @@ const EXTRAS: [(&str, AgentColumnFn); 5] = [
         let names: Vec<&str> = agent.groups.iter().map(GroupName::as_str).collect();
         (!names.is_empty()).then(|| names.join(",").into())
     }),
-    ("TITLE", |context, agent| Some(written(context, agent, agent.title.as_ref()?))),
+    ("TITLE", |context, agent| Some(untrusted_cell(context, agent, agent.title.as_ref()?))),
     ("STATUS", |_, agent| Some(agent.status.as_ref()?.state?.as_str().into())),
-    ("NOW", |context, agent| Some(written(context, agent, agent.status.as_ref()?.note.as_ref()?))),
+    ("NOW", |context, agent| {
+        Some(untrusted_cell(context, agent, agent.status.as_ref()?.note.as_ref()?))
+    }),
 ];
 
 /// Describes an activity, as in `working 3m: Bash cargo test`.
@@ -85,7 +87,7 @@ pub(in crate::commands) fn activity(screen: &OutputSettings, activity: &Activity
     format!("{} {time}{call}", activity.state.as_str()).into()
 }
 
-fn written(context: &CliContext, agent: &AgentView, text: &PeerText) -> PeerText {
+fn untrusted_cell(context: &CliContext, agent: &AgentView, text: &PeerText) -> PeerText {
     untrusted::line(context, &format!("me/{}", agent.agent), text).into()
 }
 
@@ -102,7 +104,8 @@ impl AgentsListArgs {
             listed => listed?,
         };
 
-        let hidden = if is_whole { Vec::new() } else { finished(&link, &agents.agents).await? };
+        let hidden =
+            if is_whole { Vec::new() } else { finished_agents(&link, &agents.agents).await? };
         let shown: Vec<&AgentView> =
             agents.agents.iter().filter(|agent| !hidden.contains(&agent.agent)).collect();
 
@@ -147,6 +150,6 @@ impl AgentsListArgs {
 
         let report = CliOutput::of(&agents, table.render(&context.screen));
         let omitted = agents.omitted.and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
-        Ok(CliOutput { note: left_out(hidden.len() + omitted), ..report })
+        Ok(CliOutput { note: hidden_agents_note(hidden.len() + omitted), ..report })
     }
 }

@@ -73,7 +73,7 @@ impl AgentsReadArgs {
         };
         let link = context.connect().await?;
         let conversation = match with {
-            Some(with) => Some(other(with, &link).await?),
+            Some(with) => Some(resolve_conversation(with, &link).await?),
             None => None,
         };
 
@@ -103,7 +103,7 @@ impl AgentsReadArgs {
                 Ok(report(&table))
             }
             AgentRead::Entries { entries, more, .. } => {
-                let whole = transcript::whole(&link, entries).await?;
+                let whole = transcript::fetch_full_entries(&link, entries).await?;
                 let mut report =
                     CliOutput::of(&read, transcript::render(&context.screen, &names, &whole));
                 if let Some(listed) = report.json.get_mut("entries") {
@@ -112,7 +112,7 @@ impl AgentsReadArgs {
                 Ok(match entries.first() {
                     Some(first) if *more => {
                         let EntryCursor { at, id } = first.cursor();
-                        report.noting(format!("More results: --before {at}:{id}"))
+                        report.with_note(format!("More results: --before {at}:{id}"))
                     }
                     _ => report,
                 })
@@ -121,7 +121,10 @@ impl AgentsReadArgs {
     }
 }
 
-async fn other(with: CliRecipient, link: &DaemonLink<'_>) -> Result<Conversation, CliError> {
+async fn resolve_conversation(
+    with: CliRecipient,
+    link: &DaemonLink<'_>,
+) -> Result<Conversation, CliError> {
     match with.resolve(link).await? {
         Target::Agent(address) => {
             Ok(Conversation::Agent { person: address.person, agent: address.session })

@@ -21,7 +21,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::live::{CLEAR, LiveChatView};
 use super::transcript::ChatRenderer;
-use super::{can_type, mark_read, page, skipped};
+use super::{can_type, mark_read, page, skipped_unread_note};
 use crate::context::{AGAIN, CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -144,9 +144,11 @@ impl ChatFollower {
         }
         drop(keyboard);
         match ended {
-            Ok(()) | Err(ChatFollowEnd::Done | ChatFollowEnd::Closed) => Ok(CliOutput::printed()),
+            Ok(()) | Err(ChatFollowEnd::Done | ChatFollowEnd::Closed) => {
+                Ok(CliOutput::already_printed())
+            }
             Err(ChatFollowEnd::Interrupted) => {
-                Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::printed() })
+                Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::already_printed() })
             }
             Err(ChatFollowEnd::Failed(fault)) => Err(fault),
         }
@@ -173,21 +175,21 @@ impl ChatFollower {
                 _ = look.tick(), if link.is_none() => ChatFollowInput::Look,
             };
 
-            stage.measure();
+            stage.refresh_width();
             let done = match (told, &link) {
                 (ChatFollowInput::Event(Some(event)), Some(link)) => {
-                    self.told(link, stage, &event).await
+                    self.handle_event(link, stage, &event).await
                 }
-                (ChatFollowInput::Event(None), _) => Err(away()),
+                (ChatFollowInput::Event(None), _) => Err(disconnected_error()),
                 (ChatFollowInput::Keys(KeyboardInput::Event(key)), link) => {
-                    self.typed(link.as_ref(), stage, &key).await
+                    self.handle_key(link.as_ref(), stage, &key).await
                 }
                 (ChatFollowInput::Keys(KeyboardInput::Interrupt), _) => {
                     Err(ChatFollowEnd::Interrupted)
                 }
                 (ChatFollowInput::Keys(KeyboardInput::End), _) => Err(ChatFollowEnd::Done),
                 (ChatFollowInput::Look, _) => match context.connect().await {
-                    Ok(found) => match self.again(&found, stage).await {
+                    Ok(found) => match self.resubscribe(&found, stage).await {
                         Ok(()) => {
                             stage.connected(context, true)?;
                             link = Some(found);
@@ -223,22 +225,22 @@ impl ChatFollower {
         // Subscribe before fetching, so that no message is missed.
         link.call::<call::ConvSubscribe>(&Subscribe::default()).await?;
         let page = page(link, &self.room, self.thread, None, None, limit).await?;
-        stage.learn(link, &page.lines).await;
+        stage.load_names(link, &page.lines).await;
         for line in &page.lines {
             self.show(stage, line)?;
         }
-        stage.caught_up()?;
+        stage.end_history()?;
         if self.reads
-            && let Some(note) = skipped(self.view.as_ref(), None, &page.lines)
+            && let Some(note) = skipped_unread_note(self.view.as_ref(), None, &page.lines)
         {
             self.reads = false;
-            stage.skipped(&note)?;
+            stage.show_skipped_note(&note)?;
         }
-        self.read_so_far(link).await
+        self.mark_read_so_far(link).await
     }
 
     /// Subscribes again after a reconnect, and shows the updates that were missed.
-    async fn again(
+    async fn resubscribe(
         &mut self,
         link: &DaemonLink<'_>,
         stage: &mut ChatOutputMode,
@@ -246,12 +248,12 @@ impl ChatFollower {
         link.call::<call::ConvSubscribe>(&Subscribe::default()).await?;
         self.read_new(link, stage).await?;
         for id in self.open.keys().copied().collect::<Vec<_>>() {
-            self.settle(link, stage, id).await?;
+            self.refresh_delivery_state(link, stage, id).await?;
         }
         Ok(())
     }
 
-    async fn told(
+    async fn handle_event(
         &mut self,
         link: &DaemonLink<'_>,
         stage: &mut ChatOutputMode,
@@ -262,12 +264,12 @@ impl ChatFollower {
             return Ok(());
         }
         if deleted.is_some() {
-            stage.gone(&self.context, event, &self.with)?;
+            stage.show_removed_note(&self.context, event, &self.with)?;
             return Err(ChatFollowEnd::Done);
         }
         match (change, id) {
             (ConvChange::Line | ConvChange::Channel, _) => self.read_new(link, stage).await,
-            (ConvChange::State, Some(id)) => self.settle(link, stage, *id).await,
+            (ConvChange::State, Some(id)) => self.refresh_delivery_state(link, stage, *id).await,
             (ConvChange::State, None) => Ok(()),
         }
     }
@@ -282,7 +284,7 @@ impl ChatFollower {
         loop {
             let page =
                 page(link, &self.room, self.thread, None, Some(self.last), Some(100)).await?;
-            stage.learn(link, &page.lines).await;
+            stage.load_names(link, &page.lines).await;
             for line in &page.lines {
                 self.show(stage, line)?;
             }
@@ -290,10 +292,10 @@ impl ChatFollower {
                 break;
             }
         }
-        if self.last > before { self.read_so_far(link).await } else { Ok(()) }
+        if self.last > before { self.mark_read_so_far(link).await } else { Ok(()) }
     }
 
-    async fn read_so_far(&self, link: &DaemonLink<'_>) -> Result<(), ChatFollowEnd> {
+    async fn mark_read_so_far(&self, link: &DaemonLink<'_>) -> Result<(), ChatFollowEnd> {
         if self.reads && self.last > 0 {
             mark_read(link, &self.room, self.last).await?;
         }
@@ -312,7 +314,7 @@ impl ChatFollower {
     }
 
     /// Refreshes the delivery state of one of the person's own messages.
-    async fn settle(
+    async fn refresh_delivery_state(
         &mut self,
         link: &DaemonLink<'_>,
         stage: &mut ChatOutputMode,
@@ -321,7 +323,7 @@ impl ChatFollower {
         let Some(seq) = self.open.get(&id).copied() else { return Ok(()) };
         let before = seq.saturating_sub(1);
         let found = page(link, &self.room, self.thread, None, Some(before), Some(1)).await?;
-        stage.learn(link, &found.lines).await;
+        stage.load_names(link, &found.lines).await;
         // Stop tracking a message that retention has deleted.
         let Some(line) = found.lines.first().filter(|line| line.id == id) else {
             self.open.remove(&id);
@@ -333,7 +335,7 @@ impl ChatFollower {
         stage.state(&self.context, line)
     }
 
-    async fn typed(
+    async fn handle_key(
         &mut self,
         link: Option<&DaemonLink<'_>>,
         stage: &mut ChatOutputMode,
@@ -353,7 +355,7 @@ impl ChatFollower {
                 self.send(link, stage, escaped.unwrap_or(&text).to_owned()).await
             }
             Some("quit" | "exit" | "q") => Err(ChatFollowEnd::Done),
-            Some(_) => stage.skipped(NOT_A_COMMAND),
+            Some(_) => stage.show_skipped_note(NOT_A_COMMAND),
         }
     }
 
@@ -393,7 +395,7 @@ impl ChatFollower {
 
 impl ChatOutputMode {
     /// Reads the terminal's width again, in case it was resized.
-    fn measure(&mut self) {
+    fn refresh_width(&mut self) {
         if let Self::Terminal(live, _) = self
             && let Some((width, _)) = screen::size()
         {
@@ -402,18 +404,20 @@ impl ChatOutputMode {
     }
 
     /// Loads the display names of the people in `lines`.
-    async fn learn(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
+    async fn load_names(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
         match self {
             Self::Json => {}
-            Self::Pipe(transcript) => transcript.learn(link, lines).await,
-            Self::Terminal(live, _) => live.learn(link, lines).await,
+            Self::Pipe(transcript) => transcript.load_names(link, lines).await,
+            Self::Terminal(live, _) => live.load_names(link, lines).await,
         }
     }
 
     fn line(&mut self, context: &CliContext, line: &ChatLine) -> Result<(), ChatFollowEnd> {
         let text = match self {
             Self::Json => event_line(context, "line", line),
-            Self::Pipe(transcript) => context.readable(&transcript.tabbed(line)).into_owned(),
+            Self::Pipe(transcript) => {
+                context.readable(&transcript.tab_separated_row(line)).into_owned()
+            }
             Self::Terminal(live, editor) => live.line(line, editor),
         };
         write(&text)
@@ -431,19 +435,19 @@ impl ChatOutputMode {
         }
     }
 
-    fn caught_up(&mut self) -> Result<(), ChatFollowEnd> {
+    fn end_history(&mut self) -> Result<(), ChatFollowEnd> {
         match self {
             Self::Json | Self::Pipe(_) => Ok(()),
             Self::Terminal(live, editor) => {
-                live.caught_up();
+                live.end_history();
                 write(&live.typing(editor))
             }
         }
     }
 
-    fn skipped(&mut self, note: &str) -> Result<(), ChatFollowEnd> {
+    fn show_skipped_note(&mut self, note: &str) -> Result<(), ChatFollowEnd> {
         let Self::Terminal(live, editor) = self else { return Ok(()) };
-        write(&live.say(note, TextStyle::Warn, editor))
+        write(&live.render_status(note, TextStyle::Warn, editor))
     }
 
     fn connected(&mut self, context: &CliContext, back: bool) -> Result<(), ChatFollowEnd> {
@@ -462,12 +466,12 @@ impl ChatOutputMode {
             }
             Self::Terminal(live, editor) => {
                 let style = if back { TextStyle::Good } else { TextStyle::Warn };
-                write(&live.say(text, style, editor))
+                write(&live.render_status(text, style, editor))
             }
         }
     }
 
-    fn gone(
+    fn show_removed_note(
         &mut self,
         context: &CliContext,
         event: &Event,
@@ -481,14 +485,16 @@ impl ChatOutputMode {
                 let _ = writeln!(std::io::stderr(), "{text}");
                 Ok(())
             }
-            Self::Terminal(live, editor) => write(&live.say(&text, TextStyle::Warn, editor)),
+            Self::Terminal(live, editor) => {
+                write(&live.render_status(&text, TextStyle::Warn, editor))
+            }
         }
     }
 
     fn not_sent(&mut self, text: &str, fault: &CliError) -> Result<(), ChatFollowEnd> {
         let Self::Terminal(live, editor) = self else { return Ok(()) };
         let why = format!("not sent: {}: {}", fault.code, fault.message);
-        let said = live.say(&why, TextStyle::Bad, editor);
+        let said = live.render_status(&why, TextStyle::Bad, editor);
         editor.put_back(text);
         write(&(said + &live.typing(editor)))
     }
@@ -509,7 +515,7 @@ fn write(text: &str) -> Result<(), ChatFollowEnd> {
     Ok(stdout.flush()?)
 }
 
-fn away() -> ChatFollowEnd {
+fn disconnected_error() -> ChatFollowEnd {
     CliError::new(Code::DaemonUnavailable, "the daemon closed the connection").into()
 }
 

@@ -47,8 +47,8 @@ impl LiveChatView {
     }
 
     /// Loads the display names of the people in `lines`. Call it before showing them.
-    pub(super) async fn learn(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
-        self.transcript.learn(link, lines).await;
+    pub(super) async fn load_names(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
+        self.transcript.load_names(link, lines).await;
     }
 
     /// Sets the terminal's width. A change invalidates the recorded row positions.
@@ -60,13 +60,13 @@ impl LiveChatView {
     }
 
     /// Marks the end of the history: later messages get no "new" separator.
-    pub(super) fn caught_up(&mut self) {
-        self.transcript.caught_up();
+    pub(super) fn end_history(&mut self) {
+        self.transcript.end_history();
     }
 
     /// Renders a chat message, and redraws the input line below it.
     pub(super) fn line(&mut self, line: &ChatLine, editor: &LineEditor) -> String {
-        let above = self.transcript.above(&self.screen, line);
+        let above = self.transcript.separators_above(&self.screen, line);
         let rows = self.transcript.rows(&self.screen, line);
         if line.state.is_some_and(is_open) {
             let first = self.rows + u64::try_from(above.len()).unwrap_or(0);
@@ -87,10 +87,10 @@ impl LiveChatView {
             let typing = self.typing(editor);
             out += &format!("{CLEAR}\u{1b}[{up}A\u{1b}[{MARK}C{}\r\u{1b}[{up}B{typing}", mark(of));
         }
-        if let Some(refusal) = self.transcript.refusal(of) {
+        if let Some(refusal) = self.transcript.refusal_note(of) {
             let start = line(of.text.as_untrusted());
             let text = format!("{} {refusal}: {start}", mark(of));
-            out += &self.say(&text, TextStyle::Bad, editor);
+            out += &self.render_status(&text, TextStyle::Bad, editor);
         }
         if let Some(advice) = self.transcript.advice(&self.screen, of) {
             let rows = crate::render::behind(self.screen.columns(), "-- ", "   ", &advice);
@@ -102,7 +102,12 @@ impl LiveChatView {
     }
 
     /// Renders a status message in one row.
-    pub(super) fn say(&mut self, text: &str, style: TextStyle, editor: &LineEditor) -> String {
+    pub(super) fn render_status(
+        &mut self,
+        text: &str,
+        style: TextStyle,
+        editor: &LineEditor,
+    ) -> String {
         let row = cut(&line(&format!("-- {text} --")), self.screen.width);
         let row = self.screen.paint(style, &row);
         self.show([row], editor)

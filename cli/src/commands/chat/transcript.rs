@@ -10,7 +10,7 @@ use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
 use crate::context::DaemonLink;
-use crate::render::{LocalTimeFormatter, behind, cut, line, stamp};
+use crate::render::{LocalTimeFormatter, behind, cut, line, timestamp};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::waiting;
 
@@ -55,7 +55,7 @@ impl ChatRenderer {
 
     /// Loads the display names of the people in `lines`, and why any of them waits. Call it before
     /// showing them.
-    pub(super) async fn learn(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
+    pub(super) async fn load_names(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
         self.names.learn(link, &lines).await;
         if let Some(line) = lines.iter().rfind(|line| line.waiting.is_some()) {
             self.delay = waiting::cause(link, line.id).await;
@@ -70,12 +70,14 @@ impl ChatRenderer {
         let mut out = String::new();
         for line in lines {
             if screen.tty {
-                for row in self.above(screen, line).into_iter().chain(self.rows(screen, line)) {
+                for row in
+                    self.separators_above(screen, line).into_iter().chain(self.rows(screen, line))
+                {
                     out += &row;
                     out.push('\n');
                 }
             } else {
-                out += &self.tabbed(line);
+                out += &self.tab_separated_row(line);
             }
         }
         out
@@ -83,7 +85,11 @@ impl ChatRenderer {
 
     /// Returns the separators above a message: the date if it changed, and "new" before the first
     /// unread message.
-    pub(super) fn above(&mut self, screen: &OutputSettings, line: &ChatLine) -> Vec<String> {
+    pub(super) fn separators_above(
+        &mut self,
+        screen: &OutputSettings,
+        line: &ChatLine,
+    ) -> Vec<String> {
         let mut rows = Vec::new();
         let day = self.clock.day(line.at);
         if day != self.day {
@@ -98,7 +104,7 @@ impl ChatRenderer {
     }
 
     /// Marks the end of the history: later messages get no "new" separator.
-    pub(super) fn caught_up(&mut self) {
+    pub(super) fn end_history(&mut self) {
         self.read_up_to = None;
     }
 
@@ -146,7 +152,7 @@ impl ChatRenderer {
                     .map(|row| screen.paint(TextStyle::Dim, row)),
             );
         }
-        if let Some(refusal) = self.refusal(of) {
+        if let Some(refusal) = self.refusal_note(of) {
             let row = format!("{}{refusal}", " ".repeat(MARGIN.len() - 2));
             rows.push(screen.paint(TextStyle::Bad, &cut(&row, screen.width)));
         }
@@ -159,12 +165,12 @@ impl ChatRenderer {
 
     /// Renders a message as a tab-separated row, preceded by the header row if that is wanted and
     /// has not been printed yet.
-    pub(super) fn tabbed(&mut self, of: &ChatLine) -> String {
+    pub(super) fn tab_separated_row(&mut self, of: &ChatLine) -> String {
         let header = std::mem::take(&mut self.header);
         let state = if of.waiting.is_some() { "waiting" } else { of.state.map_or("", state_word) };
         let cells = [
             of.seq.to_string(),
-            stamp(of.at),
+            timestamp(of.at),
             if of.notice.is_some() { "*".to_owned() } else { author(&self.names, of) },
             state.to_owned(),
             of.id.to_string(),
@@ -189,7 +195,7 @@ impl ChatRenderer {
     }
 
     /// Returns a note that names the people who refused a message.
-    pub(super) fn refusal(&self, line: &ChatLine) -> Option<String> {
+    pub(super) fn refusal_note(&self, line: &ChatLine) -> Option<String> {
         if line.state != Some(LineState::Refused) {
             return None;
         }
@@ -328,7 +334,7 @@ pub(super) mod tests {
                     && text.contains("[U+E0041]")
             );
         }
-        let row = utc(None).tabbed(&line(1, "a\tb\nc", json!({})));
+        let row = utc(None).tab_separated_row(&line(1, "a\tb\nc", json!({})));
         assert_eq!(row, format!("1\t2026-01-01T00:01:00Z\tbob\t\t{ID}\ta b⏎c\n"));
     }
 

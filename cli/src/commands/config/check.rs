@@ -41,7 +41,7 @@ impl ConfigCheckArgs {
             Some(file) => file,
             None => context.home()?.join("config.json"),
         };
-        match examine(&path) {
+        match check_file(&path) {
             Ok(ConfigCheckOutcome::Nothing) if named => {
                 Err(CliError::new(Code::NotFound, "the file does not exist"))
             }
@@ -56,7 +56,7 @@ impl ConfigCheckArgs {
                 }
                 let report = CliOutput::new(json!({"ok": true, "unknown": unknown}), text);
                 Ok(if unknown.iter().any(|key| key.contains('.')) {
-                    report.noting(DOTS)
+                    report.with_note(DOTS)
                 } else {
                     report
                 })
@@ -86,7 +86,9 @@ pub(in crate::commands) enum ConfigCheckOutcome {
 }
 
 /// Reads a configuration file as the daemon does at startup.
-pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<ConfigCheckOutcome, CliError> {
+pub(in crate::commands) fn check_file(
+    path: &std::path::Path,
+) -> Result<ConfigCheckOutcome, CliError> {
     let next = "correct the file, then run `messaging config check`.";
     let unreadable = || CliError::new(Code::Forbidden, "the configuration file cannot be read");
     let mut text = Vec::new();
@@ -150,7 +152,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("config.json");
         std::fs::write(&path, text).unwrap();
-        match examine(&path)? {
+        match check_file(&path)? {
             ConfigCheckOutcome::Nothing => panic!("it is there"),
             ConfigCheckOutcome::Valid { unknown, .. } => Ok(unknown),
         }
@@ -179,6 +181,6 @@ mod tests {
     #[test]
     fn a_missing_file_is_all_defaults() {
         let folder = tempfile::tempdir().unwrap();
-        assert!(matches!(examine(&folder.path().join("none")), Ok(ConfigCheckOutcome::Nothing)));
+        assert!(matches!(check_file(&folder.path().join("none")), Ok(ConfigCheckOutcome::Nothing)));
     }
 }

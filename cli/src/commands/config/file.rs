@@ -32,18 +32,20 @@ impl<'a> ConfigFile<'a> {
             Ok(length) if length > CONFIG_BYTES => Err(too_large()),
             Ok(_) => match input::text(&bytes) {
                 Ok(text) => Ok(Self { home, text: text.into_owned() }),
-                Err(_) => Err(failed(home, "read", &io::Error::other("not UTF-8 or UTF-16 text"))),
+                Err(_) => {
+                    Err(io_error(home, "read", &io::Error::other("not UTF-8 or UTF-16 text")))
+                }
             },
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 Ok(Self { home, text: "{}\n".into() })
             }
-            Err(error) => Err(failed(home, "read", &error)),
+            Err(error) => Err(io_error(home, "read", &error)),
         }
     }
 
     /// Returns the value at a path of JSON member names.
     pub(in crate::commands) fn get(&self, path: &[&str]) -> Result<Option<Value>, CliError> {
-        edit::get(&self.text, path).map_err(|refused| self.refused(refused))
+        edit::get(&self.text, path).map_err(|refused| self.edit_error(refused))
     }
 
     /// Sets or removes one key, and returns whether the file changed. A lock serializes concurrent
@@ -60,7 +62,7 @@ impl<'a> ConfigFile<'a> {
         let lock = disk::create_private_folders(&run).and_then(|()| disk::folder_lock(&run));
         let _turn = lock
             .and_then(|folder| folder.lock().map(|()| folder))
-            .map_err(|error| failed(home, "written", &error))?;
+            .map_err(|error| io_error(home, "written", &error))?;
         let file = Self::read(home)?;
         if file.get(&key.path())?.as_ref() == value {
             return Ok(false);
@@ -69,13 +71,13 @@ impl<'a> ConfigFile<'a> {
             Some(value) => edit::set(&file.text, &key.path(), value),
             None => edit::remove(&file.text, &key.path()),
         };
-        let text = text.map_err(|refused| file.refused(refused))?;
+        let text = text.map_err(|refused| file.edit_error(refused))?;
         if text.len() > CONFIG_BYTES {
             return Err(too_large());
         }
         // Refuse the edit only if the file was valid before, so that a file with several bad values
         // can be fixed one key at a time.
-        if let (None, Some(rule)) = (objection(&file.text), objection(&text)) {
+        if let (None, Some(rule)) = (violated_rule(&file.text), violated_rule(&text)) {
             let message =
                 format!("the value conflicts with another setting ({rule}); nothing was changed");
             return Err(CliError::usage(
@@ -84,7 +86,7 @@ impl<'a> ConfigFile<'a> {
             ));
         }
         let written = disk::replace(&home.join(NAME), text.as_bytes());
-        written.map(|()| true).map_err(|error| failed(home, "written", &error))
+        written.map(|()| true).map_err(|error| io_error(home, "written", &error))
     }
 
     /// Sets a boolean setting to true.
@@ -97,17 +99,17 @@ impl<'a> ConfigFile<'a> {
         let text = ["relay", "relayKey", "person", "label", "teamId", "realm"]
             .into_iter()
             .try_fold(self.text.clone(), |text, key| edit::remove(&text, &[key]));
-        text.map_err(|refused| self.refused(refused))
+        text.map_err(|refused| self.edit_error(refused))
     }
 
-    fn refused(&self, refused: SettingsEditError) -> CliError {
+    fn edit_error(&self, refused: SettingsEditError) -> CliError {
         let (message, next) = describe(SetupError::Text(self.home.join(NAME), refused));
         CliError::new(Code::InvalidState, message).next(next)
     }
 }
 
 /// Returns the key or rule for which the daemon would reject `text`, or `None` if it is valid.
-fn objection(text: &str) -> Option<&'static str> {
+fn violated_rule(text: &str) -> Option<&'static str> {
     match wire::parse(text.as_bytes(), CONFIG_BYTES).and_then(|value| DaemonConfig::read(&value)) {
         Ok(_) => None,
         Err(failure) => Some(failure.at),
@@ -118,7 +120,7 @@ fn too_large() -> CliError {
     CliError::new(Code::TooLarge, "config.json is limited to 64 KiB").next("shorten the settings.")
 }
 
-fn failed(home: &Path, what: &str, error: &io::Error) -> CliError {
+fn io_error(home: &Path, what: &str, error: &io::Error) -> CliError {
     let message = format!("{} cannot be {what}: {error}", path_of(&home.join(NAME)));
     CliError::new(Code::Forbidden, message).next("run `messaging doctor`.")
 }

@@ -44,7 +44,7 @@ impl ConfigGetArgs {
             let set = file.get(&key.path())?;
             let is_default = set.is_none();
             let value = set.unwrap_or_else(|| key.default_value());
-            let text = if value.is_null() { String::new() } else { shown(&value) + "\n" };
+            let text = if value.is_null() { String::new() } else { format_value(&value) + "\n" };
             let document = json!({"key": key.as_str(), "value": value, "default": is_default});
             return Ok(CliOutput::new(document, text));
         }
@@ -53,7 +53,7 @@ impl ConfigGetArgs {
         for key in group {
             let value = file.get(&key.path())?.unwrap_or_else(|| key.default_value());
             if !value.is_null() || SettingName::editable(key.as_str()).is_ok() {
-                text += &format!("{} = {}\n", key.as_str(), shown(&value));
+                text += &format!("{} = {}\n", key.as_str(), format_value(&value));
                 settings.insert(key.as_str().to_owned(), value);
             }
         }
@@ -62,6 +62,6 @@ impl ConfigGetArgs {
 }
 
 /// Formats a value on one terminal-safe line: a string unquoted, anything else as JSON.
-pub(super) fn shown(value: &Value) -> String {
+pub(super) fn format_value(value: &Value) -> String {
     render::line(&value.as_str().map_or_else(|| value.to_string(), str::to_owned))
 }

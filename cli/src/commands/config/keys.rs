@@ -29,8 +29,9 @@ impl SettingName {
         let meant = DaemonConfig::KEYS
             .iter()
             .find(|known| typed.len() > 3 && letters(known).ends_with(&typed));
-        let meant =
-            meant.copied().or_else(|| crate::typo::meant(text, DaemonConfig::KEYS.iter().copied()));
+        let meant = meant
+            .copied()
+            .or_else(|| crate::typo::closest_match(text, DaemonConfig::KEYS.iter().copied()));
         let next = match meant {
             Some(meant) => format!("did you mean {meant}?"),
             None => "run `messaging config get`, which lists every setting.".to_owned(),

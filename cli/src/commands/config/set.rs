@@ -8,7 +8,7 @@ use messaging_daemon_engine::config::{CONFIG_BYTES, DaemonConfig};
 use serde_json::{Value, json};
 
 use super::file::ConfigFile;
-use super::get::shown;
+use super::get::format_value;
 use super::keys::SettingName;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -60,7 +60,7 @@ fn read(key: &SettingName, typed: &str) -> Result<Value, CliError> {
         as_json,
         Some(json!(word)),
         input::switch(text).map(Value::from),
-        amount(key.as_str(), &word).map(Value::from),
+        parse_amount(key.as_str(), &word).map(Value::from),
         (key.as_str() == "presence.share").then(|| json!(input::list(&word).collect::<Vec<_>>())),
     ];
     readings.into_iter().flatten().find(is_valid).ok_or_else(|| {
@@ -72,7 +72,7 @@ fn read(key: &SettingName, typed: &str) -> Result<Value, CliError> {
 }
 
 /// Converts a duration or a size to the unit in which a setting's name ends.
-fn amount(key: &str, text: &str) -> Option<u64> {
+fn parse_amount(key: &str, text: &str) -> Option<u64> {
     let unit = match key {
         _ if key.ends_with("Days") => input::DAY,
         _ if key.ends_with("Seconds") => input::SECOND,
@@ -100,10 +100,10 @@ fn size(text: &str) -> Option<u64> {
 /// Builds the report of a setting's current value.
 pub(super) fn report(key: &SettingName, value: &Value, changed: bool) -> CliOutput {
     let document = json!({"key": key.as_str(), "value": value, "changed": changed});
-    let text = format!("{} = {}\n", one_line(key.as_str(), 100), shown(value));
+    let text = format!("{} = {}\n", one_line(key.as_str(), 100), format_value(value));
     let report = CliOutput::new(document, text);
     if changed {
-        report.noting("Next: run `messaging daemon restart` to apply it.")
+        report.with_note("Next: run `messaging daemon restart` to apply it.")
     } else {
         report
     }

@@ -9,7 +9,7 @@ use messaging_ipc::latest::{AgentView, ListAgents, call};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
 
-use crate::commands::agents::list::{finished, left_out};
+use crate::commands::agents::list::{finished_agents, hidden_agents_note};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, when};
@@ -60,7 +60,7 @@ impl ContactListArgs {
             false => Vec::new(),
         };
         if hides {
-            let hidden = finished(&link, &own).await?;
+            let hidden = finished_agents(&link, &own).await?;
             shown.retain(|entry| match entry.own {
                 _ if entry.kept.is_none() || entry.expect == Some(Expect::Wake) => true,
                 Some(_) => !hidden.contains(&entry.agent),
@@ -97,9 +97,9 @@ impl ContactListArgs {
         let is_hosted = contacts.entries.iter().any(|entry| entry.person.is_hosted());
         let has_others = contacts.entries.iter().any(|entry| entry.own.is_none());
         Ok(if has_others || !contacts.reach.is_empty() {
-            CliOutput { note: left_out(contacts.entries.len() - shown.len()), ..report }
+            CliOutput { note: hidden_agents_note(contacts.entries.len() - shown.len()), ..report }
         } else {
-            report.noting(format!(
+            report.with_note(format!(
                 "No agents of other people are running. You can still write to a person: `messaging {}",
                 if is_hosted { "people search <name>` finds them." } else { "team list` lists the members." },
             ))
@@ -160,13 +160,13 @@ fn person(screen: &OutputSettings, names: &DisplayNames, reach: &Reach) -> [Tabl
         TableCell::id(names.short(&reach.person)),
         lines(reach.can.chat),
         lines(reach.can.agent_mail),
-        TableCell::new(asked(reach.can.ask)),
+        TableCell::new(describe_request_policy(reach.can.ask)),
         TableCell::new(screen.fence(name, reach.person.as_str(), FenceKind::Name)),
     ]
 }
 
 /// Describes how requests to a person's agents are handled.
-pub(in crate::commands) const fn asked(ask: Ask) -> &'static str {
+pub(in crate::commands) const fn describe_request_policy(ask: Ask) -> &'static str {
     match ask {
         Ask::Open => "run without approval",
         Ask::Request => "need their approval",

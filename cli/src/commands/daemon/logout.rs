@@ -12,7 +12,7 @@ use crate::prompt;
 
 /// Says what a logout would end, if lingering would prevent that.
 pub(in crate::commands) fn warning(context: &CliContext) -> Option<String> {
-    let served = served(&context.home().ok()?);
+    let served = hosted_services(&context.home().ok()?);
     let service = DaemonUserService::of(context, None)
         .ok()
         .filter(|service| service.manager == ServiceManager::Systemd)?;
@@ -25,7 +25,8 @@ pub(in crate::commands) fn warning(context: &CliContext) -> Option<String> {
 /// Shows the warning. Lingering applies to all of the user's services, so `--yes` does not turn it on.
 pub(in crate::commands) async fn offer_lingering(context: &CliContext) {
     let Some(warning) = warning(context) else { return };
-    context.tell(&format!("Warning: {warning}. `loginctl enable-linger` prevents that.\n"));
+    context
+        .print_to_stderr(&format!("Warning: {warning}. `loginctl enable-linger` prevents that.\n"));
     if context.globals.yes || context.globals.json || !prompt::can_ask() {
         return;
     }
@@ -37,11 +38,11 @@ pub(in crate::commands) async fn offer_lingering(context: &CliContext) {
             .status()
             .is_ok_and(|status| status.success())
     {
-        context.tell("That failed. Run `sudo loginctl enable-linger $USER`.\n");
+        context.print_to_stderr("That failed. Run `sudo loginctl enable-linger $USER`.\n");
     }
 }
 
-fn served(home: &Path) -> Vec<&'static str> {
+fn hosted_services(home: &Path) -> Vec<&'static str> {
     let offers = messaging_worker::offer::OffersFile::read(home);
     let all = [
         (HostedRelayConfig::read(home).is_some(), "your team's relay"),

@@ -16,7 +16,7 @@ use serde_json::{Map, Value};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, stamp};
+use crate::render::{CliOutput, timestamp};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// Show the daemon's log
@@ -72,11 +72,11 @@ impl DaemonLogsArgs {
         }
         for line in &last {
             if line.print(context).is_err() {
-                return Ok(CliOutput::printed());
+                return Ok(CliOutput::already_printed());
             }
         }
         if !self.follow {
-            return Ok(CliOutput::printed());
+            return Ok(CliOutput::already_printed());
         }
         loop {
             tokio::time::sleep(POLL).await;
@@ -84,7 +84,7 @@ impl DaemonLogsArgs {
             while let Some(line) = tail.line()? {
                 let line = DaemonLogLine::parse(&line).filter(|line| line.level >= self.level);
                 if line.is_some_and(|line| line.print(context).is_err()) {
-                    return Ok(CliOutput::printed());
+                    return Ok(CliOutput::already_printed());
                 }
             }
         }
@@ -181,7 +181,8 @@ impl DaemonLogLine {
             LogLevelArg::Warn => ("warn ", TextStyle::Warn),
             LogLevelArg::Error => ("error", TextStyle::Bad),
         };
-        let mut line = format!("{} {} {}", stamp(self.at), screen.paint(style, name), self.event);
+        let mut line =
+            format!("{} {} {}", timestamp(self.at), screen.paint(style, name), self.event);
         for (name, value) in &self.fields {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             line.push(' ');

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::commands::config::examine;
+use crate::commands::config::check_file;
 use crate::context::CliContext;
 use crate::control;
 use crate::error::CliError;
@@ -28,7 +28,7 @@ pub(crate) struct DaemonRestartArgs {
 impl DaemonRestartArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         // The daemon would not start again, so it is left running.
-        examine(&context.home()?.join("config.json"))
+        check_file(&context.home()?.join("config.json"))
             .map_err(|fault| CliError { exit: CliExitCode::Failed, ..fault })?;
         control::stop(context).await?;
         let starting = control::start(context, Duration::from_secs(self.wait));

@@ -69,7 +69,7 @@ impl DaemonUserService {
                 name,
                 file,
                 program: program.clone(),
-                text: manager.filled(&program, &home, suffix)?,
+                text: manager.fill_template(&program, &home, suffix)?,
             })
         };
         let digest: String = sha256(&home.to_string_lossy()).chars().take(8).collect();
@@ -116,7 +116,7 @@ impl DaemonUserService {
 
     /// Whether a service file starts this program through the path that survives upgrades.
     pub(in crate::commands) fn names_this_program(&self, text: &str) -> bool {
-        let word = self.manager.word(&self.program).unwrap_or_default();
+        let word = self.manager.escape_path(&self.program).unwrap_or_default();
         text.contains(&word) || text.contains(&word.replace("$$", "$"))
     }
 
@@ -269,7 +269,7 @@ impl ServiceManager {
     }
 
     /// Fills in the template's paths, and appends `suffix` to launchd's label.
-    fn filled(self, program: &Path, home: &Path, suffix: &str) -> Result<String, CliError> {
+    fn fill_template(self, program: &Path, home: &Path, suffix: &str) -> Result<String, CliError> {
         let template = match self {
             Self::Systemd => UNIT.to_owned(),
             Self::Startup => SCRIPT.to_owned(),
@@ -277,17 +277,19 @@ impl ServiceManager {
                 PLIST.replace(self.plain_name(), &format!("{}{suffix}", self.plain_name()))
             }
         };
-        let mut executable = self.word(program)?;
+        let mut executable = self.escape_path(program)?;
         if self == Self::Systemd {
             // systemd expands variables in arguments, but not in the program's path.
             executable = executable.replace("$$", "$");
         }
-        Ok(template.replace("@EXECUTABLE@", &executable).replace("@HOME@", &self.word(home)?))
+        Ok(template
+            .replace("@EXECUTABLE@", &executable)
+            .replace("@HOME@", &self.escape_path(home)?))
     }
 
     /// Returns the text that names the home in a service file.
     fn home_argument(self, home: &Path) -> Result<String, CliError> {
-        let word = self.word(home)?;
+        let word = self.escape_path(home)?;
         Ok(match self {
             Self::Systemd | Self::Startup => format!("--home {word}"),
             Self::Launchd => format!("<string>{word}</string>"),
@@ -295,7 +297,7 @@ impl ServiceManager {
     }
 
     /// Escapes a path as one argument in a service file.
-    fn word(self, path: &Path) -> Result<String, CliError> {
+    fn escape_path(self, path: &Path) -> Result<String, CliError> {
         let text = path.to_str().filter(|text| !text.chars().any(char::is_control));
         let escaped = text.map(match self {
             Self::Systemd => quote_for_unit,
@@ -382,7 +384,8 @@ mod tests {
     fn no_path_says_more_than_itself() {
         let program = Path::new("/opt/my tools/50%/$HOME/\"m\"\\x");
         let home = Path::new("/home/a&b<c>");
-        let filled = |manager: ServiceManager, program: &Path| manager.filled(program, home, "");
+        let filled =
+            |manager: ServiceManager, program: &Path| manager.fill_template(program, home, "");
         let unit = filled(ServiceManager::Systemd, program).unwrap();
         assert!(unit.contains(
             "\nExecStart=@\"/opt/my tools/50%%/$HOME/\\\"m\\\"\\\\x\" messagingd --home \"/home/a&b<c>\"\n"

@@ -36,7 +36,7 @@ impl DaemonStartArgs {
         let started = context.step("starting the daemon", starting).await?;
         let is_new = !context.home()?.join("config.json").exists();
         let report = report(started);
-        Ok(if is_new { report.noting(NEXT) } else { report })
+        Ok(if is_new { report.with_note(NEXT) } else { report })
     }
 }
 

@@ -77,13 +77,13 @@ impl DeviceAddArgs {
 
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let relay = status.relay.url.as_ref().map_or("DIRECTORY", |url| url.as_str());
-        context.tell(&format!(
+        context.print_to_stderr(&format!(
             "On your other computer, run:\n  messaging daemon start\n  messaging link {}\nThen paste its link here.\n",
             quoted(&render::line(relay))
         ));
 
         let approved = ApproveArgs::default().run(context).await?;
-        Ok(approved.noting("Next: run `messaging init` there, to set up its agents."))
+        Ok(approved.with_note("Next: run `messaging init` there, to set up its agents."))
     }
 }
 
@@ -100,7 +100,7 @@ fn admin(members: &[Member]) -> Result<&Member, CliError> {
         Some(own) => format!("run this on your device {}.", own.label),
         None => format!(
             "ask {} to run `messaging team invite {}`. Give that ticket to `{JOIN}` on your other computer.",
-            Vec::from_iter(admins.map(team::place)).join(" or "),
+            Vec::from_iter(admins.map(team::member_name)).join(" or "),
             me.person
         ),
     };
@@ -132,5 +132,5 @@ async fn invite(
     let document = json!({
         "command": JOIN, "ticket": ticket, "inviteId": invited.invite_id, "expires": invited.expires, "fingerprint": fingerprint,
     });
-    Ok(CliOutput::new(document, format!("{ticket}\n")).noting(note))
+    Ok(CliOutput::new(document, format!("{ticket}\n")).with_note(note))
 }

@@ -119,7 +119,7 @@ async fn add(
         &listed,
         format!("{label} ({fingerprint}) is now an approver of this device\n"),
     )
-    .noting(next))
+    .with_note(next))
 }
 
 async fn remove(link: &DaemonLink<'_>, device: &DeviceView) -> Result<CliOutput, CliError> {

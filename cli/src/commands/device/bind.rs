@@ -57,7 +57,7 @@ impl DeviceBindArgs {
         let mut facts = KeyValueList::default();
         facts.add("Person", &bound.person).add("Device", bound.device);
         let report = CliOutput::of(&bound, facts.render(&context.screen));
-        Ok(report.noting(
+        Ok(report.with_note(
             "Next: run `messaging status` to see when the keys are published in the directory.",
         ))
     }

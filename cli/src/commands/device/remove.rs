@@ -82,8 +82,8 @@ impl DeviceRemoveArgs {
                 "that is this device",
                 "run `messaging device remove --self` to remove this device.",
             )),
-            (true, true) => this_one(context, &link, &device).await,
-            (false, _) => other(context, &link, &device, self.lost).await,
+            (true, true) => remove_this_device(context, &link, &device).await,
+            (false, _) => remove_other_device(context, &link, &device, self.lost).await,
         }
     }
 }
@@ -120,7 +120,7 @@ pub(super) fn find(
     }
 }
 
-async fn this_one(
+async fn remove_this_device(
     context: &CliContext,
     link: &DaemonLink<'_>,
     device: &DeviceView,
@@ -134,12 +134,12 @@ async fn this_one(
     }
     let params = Params { device: device.device, reason: None, token: None };
     let removed = link.call::<call::DeviceRemove>(&params).await?;
-    Ok(CliOutput::of(&removed, "removed this device\n").noting(
+    Ok(CliOutput::of(&removed, "removed this device\n").with_note(
         "Existing messages can still be read here. Next: to use this computer again, run `messaging login` with another home (--home).",
     ))
 }
 
-async fn other(
+async fn remove_other_device(
     context: &CliContext,
     link: &DaemonLink<'_>,
     device: &DeviceView,

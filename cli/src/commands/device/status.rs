@@ -60,7 +60,7 @@ fn facts(screen: &OutputSettings, names: &DisplayNames, device: &DeviceStatus) -
     facts.maybe("Label", device.label.as_ref());
     facts.maybe("Device", device.device.as_ref());
     facts.maybe("Kind", device.device_kind.map(kind));
-    facts.maybe("Came", device.via.map(came));
+    facts.maybe("Came", device.via.map(describe_join_method));
     facts.maybe("Replaces", device.predecessor.as_ref());
     facts.maybe("Fingerprint", device.fingerprint.as_ref());
     facts.maybe("Epoch", device.head.as_ref().map(|head| when(screen, head.ts)));
@@ -68,7 +68,7 @@ fn facts(screen: &OutputSettings, names: &DisplayNames, device: &DeviceStatus) -
 }
 
 /// Describes how a device joined its person's account.
-const fn came(via: Via) -> &'static str {
+const fn describe_join_method(via: Via) -> &'static str {
     match via {
         Via::Host => "by its host",
         Via::Browser => "by a browser sign-in",

@@ -14,6 +14,6 @@ pub(super) fn check(caller: &ProcessCallerKind) -> Option<DoctorCheck> {
              MESSAGING_AS_PERSON=1",
             "mount /proc, or run outside the sandbox that hides other processes.",
         )
-        .coded("ancestry_unreadable")
+        .with_code("ancestry_unreadable")
     })
 }

@@ -15,7 +15,7 @@ use messaging_store::{SqlStore, StoreError, StoreOpenError};
 use messaging_worker::offer::OffersFile;
 
 use super::DoctorCheck;
-use crate::commands::config::{ConfigCheckOutcome, examine};
+use crate::commands::config::{ConfigCheckOutcome, check_file};
 use crate::control::{is_alive, locked_pid};
 use crate::error::CliError;
 
@@ -28,7 +28,7 @@ const LARGE_LOG_MIB: u64 = 256;
 /// Checks that the home exists, is a real folder, and is private to this user.
 pub(super) fn home(path: &Path) -> DoctorCheck {
     match access::of_path(path) {
-        Ok(found) => private("home", path, found),
+        Ok(found) => check_private_folder("home", path, found),
         Err(_) => DoctorCheck::warn(
             "home",
             "does not exist yet",
@@ -40,7 +40,7 @@ pub(super) fn home(path: &Path) -> DoctorCheck {
 /// Checks a folder inside the home in the same way.
 pub(super) fn folder(id: &'static str, path: &Path) -> DoctorCheck {
     match access::of_path(path) {
-        Ok(found) => private(id, path, found),
+        Ok(found) => check_private_folder(id, path, found),
         Err(_) => DoctorCheck::warn(
             id,
             "does not exist yet",
@@ -49,7 +49,7 @@ pub(super) fn folder(id: &'static str, path: &Path) -> DoctorCheck {
     }
 }
 
-fn private(id: &'static str, path: &Path, found: FileStatus) -> DoctorCheck {
+fn check_private_folder(id: &'static str, path: &Path, found: FileStatus) -> DoctorCheck {
     if !found.is_directory() {
         DoctorCheck::fail(
             id,
@@ -62,14 +62,14 @@ fn private(id: &'static str, path: &Path, found: FileStatus) -> DoctorCheck {
             "owned by another user",
             "run as its owner, or use another home with --home.",
         )
-        .coded("not_private")
+        .with_code("not_private")
     } else if found.writable_by_others() {
         let next = format!("run {}.", closing_command("go-w", path));
-        DoctorCheck::fail(id, "writable by other users", next).coded("not_private")
+        DoctorCheck::fail(id, "writable by other users", next).with_code("not_private")
     } else if !access::is_protected(path) {
         let next =
             "run `messaging daemon start`, which sets one; the home must be on an NTFS disk.";
-        DoctorCheck::warn(id, "has no private access list", next).coded("not_private")
+        DoctorCheck::warn(id, "has no private access list", next).with_code("not_private")
     } else if !HAS_MODES {
         DoctorCheck::ok(id, "private")
     } else {
@@ -110,7 +110,7 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> DoctorCheck {
             format!("held by process {locked}, but the daemon is process {pid}"),
             "stop both, then run `messaging daemon start`.",
         )
-        .coded("stale_lock"),
+        .with_code("stale_lock"),
         (None, Some(_)) => DoctorCheck::warn(
             "lock",
             "has no process id, but a daemon is running",
@@ -134,7 +134,7 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> DoctorCheck {
             "left over from a daemon that did not exit cleanly",
             "run `messaging daemon start`; it cleans up.",
         )
-        .coded("stale_lock"),
+        .with_code("stale_lock"),
         (None, None) => DoctorCheck::ok("lock", "free"),
     }
 }
@@ -147,15 +147,16 @@ pub(super) fn disk(home: &Path) -> DoctorCheck {
     };
     if files::is_on_read_only_disk(home) {
         let next = "make the disk writable; a running daemon resumes automatically, otherwise run `messaging daemon start`.";
-        return DoctorCheck::fail(id, "the home's disk is read-only", next).coded("disk_read_only");
+        return DoctorCheck::fail(id, "the home's disk is read-only", next)
+            .with_code("disk_read_only");
     }
     match free {
         0..FULL => {
             let next = "free some space; the daemon resumes within a minute.";
-            DoctorCheck::fail(id, "the home's disk is full", next).coded("disk_full")
+            DoctorCheck::fail(id, "the home's disk is full", next).with_code("disk_full")
         }
         FULL..LOW => DoctorCheck::warn(id, "the home's disk is nearly full", "free some space.")
-            .coded("disk_low"),
+            .with_code("disk_low"),
         _ => DoctorCheck::ok(id, "enough free space"),
     }
 }
@@ -168,7 +169,7 @@ const LOW: u64 = 64 << 20;
 /// Checks the settings, reading them as the daemon does.
 pub(super) fn config(home: &Path) -> DoctorCheck {
     let next = "run `messaging config check`.";
-    match examine(&home.join("config.json")) {
+    match check_file(&home.join("config.json")) {
         Ok(ConfigCheckOutcome::Nothing) => {
             DoctorCheck::ok("config", "no file, so all settings have their defaults")
         }
@@ -240,7 +241,7 @@ pub(super) fn keys(home: &Path) -> DoctorCheck {
                 closing_command("600", &path)
             ),
         )
-        .coded("not_private"),
+        .with_code("not_private"),
         Ok(_) => DoctorCheck::ok(id, "identity.json is private"),
     }
 }
@@ -259,14 +260,14 @@ pub(super) fn store(home: &Path, in_use: bool) -> DoctorCheck {
         Ok(true) => DoctorCheck::ok(id, format!("intact, schema {} or older", LAYOUT.schema)),
         Ok(false) | Err(StoreOpenError::Failed(StoreError::Corrupt)) => {
             DoctorCheck::fail(id, "the database is damaged", "run `messaging daemon repair`.")
-                .coded("store_damaged")
+                .with_code("store_damaged")
         }
         Err(StoreOpenError::Refused(refusal)) => DoctorCheck::fail(
             id,
             refusal.to_string(),
             "use the version that created the database, or move it aside and set up this device again.",
         )
-        .coded("store_refused"),
+        .with_code("store_refused"),
         Err(StoreOpenError::Failed(error)) => DoctorCheck::warn(
             id,
             format!("the database cannot be read ({})", error.name()),

@@ -13,7 +13,7 @@ use super::harnesses::scopes;
 use crate::access;
 use crate::commands::plan;
 use crate::commands::setup::{
-    SetupArgs, fault, path_of, permissions, places, too_old, version, word,
+    SetupArgs, action_name, path_of, permissions, places, to_cli_error, too_old, version,
 };
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -37,7 +37,7 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
                         .iter()
                         .filter(|change| change.action() != SetupFileAction::Nothing);
                     let changes = changes.map(|change| {
-                        format!("{} {}", word(change.action()), path_of(&change.path))
+                        format!("{} {}", action_name(change.action()), path_of(&change.path))
                     });
                     steps.extend(
                         changes.chain(permissions(&want)).map(|line| format!("    {line}")),
@@ -66,7 +66,7 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
     if !plan::confirm(context, &steps).await? {
         return Ok(false);
     }
-    plans.iter().try_for_each(HarnessSetupPlan::apply).map_err(fault)?;
+    plans.iter().try_for_each(HarnessSetupPlan::apply).map_err(to_cli_error)?;
     context.note("Done. Restart those harnesses.");
     Ok(true)
 }
@@ -80,7 +80,9 @@ async fn plan(
     let places = places(context)?;
     let home = context.home()?;
     let written = SetupEditedFiles::of(harness, scope, &places, &home);
-    let installed = match InstalledHarnessSetup::read(harness, scope, &places).map_err(fault)? {
+    let installed = match InstalledHarnessSetup::read(harness, scope, &places)
+        .map_err(to_cli_error)?
+    {
         // Claude Code's plugin provides the tools.
         Some(installed) if installed.has_server && installed.server.is_empty() => return Ok(None),
         None if !written.remain() => return Ok(None),
@@ -120,7 +122,7 @@ async fn plan(
     {
         return Err(CliError::usage(why, next));
     }
-    let want = SetupArgs::as_chosen(harness, &chosen).want(context, scope)?;
+    let want = SetupArgs::as_chosen(harness, &chosen).desired_setup(context, scope)?;
     if !chosen.server.is_empty() && daemon_of(&want.server) != daemon_of(&chosen.server) {
         return Err(CliError::usage(
             "it was set up with another --home or --run",
@@ -128,7 +130,8 @@ async fn plan(
         ));
     }
 
-    let plan = HarnessSetupPlan::new(harness, scope, &places, &home, Some(&want)).map_err(fault)?;
+    let plan =
+        HarnessSetupPlan::new(harness, scope, &places, &home, Some(&want)).map_err(to_cli_error)?;
     Ok((!plan.is_done()).then_some((plan, want)))
 }
 

@@ -117,7 +117,7 @@ impl HarnessCheckTarget<'_> {
     ) -> Result<Option<InstalledHarnessSetup>, DoctorCheck> {
         let invalid = |trouble| {
             let (message, next) = describe(trouble);
-            DoctorCheck::warn(self.harness.name(), message, next).coded("settings_invalid")
+            DoctorCheck::warn(self.harness.name(), message, next).with_code("settings_invalid")
         };
         let emptied = self.written.emptied().map_err(invalid)?;
         let installed =
@@ -233,7 +233,7 @@ impl HarnessCheckTarget<'_> {
         }
         if !self.written.chosen(installed).no_hooks {
             let blocked = installed.blocked(self.harness, self.scope, places, here);
-            checks.extend(blocked.map(|blocked| self.blocked(blocked)));
+            checks.extend(blocked.map(|blocked| self.disabled_hooks_check(blocked)));
         }
 
         if checks.is_empty() {
@@ -244,7 +244,7 @@ impl HarnessCheckTarget<'_> {
             };
             checks.push(DoctorCheck::ok(
                 self.harness.name(),
-                format!("{parts} are set up{}", self.place()),
+                format!("{parts} are set up{}", self.scope_suffix()),
             ));
         }
         let has_no_hooks = checks.iter().filter_map(|check| check.code).any(|code| {
@@ -265,7 +265,7 @@ impl HarnessCheckTarget<'_> {
         checks
     }
 
-    fn blocked(&self, blocked: HooksDisabledReason) -> DoctorCheck {
+    fn disabled_hooks_check(&self, blocked: HooksDisabledReason) -> DoctorCheck {
         let title = self.harness.title();
         match blocked {
             HooksDisabledReason::Off(setting, path) => {
@@ -307,11 +307,11 @@ impl HarnessCheckTarget<'_> {
         if !self.written.can_repair(self.scope) {
             next = next.replace("messaging doctor --fix", &self.command());
         }
-        DoctorCheck::warn(self.harness.name(), format!("{message}{}", self.place()), next)
-            .coded(code)
+        DoctorCheck::warn(self.harness.name(), format!("{message}{}", self.scope_suffix()), next)
+            .with_code(code)
     }
 
-    fn place(&self) -> String {
+    fn scope_suffix(&self) -> String {
         match self.scope {
             SetupScope::User => String::new(),
             SetupScope::Project(folder) => format!(" (project {})", path_of(folder)),
@@ -367,7 +367,7 @@ async fn waiters(
             }
             false => {
                 let message = format!("messages cannot wake the idle agent {agent}");
-                DoctorCheck::warn(harness.name(), message, &next).coded("wake_not_live")
+                DoctorCheck::warn(harness.name(), message, &next).with_code("wake_not_live")
             }
         })
         .collect()

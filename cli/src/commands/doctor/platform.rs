@@ -34,26 +34,27 @@ pub(super) async fn all(
 
     let mut checks = Vec::new();
     checks.extend(
-        shared_home(home)
-            .map(|found| DoctorCheck::warn("filesystem", found, LOCAL_HOME).coded("shared_home")),
+        shared_home(home).map(|found| {
+            DoctorCheck::warn("filesystem", found, LOCAL_HOME).with_code("shared_home")
+        }),
     );
     checks.extend(service.as_ref().map(|(text, service)| installed(text, service)));
     checks.extend(logout::warning(context).map(|warning| {
         DoctorCheck::warn("service", warning, "run `loginctl enable-linger`.")
-            .coded("ends_at_logout")
+            .with_code("ends_at_logout")
     }));
 
     let relay = status.and_then(|status| status.relay.url.as_ref());
     match HostedRelayConfig::read(home) {
-        Some(hosting) if status.is_some() => checks.push(hosted(home, &hosting).await),
+        Some(hosting) if status.is_some() => checks.push(check_hosted_relay(home, &hosting).await),
         Some(_) => {}
         None if HostedRelayConfig::is_damaged(home) => checks.push(
             DoctorCheck::fail("host", "relay/host.json cannot be read, so the relay does not start", HOST_AGAIN)
-                .coded("host_damaged"),
+                .with_code("host_damaged"),
         ),
         None if is_cut_off && HostedRelayConfig::stopped(home, relay).is_some() => checks.push(
             DoctorCheck::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
-                .coded("host_stopped"),
+                .with_code("host_stopped"),
         ),
         None if is_cut_off && setting(&["relayKey"]).is_some() => checks.push(DoctorCheck::warn(
             "host",
@@ -90,11 +91,12 @@ fn installed(text: &str, service: &DaemonUserService) -> DoctorCheck {
         "{file} does not start {}; its path may not survive an upgrade",
         path_of(&service.program)
     );
-    DoctorCheck::warn("service", message, "run `messaging init` again.").coded("service_outdated")
+    DoctorCheck::warn("service", message, "run `messaging init` again.")
+        .with_code("service_outdated")
 }
 
 /// Checks that the hosted relay is listening and that this computer still has its address.
-async fn hosted(home: &Path, hosting: &HostedRelayConfig) -> DoctorCheck {
+async fn check_hosted_relay(home: &Path, hosting: &HostedRelayConfig) -> DoctorCheck {
     let listen = hosting.listen;
     if TcpListener::bind((listen.ip(), 0))
         .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
@@ -105,12 +107,12 @@ async fn hosted(home: &Path, hosting: &HostedRelayConfig) -> DoctorCheck {
             format!("this computer no longer has the address {}", listen.ip()),
             next,
         )
-        .coded("address_missing");
+        .with_code("address_missing");
     }
     match TcpListener::bind(listen) {
         Err(_) => match probe::problem(home, hosting).await {
             Some(problem) => {
-                DoctorCheck::warn("host", problem, probe::REMEDY).coded("address_unreachable")
+                DoctorCheck::warn("host", problem, probe::REMEDY).with_code("address_unreachable")
             }
             None => DoctorCheck::ok("host", format!("the relay listens on {listen}")),
         },

@@ -34,7 +34,7 @@ pub(super) fn all(overview: &StatusCommandData, screen: &OutputSettings) -> Vec<
         alarm(overview),
         // Listed before the relay check, because a duplicate instance disconnects this one from the
         // relay.
-        twin(overview.status.twin_since.is_some()),
+        check_duplicate_instance(overview.status.twin_since.is_some()),
         relay(overview, screen),
         realm,
         rotation(overview),
@@ -60,7 +60,8 @@ fn state(overview: &StatusCommandData) -> DoctorCheck {
 fn store(overview: &StatusCommandData) -> DoctorCheck {
     if overview.status.damaged.is_some() {
         let next = "run `messaging daemon stop`, then `messaging daemon repair`.";
-        return DoctorCheck::fail("store", "the database is damaged", next).coded("store_damaged");
+        return DoctorCheck::fail("store", "the database is damaged", next)
+            .with_code("store_damaged");
     }
     let schema = overview.health.store_schema;
     if schema == u64::from(LAYOUT.schema) {
@@ -84,14 +85,15 @@ fn identity(overview: &StatusCommandData, binding: Binding) -> DoctorCheck {
             "this device was removed",
             "run `messaging team leave`, which archives the team, and join again with a new invite.",
         ),
-        (Some(identity), _) => DoctorCheck::ok("identity", overview.place(identity)),
+        (Some(identity), _) => DoctorCheck::ok("identity", overview.device_name(identity)),
         (None, _) if keys_are_missing(overview) => DoctorCheck::warn(
             "identity",
             "unknown, because the keys are missing",
             alarm_remedy(overview),
         ),
         (None, _) if overview.lacks_database() => {
-            DoctorCheck::warn("identity", RECOVERING, "see the relay check.").coded("recovering")
+            DoctorCheck::warn("identity", RECOVERING, "see the relay check.")
+                .with_code("recovering")
         }
         (None, _) => DoctorCheck::warn(
             "identity",
@@ -110,13 +112,13 @@ fn account(overview: &StatusCommandData, binding: Binding) -> DoctorCheck {
             "this device was removed from its account",
             "run `messaging login` with another home (--home); this one can still be read.",
         )
-        .coded("removed"),
+        .with_code("removed"),
         (_, Binding::Replace) => DoctorCheck::warn(
             id,
             "this device's key replacement is unfinished",
             "run `messaging replace` to resume.",
         )
-        .coded("replace"),
+        .with_code("replace"),
         _ if keys_are_missing(overview) => {
             DoctorCheck::warn(id, "unknown, because the keys are missing", alarm_remedy(overview))
         }
@@ -125,8 +127,8 @@ fn account(overview: &StatusCommandData, binding: Binding) -> DoctorCheck {
             "this device must sign in again: its last sign-in is 30 days old, or near the directory's limit",
             "run `messaging login`.",
         )
-        .coded("attest_due"),
-        (Some(identity), _) => DoctorCheck::ok(id, overview.place(identity)),
+        .with_code("attest_due"),
+        (Some(identity), _) => DoctorCheck::ok(id, overview.device_name(identity)),
         (None, Binding::Bound) => DoctorCheck::warn(
             id,
             "signed in, but this device's keys are not in the directory yet",
@@ -161,9 +163,9 @@ fn directory(
             },
             "see the relay check above; if the relay is fine, contact the directory's operator.",
         )
-        .coded("directory_unavailable"),
+        .with_code("directory_unavailable"),
         DirectoryHealth::Alarm => DoctorCheck::fail(id, TWO_HISTORIES, AFTER_TWO_HISTORIES)
-            .coded("directory_inconsistent"),
+            .with_code("directory_inconsistent"),
     }
 }
 
@@ -240,18 +242,18 @@ fn relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorCheck {
     {
         let (code, meaning, next) = crate::remedy::explained(cause);
         return DoctorCheck::fail("relay", format!("{meaning}; the relay is {url}"), next)
-            .coded(code);
+            .with_code(code);
     }
     if relay.state == RelayState::Connected && cause == Some(Cause::Behind) {
         let (code, meaning, next) = crate::remedy::explained(Cause::Behind);
         return DoctorCheck::warn("relay", format!("{meaning}; the relay is {url}"), next)
-            .coded(code);
+            .with_code(code);
     }
 
     if let Some(delay) = overview.status.delay {
         let check = if delay.stops_all() { DoctorCheck::fail } else { DoctorCheck::warn };
         let message = format!("messages wait, because {}; the relay is {url}", delay.meaning());
-        return check("relay", message, crate::waiting::remedy(delay)).coded("messages_wait");
+        return check("relay", message, crate::waiting::remedy(delay)).with_code("messages_wait");
     }
 
     let next = match overview.status.twin_since {
@@ -279,9 +281,9 @@ const STOP_THE_OTHER: &str =
     "find the other copy of this home and stop its daemon; then run `messaging daemon restart`.";
 
 /// Checks whether a duplicate instance of this home competes for the relay connection.
-fn twin(stands: bool) -> DoctorCheck {
+fn check_duplicate_instance(stands: bool) -> DoctorCheck {
     if stands {
-        DoctorCheck::fail("twin", TWIN, STOP_THE_OTHER).coded("twin")
+        DoctorCheck::fail("twin", TWIN, STOP_THE_OTHER).with_code("twin")
     } else {
         DoctorCheck::ok("twin", "no duplicate instance of this home was detected")
     }
@@ -290,7 +292,7 @@ fn twin(stands: bool) -> DoctorCheck {
 fn team(overview: &StatusCommandData) -> DoctorCheck {
     match &overview.status.team {
         Some(team) if team.only_admin.is_some() => {
-            DoctorCheck::warn("team", ONLY_ADMIN, ADD_AN_ADMIN).coded("only_admin")
+            DoctorCheck::warn("team", ONLY_ADMIN, ADD_AN_ADMIN).with_code("only_admin")
         }
         Some(team) => DoctorCheck::ok(
             "team",
@@ -332,8 +334,8 @@ mod tests {
 
     #[test]
     fn a_twin_that_was_met_fails() {
-        assert_eq!(twin(true).state, DoctorCheckStatus::Fail);
-        assert_eq!(twin(false).state, DoctorCheckStatus::Ok);
+        assert_eq!(check_duplicate_instance(true).state, DoctorCheckStatus::Fail);
+        assert_eq!(check_duplicate_instance(false).state, DoctorCheckStatus::Ok);
     }
 
     #[test]

@@ -109,5 +109,5 @@ fn link(status: &TauHubStatus) -> DoctorCheck {
 
 fn failed(id: &'static str, error: TauHubError) -> DoctorCheck {
     DoctorCheck::fail(id, error.message, error.next.as_deref().unwrap_or(INIT))
-        .coded(error.code.as_str())
+        .with_code(error.code.as_str())
 }

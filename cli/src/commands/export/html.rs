@@ -8,8 +8,8 @@ use messaging_ipc::results::archive::{Held, HeldMail};
 use messaging_ipc::shapes::{A2aObject, ChatLine, Content, Direction};
 use serde_json::Value;
 
-use super::at;
-use crate::render::stamp;
+use super::exported_time;
+use crate::render::timestamp;
 
 /// The HTML before the first message.
 pub(super) const HEAD: &str = "<!DOCTYPE html>
@@ -31,7 +31,7 @@ pub(super) const FOOT: &str = "</body></html>\n";
 
 /// Renders one message as HTML.
 pub(super) fn entry(names: &DisplayNames, entry: &Held) -> String {
-    let time = stamp(at(entry));
+    let time = timestamp(exported_time(entry));
     match entry {
         Held::Mail(mail) => self::mail(names, mail, &time),
         Held::Line(line) => self::line(names, line, &time),
@@ -79,23 +79,24 @@ fn body(message: &A2aObject) -> String {
     let mut text = String::new();
     for (content, part) in message.parts() {
         let word = |name: &str| part.get(name).and_then(Value::as_str).unwrap_or_default();
-        text += &match content {
-            Content::Text(said) => format!("<pre>{}</pre>", escape(said)),
-            Content::Raw(raw) => format!(
-                "<p>{} {} ({} characters of base64 in messages.jsonl)</p>",
-                escape(word("filename")),
-                escape(word("mediaType")),
-                raw.len(),
-            ),
-            Content::Url(url) => format!(
-                "<p>{}</p>",
-                escape(
-                    &StoredFile::of_part(part)
-                        .map_or_else(|| url.to_owned(), |file| super::named(&file))
-                )
-            ),
-            Content::Data(data) => format!("<pre>{}</pre>", escape(&data.to_string())),
-        };
+        text +=
+            &match content {
+                Content::Text(said) => format!("<pre>{}</pre>", escape(said)),
+                Content::Raw(raw) => format!(
+                    "<p>{} {} ({} characters of base64 in messages.jsonl)</p>",
+                    escape(word("filename")),
+                    escape(word("mediaType")),
+                    raw.len(),
+                ),
+                Content::Url(url) => format!(
+                    "<p>{}</p>",
+                    escape(&StoredFile::of_part(part).map_or_else(
+                        || url.to_owned(),
+                        |file| super::stored_file_placeholder(&file)
+                    ))
+                ),
+                Content::Data(data) => format!("<pre>{}</pre>", escape(&data.to_string())),
+            };
     }
     text
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::folder::{ExportFileWriter, ExportManifestEntry};
 use crate::error::CliError;
-use crate::render::{self, stamp};
+use crate::render::{self, timestamp};
 
 /// The content of `manifest.json`.
 #[derive(Clone, Debug)]
@@ -54,7 +54,7 @@ impl ExportManifest {
             .map(|file| json!({"name": file.name, "bytes": file.bytes, "sha256": file.sha256}))
             .collect();
         let mut list = json!({
-            "v": 1, "format": self.format, "at": stamp(self.at), "messages": self.messages,
+            "v": 1, "format": self.format, "at": timestamp(self.at), "messages": self.messages,
             "withoutText": self.without_text, "files": files,
         });
         if let Some(machine) = &self.machine {
@@ -64,7 +64,7 @@ impl ExportManifest {
             list["with"] = json!(with);
         }
         if let Some(since) = self.since {
-            list["since"] = json!(stamp(since));
+            list["since"] = json!(timestamp(since));
         }
         list
     }

@@ -11,7 +11,7 @@ use messaging_ipc::results::archive::{Held, HeldMail};
 use messaging_ipc::shapes::{Content, Direction};
 use serde_json::{Map, Value};
 
-use super::at;
+use super::exported_time;
 use crate::error::CliError;
 
 /// A formatter of mbox messages.
@@ -35,7 +35,7 @@ impl MboxFormatter {
 
     /// Formats one message, including its mbox separator line.
     pub(super) fn message(&self, names: &DisplayNames, entry: &Held) -> Result<String, CliError> {
-        let time = at(entry);
+        let time = exported_time(entry);
         let mut out = format!("From messaging@localhost {}\n", date(time, "%a %b %e %H:%M:%S %Y"));
         let mut header = |name: &str, value: &str| {
             let _ = writeln!(out, "{name}: {value}");
@@ -63,7 +63,7 @@ impl MboxFormatter {
                 }
                 header("X-Messaging-Id", mail.id.as_str());
                 header("X-Messaging-Stage", mail.stage.as_str());
-                header("X-Messaging-Context", &word(mail.context_id.as_untrusted()));
+                header("X-Messaging-Context", &encode_header_word(mail.context_id.as_untrusted()));
                 if let Some(task) = &mail.task_id {
                     header("X-Messaging-Task", task.as_str());
                 }
@@ -84,7 +84,7 @@ impl MboxFormatter {
                     line.id,
                     [MboxMessagePart { kind: TEXT.to_owned(), name: None, bytes }]
                         .into_iter()
-                        .chain(line.files.iter().map(named))
+                        .chain(line.files.iter().map(placeholder_part))
                         .collect(),
                 )
             }
@@ -117,15 +117,19 @@ impl MboxFormatter {
     }
 }
 
-fn named(file: &StoredFile) -> MboxMessagePart {
-    MboxMessagePart { kind: TEXT.to_owned(), name: None, bytes: super::named(file).into_bytes() }
+fn placeholder_part(file: &StoredFile) -> MboxMessagePart {
+    MboxMessagePart {
+        kind: TEXT.to_owned(),
+        name: None,
+        bytes: super::stored_file_placeholder(file).into_bytes(),
+    }
 }
 
 fn pieces(mail: &HeldMail) -> Result<Vec<MboxMessagePart>, CliError> {
     let mut pieces = Vec::new();
     for (content, part) in mail.message.iter().flat_map(|message| message.parts()) {
         if let Some(file) = StoredFile::of_part(part) {
-            pieces.push(named(&file));
+            pieces.push(placeholder_part(&file));
             continue;
         }
         let (default, bytes) = match content {
@@ -167,13 +171,13 @@ fn media_type(part: &Map<String, Value>) -> Option<&str> {
 fn mailbox(names: &DisplayNames, address: &str) -> String {
     format!(
         "{} <{}@messaging.invalid>",
-        word(&names.typed(address)),
+        encode_header_word(&names.typed(address)),
         percent(address).replace('%', "=")
     )
 }
 
 /// Encodes text for a header, truncated to 45 bytes.
-fn word(text: &str) -> String {
+fn encode_header_word(text: &str) -> String {
     let mut cut = text;
     while cut.len() > 45 {
         cut = cut.char_indices().next_back().and_then(|(at, _)| cut.get(..at)).unwrap_or_default();
@@ -184,7 +188,7 @@ fn word(text: &str) -> String {
 fn subject(pieces: &[MboxMessagePart]) -> String {
     let text = pieces.first().filter(|piece| piece.kind == TEXT);
     let text = text.and_then(|piece| str::from_utf8(&piece.bytes).ok()).unwrap_or_default();
-    word(text.lines().next().unwrap_or_default())
+    encode_header_word(text.lines().next().unwrap_or_default())
 }
 
 fn percent(text: &str) -> String {

@@ -24,7 +24,7 @@ pub(super) async fn change(
     let subject = whom.subject(&link).await?;
     let list = ListGrants { subject: Some(subject.clone()) };
     let current = link.call::<call::GrantList>(&list).await?.grants.into_iter().next();
-    let mut grant = rewritten(subject, current.as_ref(), context.screen.now);
+    let mut grant = copy_current_levels(subject, current.as_ref(), context.screen.now);
     change(&mut grant);
     set(context, &link, grant).await
 }
@@ -47,7 +47,7 @@ pub(super) async fn set(
 
 /// Copies the current grant's levels into a new grant. Omits expired trust, and levels that this
 /// kind of grant does not have.
-fn rewritten(subject: Subject, current: Option<&GrantView>, now: Ms) -> SetGrant {
+fn copy_current_levels(subject: Subject, current: Option<&GrantView>, now: Ms) -> SetGrant {
     SetGrant {
         subject,
         chat: current.and_then(|grant| grant.chat),
@@ -88,11 +88,14 @@ mod tests {
         let current = grant(1_000);
         let GrantSubject::Person { person } = current.subject.clone() else { panic!() };
         let subject = Subject { person: Some(person), channel: None };
-        let written = rewritten(subject.clone(), Some(&current), Ms(999));
+        let written = copy_current_levels(subject.clone(), Some(&current), Ms(999));
         assert_eq!((written.chat, written.ask), (Some(ChatLevel::Muted), Some(Ask::Open)));
         assert_eq!((written.agent_mail, written.trusted_until), (None, Some(Ms(1_000))));
-        assert_eq!(rewritten(subject.clone(), Some(&current), Ms(1_000)).trusted_until, None);
-        assert_eq!(rewritten(subject, None, Ms(0)).chat, None);
+        assert_eq!(
+            copy_current_levels(subject.clone(), Some(&current), Ms(1_000)).trusted_until,
+            None
+        );
+        assert_eq!(copy_current_levels(subject, None, Ms(0)).chat, None);
     }
 
     #[test]
@@ -105,7 +108,7 @@ mod tests {
             (Some(Ask::No), false),
             (None, false),
         ] {
-            let mut written = rewritten(subject.clone(), Some(&current), Ms(1));
+            let mut written = copy_current_levels(subject.clone(), Some(&current), Ms(1));
             ask(&mut written, level);
             assert_eq!(written.trusted_until.is_some(), trusted);
         }

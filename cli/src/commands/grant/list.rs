@@ -57,9 +57,9 @@ impl GrantListArgs {
             !is_blocked && (lines || grant.agent_mail.is_none() || grant.ask.is_none())
         };
         Ok(if !grants.review.is_empty() {
-            report.noting("Some of your grants have lapsed: see `messaging grant review`.")
+            report.with_note("Some of your grants have lapsed: see `messaging grant review`.")
         } else if grants.grants.iter().any(leaves_open) {
-            report.noting("`default` in a team: chat messages are accepted and requests wait for your approval.")
+            report.with_note("`default` in a team: chat messages are accepted and requests wait for your approval.")
         } else {
             report
         })

@@ -30,6 +30,6 @@ impl IdentityRotateEncArgs {
         facts.add("Encryption key", rotated.enc);
         facts.add("Old key erased", until(&context.screen, rotated.until));
         let report = CliOutput::of(&rotated, facts.render(&context.screen));
-        Ok(report.noting("Next: if you keep a backup of identity.json, renew it."))
+        Ok(report.with_note("Next: if you keep a backup of identity.json, renew it."))
     }
 }

@@ -9,7 +9,7 @@ use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 
 use crate::commands::setup::{
-    SetupArgs, describe, on_path, path_of, permissions, places, too_old, version, word,
+    SetupArgs, action_name, describe, on_path, path_of, permissions, places, too_old, version,
 };
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -79,11 +79,9 @@ impl InitHarnessPlan {
             steps.push(format!("Set up {}: {effect}", harness.title()));
             let changes =
                 plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
-            steps.extend(
-                changes.map(|change| {
-                    format!("    {} {}", word(change.action()), path_of(&change.path))
-                }),
-            );
+            steps.extend(changes.map(|change| {
+                format!("    {} {}", action_name(change.action()), path_of(&change.path))
+            }));
         }
         if !allowed.is_empty() {
             allowed.push(READABLE_KEYS.to_owned());

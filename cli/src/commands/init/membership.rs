@@ -17,7 +17,7 @@ use crate::commands::config::ConfigFile;
 use crate::commands::inviter::InvitingDevice;
 use crate::commands::startup::DaemonStartupPlan;
 use crate::commands::team;
-use crate::commands::team_archive::{is_stranded, refusal};
+use crate::commands::team_archive::{invalid_state_error, is_stranded};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::input::PastedInput;
@@ -96,9 +96,10 @@ impl HomeRealmKind {
                 Ok(Self::Team { person: me.person.to_string(), relay: url.to_string() })
             }
             (RealmKind::None, None, _) => Ok(Self::Nothing),
-            (RealmKind::Roster, None, _) => {
-                Err(refusal("this device's keys are missing", "run `messaging doctor`."))
-            }
+            (RealmKind::Roster, None, _) => Err(invalid_state_error(
+                "this device's keys are missing",
+                "run `messaging doctor`.",
+            )),
         }
     }
 
@@ -168,13 +169,15 @@ impl InitTeamPlan {
     fn check(&self, state: &HomeRealmKind) -> Result<(), CliError> {
         let InitTeamOptions { person: wished, invite, relay, .. } = &self.wish;
         match state {
-            HomeRealmKind::Directory if invite.is_some() || relay.is_some() => Err(refusal(
-                "this home is in a key directory, so it cannot be in a team",
-                "use another home (--home) for the team.",
-            )),
+            HomeRealmKind::Directory if invite.is_some() || relay.is_some() => {
+                Err(invalid_state_error(
+                    "this home is in a key directory, so it cannot be in a team",
+                    "use another home (--home) for the team.",
+                ))
+            }
             // Refuse rather than start over, which would separate this device's keys from their
             // team.
-            HomeRealmKind::Stranded if invite.is_none() => Err(refusal(
+            HomeRealmKind::Stranded if invite.is_none() => Err(invalid_state_error(
                 "this home belongs to a team, but the device was removed, or its database is missing",
                 "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
             )),
@@ -186,7 +189,7 @@ impl InitTeamPlan {
                     "you are already {} here, and a name cannot change",
                     render::line(person)
                 );
-                Err(refusal(message, "omit --person, or use another home (--home)."))
+                Err(invalid_state_error(message, "omit --person, or use another home (--home)."))
             }
             _ => Ok(()),
         }
@@ -246,7 +249,7 @@ impl InitTeamPlan {
             (Some(_), HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded)
                 if state != self.state =>
             {
-                return Err(refusal(
+                return Err(invalid_state_error(
                     "this home has a team to archive, which the plan did not show",
                     "run the command again.",
                 ));
@@ -258,7 +261,7 @@ impl InitTeamPlan {
                 return Ok(Some(archive));
             }
             (Some(invite), _) if status.realm.id != Some(invite.ticket.team) => {
-                return Err(refusal(
+                return Err(invalid_state_error(
                     "this home is already in another team, which has a relay",
                     "join with another home: `messaging init --home DIR --join -`.",
                 ));

@@ -24,7 +24,7 @@ use crate::commands::config::ConfigFile;
 use crate::commands::setup::path_of;
 use crate::commands::startup::START;
 use crate::commands::team_archive::{
-    DATABASE, FILES, LOG, absent, archive, clear, failed, lock, refusal,
+    DATABASE, FILES, LOG, archive, clear, ignore_not_found, invalid_state_error, lock, move_error,
 };
 use crate::context::CliContext;
 use crate::control;
@@ -46,7 +46,7 @@ pub(super) async fn join(
         let settings = ConfigFile::read(&home)?.without_names()?;
         disk::create_private_folders(&folder)
             .and_then(|()| disk::replace(&folder.join("config.json"), settings.as_bytes()))
-            .map_err(failed)?;
+            .map_err(move_error)?;
     }
     control::start(&staging, START).await?;
     let joined = redeem(&staging, invite, label).await;
@@ -55,14 +55,16 @@ pub(super) async fn join(
         // After these two errors the staged keys may already belong to a member, so keep them for
         // the next run.
         if !matches!(fault.code, Code::RelayUnavailable | Code::InvalidState) {
-            clear(&home, &[STAGING]).map_err(failed)?;
+            clear(&home, &[STAGING]).map_err(move_error)?;
         }
         return Err(fault);
     }
     control::stop(context).await?;
     let _lock = lock(&home)?;
-    let archive = archive(&home).map_err(failed)?;
-    disk::rename(&folder, home.join(COMMITTED)).and_then(|()| move_up(&home)).map_err(failed)?;
+    let archive = archive(&home).map_err(move_error)?;
+    disk::rename(&folder, home.join(COMMITTED))
+        .and_then(|()| replace_team_files(&home))
+        .map_err(move_error)?;
     Ok(archive)
 }
 
@@ -75,7 +77,7 @@ async fn redeem(
     match status(&link).await?.realm.id {
         None => invite.redeem(&link, label).await,
         Some(team) if team == invite.ticket.team => Ok(()),
-        Some(_) => Err(refusal(
+        Some(_) => Err(invalid_state_error(
             format!("an interrupted run has joined another team, in {}", path_of(&staging.home()?)),
             "run `messaging init --join -` with that team's ticket, or move that folder away.",
         )),
@@ -96,20 +98,20 @@ pub(super) async fn finish(context: &CliContext) -> Result<(), CliError> {
     let home = context.home()?;
     control::stop(context).await?;
     let _lock = lock(&home)?;
-    move_up(&home).map_err(failed)
+    replace_team_files(&home).map_err(move_error)
 }
 
 /// Moves the new team's files over the old ones. It can be repeated after a crash at any point.
-fn move_up(home: &Path) -> io::Result<()> {
+fn replace_team_files(home: &Path) -> io::Result<()> {
     let folder = home.join(COMMITTED);
     disk::sync(home)?;
     if folder.join(DATABASE).exists() {
         // The old database's write-ahead log must not be applied to the new one.
-        absent(fs::remove_file(home.join(LOG)))?;
-        absent(fs::remove_file(home.join("messaging.db-shm")))?;
+        ignore_not_found(fs::remove_file(home.join(LOG)))?;
+        ignore_not_found(fs::remove_file(home.join("messaging.db-shm")))?;
     }
     for name in FILES {
-        absent(disk::rename(folder.join(name), home.join(name)))?;
+        ignore_not_found(disk::rename(folder.join(name), home.join(name)))?;
         disk::sync(home)?;
     }
     clear(home, &[COMMITTED])

@@ -20,7 +20,7 @@ use crate::render::KeyValueList;
 ///
 /// Errors: a usage error if no directory is given and the home has none; `invalid_state` if the
 /// home is in a team or another directory.
-pub(in crate::commands) async fn enter(
+pub(in crate::commands) async fn ensure_joined(
     context: &CliContext,
     link: &DaemonLink<'_>,
     wished: Option<RelayUrl>,
@@ -63,7 +63,7 @@ async fn join(
     let find = Find { url: url.clone() };
     let found = link.wait::<call::DirectoryFind>("reading the directory", &find).await;
     let found = found.map_err(suggest_address_check)?;
-    context.present(|_| facts(&found));
+    context.print_required_facts(|_| facts(&found));
     let sentence = "This home will join that directory and cannot switch later. Compare the key's fingerprint with the one from \
      the directory's operator.";
     if !context.confirm(sentence).await? {
@@ -97,14 +97,14 @@ pub(super) async fn rejoin(
     url: RelayUrl,
     found: &Directory,
 ) -> Result<bool, CliError> {
-    context.present(|_| facts(found));
+    context.print_required_facts(|_| facts(found));
     let sentence = "This is not the directory that this home joined, and an attack would look the same. Compare the fingerprint \
      with the one from its operator. Your history moves to an archive, and this device gets new keys.";
     if !context.confirm(sentence).await? {
         return Ok(false);
     }
     let archive = path_of(&crate::commands::team_archive::abandon(context).await?);
-    context.present(|_| {
+    context.print_required_facts(|_| {
         let mut facts = KeyValueList::default();
         facts.add("History", format!("in {archive}, a home of its own: use it with --home"));
         facts

@@ -30,9 +30,9 @@ pub(in crate::commands) async fn signed_in(
     link: &DaemonLink<'_>,
     start: &LoginStart,
 ) -> Result<LoginState, CliError> {
-    context.present(|screen| facts(screen, start));
+    context.print_required_facts(|screen| facts(screen, start));
     let gone = |words| CliError::new(Code::InvalidState, words).next("run the command again.");
-    let look = look(POLL_TIMEOUT);
+    let look = poll_params(POLL_TIMEOUT);
     loop {
         match link.wait::<call::DeviceLoginStatus>("waiting for you to sign in", &look).await? {
             LoginState::Pending(now) if now.user_code == start.user_code => {}
@@ -63,7 +63,7 @@ pub(super) fn next(code: Code, message: &str) -> &'static str {
 
 /// Returns the parameters of a poll that waits for a change for the remaining time `left`, but at
 /// most [`POLL_TIMEOUT`].
-pub(super) fn look(left: Duration) -> Wait {
+pub(super) fn poll_params(left: Duration) -> Wait {
     let ms = u64::try_from(left.min(POLL_TIMEOUT).as_millis()).unwrap_or(0);
     Wait { wait_ms: Count::clamped(ms) }
 }
@@ -92,7 +92,7 @@ pub(super) const fn purpose(of: LoginPurpose) -> &'static str {
 
 /// Waits until this device's keys are published in the directory, then describes its identity.
 /// Publishing takes one directory epoch, and nothing can be sent until then.
-pub(in crate::commands) async fn who_i_am(
+pub(in crate::commands) async fn describe_identity(
     context: &CliContext,
     link: &DaemonLink<'_>,
 ) -> Result<String, CliError> {

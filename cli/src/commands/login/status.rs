@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use messaging_ipc::latest::call;
 use messaging_ipc::shapes::{LoginPurpose, LoginState};
 
-use super::sign_in::{POLL_TIMEOUT, facts, look, next, purpose, who_i_am};
+use super::sign_in::{POLL_TIMEOUT, describe_identity, facts, next, poll_params, purpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -39,7 +39,7 @@ impl LoginStatusArgs {
         let state = loop {
             let left = whole.saturating_sub(start.elapsed());
             let state = link
-                .wait::<call::DeviceLoginStatus>("waiting for the sign-in", &look(left))
+                .wait::<call::DeviceLoginStatus>("waiting for the sign-in", &poll_params(left))
                 .await?;
             if !matches!(state, LoginState::Pending(_)) || start.elapsed() >= whole {
                 break state;
@@ -49,7 +49,7 @@ impl LoginStatusArgs {
         if self.wait.is_some()
             && matches!(state, LoginState::Done { purpose: LoginPurpose::Bind, .. })
         {
-            who_i_am(context, &link).await?;
+            describe_identity(context, &link).await?;
         }
         Ok(report(context, &state, self.wait.is_some()))
     }
@@ -86,7 +86,7 @@ fn report(context: &CliContext, state: &LoginState, waited: bool) -> CliOutput {
     }
     let report = CliOutput { exit, ..CliOutput::of(state, shown.render(&context.screen)) };
     match note {
-        Some(note) => report.noting(note),
+        Some(note) => report.with_note(note),
         None => report,
     }
 }

@@ -86,7 +86,7 @@ impl MailSearchArgs {
         }
         let report = CliOutput::of(&found, table.render(&context.screen));
         Ok(match found.cursor {
-            Some(_) => report.noting("There may be more results: raise the limit with -n."),
+            Some(_) => report.with_note("There may be more results: raise the limit with -n."),
             None => report,
         })
     }

@@ -56,7 +56,7 @@ fn row(context: &CliContext, names: &DisplayNames, notice: &Notice) -> [TableCel
         TableCell::id(&notice.id),
         TableCell::new(super::category(notice)).styled(style),
         TableCell::new(super::from(notice)),
-        TableCell::new(super::place(names, notice)),
+        TableCell::new(super::conversation_name(names, notice)),
         TableCell::new(when(&context.screen, notice.at)),
         notice.line.as_ref().map_or_else(TableCell::empty, TableCell::new).styled(style),
     ]

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 use crate::commands::status::{person_counts, waiting_note};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, LocalTimeFormatter, behind, line, stamp};
+use crate::render::{CliOutput, LocalTimeFormatter, behind, line, timestamp};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// Print notifications as they arrive, starting with unacknowledged ones
@@ -60,7 +60,7 @@ impl NoticesWatchArgs {
                 let json = jcs::to_value(&event).unwrap_or_default();
                 let text = text(&context.screen, &clock, &names, notice);
                 if context.print_event(&json, &text).is_err() {
-                    return Ok(CliOutput::printed());
+                    return Ok(CliOutput::already_printed());
                 }
             }
             link = context.connect_again().await?;
@@ -78,16 +78,16 @@ fn text(
     let said = notice.line.as_deref().unwrap_or_default();
     if !screen.tty {
         let cells = [
-            stamp(notice.at),
+            timestamp(notice.at),
             notice.id.clone(),
             super::category(notice).to_owned(),
             from,
-            super::place(names, notice),
+            super::conversation_name(names, notice),
             said.to_owned(),
         ];
         return cells.map(|cell| line(&cell)).join("\t") + "\n";
     }
-    let place = super::place(names, notice);
+    let place = super::conversation_name(names, notice);
     let what = match notice.category {
         NoticeCategory::Message if place.starts_with('#') => format!("chat message in {place}"),
         NoticeCategory::Message if place.contains('/') => format!("message from {place}"),

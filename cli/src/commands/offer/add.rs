@@ -108,7 +108,7 @@ impl OfferAddArgs {
         }
         let devices = List::new(offer.from.iter().map(|sender| sender.device).collect())
             .map_err(|_| CliError::usage("too many devices", "list at most 32 with --from."))?;
-        context.tell(&plan(&name, preset, &offer, &warnings));
+        context.print_to_stderr(&plan(&name, preset, &offer, &warnings));
         if !context
             .confirm(&format!("Let these devices run an agent here, through the offer {name}."))
             .await?
@@ -143,7 +143,7 @@ impl OfferAddArgs {
             .iter()
             .filter(|sender| !offer.agents && set.outdated.contains(&sender.device))
         {
-            context.tell(&format!(
+            context.print_to_stderr(&format!(
                 "Warning: {} has not been seen with version 0.2.0 or later. Until it is upgraded, its agents can pose as its terminal.\n",
                 device.name
             ));
@@ -155,7 +155,8 @@ impl OfferAddArgs {
         let next = format!(
             "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A teammate writes your name for `me`."
         );
-        Ok(CliOutput::of(&offer.shown(&name), format!("the offer {name} is live\n")).noting(next))
+        Ok(CliOutput::of(&offer.shown(&name), format!("the offer {name} is live\n"))
+            .with_note(next))
     }
 
     /// Resolves the folder and the devices. Also returns warnings.

@@ -60,10 +60,12 @@ impl PeopleSearchArgs {
         }
         let report = CliOutput::of(&found, table.render(&context.screen));
         Ok(if let Some(fault) = partial {
-            report
-                .noting(format!("Only people known on this device are listed: {}.", fault.message))
+            report.with_note(format!(
+                "Only people known on this device are listed: {}.",
+                fault.message
+            ))
         } else if found.more {
-            report.noting("More people match: type more of the name.")
+            report.with_note("More people match: type more of the name.")
         } else {
             report
         })

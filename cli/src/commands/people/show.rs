@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};
 
 use super::search::{organisation, relation};
 use crate::address::CliRecipient;
-use crate::commands::contact::list::asked;
+use crate::commands::contact::list::describe_request_policy;
 use crate::commands::device;
 use crate::complete;
 use crate::context::CliContext;
@@ -83,7 +83,7 @@ fn facts(screen: &OutputSettings, found: &PersonDetail) -> KeyValueList {
                 "chat {}; agent chat {}; requests {}{}{source}",
                 lines(reach.can.chat),
                 lines(reach.can.agent_mail),
-                asked(reach.can.ask),
+                describe_request_policy(reach.can.ask),
                 trust.unwrap_or_default(),
             ),
         );

@@ -184,7 +184,7 @@ impl RequestSelectionArgs {
                 .await;
         }
         if extra.reason.is_some() || !extra.answers.is_empty() {
-            self.id.look(&link).await?;
+            self.id.find_request(&link).await?;
             let what = if extra.answers.is_empty() { "a reason" } else { "--answer" };
             return Err(CliError::usage(
                 format!("only a permission prompt takes {what}"),
@@ -199,7 +199,7 @@ impl RequestSelectionArgs {
 
         let listed = if extra.act { ListRequests::FOR_ACT } else { ListRequests::WAITING };
         let id = if extra.act {
-            self.id.look_among(&link, listed).await?.id()
+            self.id.find_request_among(&link, listed).await?.id()
         } else {
             self.id.id(&link).await?
         };
@@ -225,11 +225,11 @@ impl RequestSelectionArgs {
             let is_released = |request: &&RequestView| {
                 request.id() == params.id
                     || ((self.all || answer == Answer::Always)
-                        && asker(request).is_some()
-                        && asker(request) == first.and_then(asker))
+                        && request_sender(request).is_some()
+                        && request_sender(request) == first.and_then(request_sender))
             };
             for request in waiting.iter().filter(is_released) {
-                context.tell(
+                context.print_to_stderr(
                     &(super::show::report(&OutputSettings::for_questions(), &link, request)
                         .await?
                         .text
@@ -240,7 +240,8 @@ impl RequestSelectionArgs {
         if !context.confirm(&question).await? {
             return Ok(CliOutput::declined());
         }
-        let others = if self.all { Vec::new() } else { others(&link, &params.id).await };
+        let others =
+            if self.all { Vec::new() } else { others_from_sender(&link, &params.id).await };
         let mut params = latest::AnswerRequest::from(params);
         params.act = extra.act;
         let answered =
@@ -249,7 +250,7 @@ impl RequestSelectionArgs {
                 false => fault,
             })?;
 
-        let (verb, done) = words_of(answer);
+        let (verb, done) = command_and_wording(answer);
         let text = match answered.answered.len() {
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),
@@ -261,14 +262,14 @@ impl RequestSelectionArgs {
             1 => "1 more request from the same person is waiting".to_owned(),
             count => format!("{count} more requests from the same person are waiting"),
         };
-        Ok(report.noting(format!(
+        Ok(report.with_note(format!(
             "{wait}: give the same answer with `messaging request {verb} {next} --all`."
         )))
     }
 }
 
 /// Returns the other waiting messages and tasks from the same sender, oldest first.
-async fn others(link: &DaemonLink<'_>, id: &Ulid) -> Vec<Ulid> {
+async fn others_from_sender(link: &DaemonLink<'_>, id: &Ulid) -> Vec<Ulid> {
     // The result is used only for a hint, so a failure must not block the answer.
     let Ok(waiting) = link.call::<call::RequestList>(&ListRequests::WAITING).await else {
         return Vec::new();
@@ -285,7 +286,7 @@ async fn others(link: &DaemonLink<'_>, id: &Ulid) -> Vec<Ulid> {
 }
 
 /// Returns an answer's subcommand, and the words that report it.
-fn words_of(answer: Answer) -> (&'static str, &'static str) {
+fn command_and_wording(answer: Answer) -> (&'static str, &'static str) {
     match answer {
         Answer::Once => ("once", "allowed"),
         Answer::Always => ("always", "allowed, now and in future,"),
@@ -296,7 +297,7 @@ fn words_of(answer: Answer) -> (&'static str, &'static str) {
 }
 
 /// Returns the sender of a message or task.
-fn asker(request: &RequestView) -> Option<&PersonId> {
+fn request_sender(request: &RequestView) -> Option<&PersonId> {
     match request {
         RequestView::Message(held) | RequestView::Task(held) => Some(&held.person),
         _ => None,

@@ -121,7 +121,7 @@ pub(super) async fn answer(
     );
     let asks = allow && approval.can_allow && (is_unnamed || !is_question) && !context.globals.yes;
     if asks || shows {
-        context.tell(&before_question(approval));
+        context.print_to_stderr(&before_question(approval));
     }
     if asks {
         let question = match params.always {

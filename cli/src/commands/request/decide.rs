@@ -68,9 +68,14 @@ impl AllowArgs {
         let link = context.connect().await?;
         let typed =
             self.id.as_deref().and_then(|text| text.trim().parse::<PendingRequestRef>().ok());
-        let id = or_only(context, &link, if self.act { "allow --act" } else { "allow" }, self.id)
-            .await?;
-        let answer = match id.look(&link).await {
+        let id = given_or_only_request(
+            context,
+            &link,
+            if self.act { "allow --act" } else { "allow" },
+            self.id,
+        )
+        .await?;
+        let answer = match id.find_request(&link).await {
             Ok(RequestView::Contact { .. } | RequestView::Suggestion { .. }) => Answer::Accept,
             _ if self.always => Answer::Always,
             _ => Answer::Once,
@@ -97,14 +102,14 @@ impl DenyArgs {
             given => given,
         };
 
-        let id = or_only(context, &context.connect().await?, "deny", id).await?;
+        let id = given_or_only_request(context, &context.connect().await?, "deny", id).await?;
         let extra = RequestAnswerOptions { reason, ..RequestAnswerOptions::default() };
         RequestSelectionArgs { id, all: false }.answer(context, Answer::Decline, extra).await
     }
 }
 
 /// Returns the given id, or that of the only request, or of the named agent's only one.
-async fn or_only(
+async fn given_or_only_request(
     context: &CliContext,
     link: &DaemonLink<'_>,
     verb: &str,
@@ -115,7 +120,9 @@ async fn or_only(
         // An id wins, so that no agent can take another's answer by its name.
         let asked = text.parse::<PendingRequestRef>();
         let is_id = match &asked {
-            Ok(asked) => asked.approval(link).await?.is_some() || asked.look(link).await.is_ok(),
+            Ok(asked) => {
+                asked.approval(link).await?.is_some() || asked.find_request(link).await.is_ok()
+            }
             Err(_) => false,
         };
         prompts.retain(|prompt| !is_id && prompt.asker().eq_ignore_ascii_case(text));
@@ -145,6 +152,6 @@ async fn or_only(
     let prompts = prompts.into_iter();
     let prompts = prompts
         .map(|prompt| (prompt.id, format!("{}: {}", prompt.asker(), prompt.detail.as_untrusted())));
-    candidates::only(verb, "no request is waiting", prompts.chain(requests))
+    candidates::single_candidate(verb, "no request is waiting", prompts.chain(requests))
         .map(PendingRequestRef::from)
 }

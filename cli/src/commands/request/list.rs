@@ -69,7 +69,7 @@ impl RequestListArgs {
         if waiting.requests.iter().any(is_stopped) {
             hints.push("Where the guard stopped a call, see `messaging request show ID`, and answer with `messaging allow ID --act` or `messaging deny ID`.".to_owned());
         }
-        Ok(if hints.is_empty() { report } else { report.noting(hints.join("\n")) })
+        Ok(if hints.is_empty() { report } else { report.with_note(hints.join("\n")) })
     }
 }
 

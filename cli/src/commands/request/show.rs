@@ -41,7 +41,7 @@ impl RequestShowArgs {
         if let Some(approval) = self.id.approval(&link).await? {
             return Ok(CliOutput::of(&approval, super::approval::text(&context.screen, &approval)));
         }
-        let found = self.id.look(&link).await?;
+        let found = self.id.find_request(&link).await?;
         report(&context.screen, &link, &found).await
     }
 }

@@ -17,7 +17,8 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::{
-    CHECK_SENT, MailOrTask, MessageArgs, WAIT, follow, if_unknown, one, printable, report,
+    CHECK_SENT, MailOrTask, MessageArgs, WAIT, if_unknown, printable, report, single_result,
+    wait_for_stage,
 };
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -62,7 +63,7 @@ pub(super) async fn send(
     // A retry with the same --key must produce the same context id.
     let seed =
         letter.key.clone().unwrap_or_else(|| b64::encode(&random::bytes::<16>(&mut SystemRandom)));
-    let context_id = draft.context_id.clone().map_or_else(|| derived(&seed, key.as_str()), Ok)?;
+    let context_id = draft.context_id.clone().map_or_else(|| derive_id(&seed, key.as_str()), Ok)?;
     let (parts, _) = body.store(context, &link, &msg::FileRoute::default()).await?;
     let mut outcomes = Vec::new();
     for member in &members {
@@ -73,7 +74,7 @@ pub(super) async fn send(
             idempotency_key: letter
                 .key
                 .as_deref()
-                .map(|key| derived(key, member.as_str()))
+                .map(|key| derive_id(key, member.as_str()))
                 .transpose()?,
             ..draft.clone().to(key.clone(), address, parts.clone())
         };
@@ -85,7 +86,10 @@ pub(super) async fn send(
         let until = Instant::now() + context.globals.timeout.map_or(WAIT, Duration::from_secs);
         let mut sent: Vec<&mut SendResult> = outcomes.iter_mut().flatten().collect();
         if !context
-            .step("waiting for the recipients", follow(&mut link, &key, &mut sent, wanted, until))
+            .step(
+                "waiting for the recipients",
+                wait_for_stage(&mut link, &key, &mut sent, wanted, until),
+            )
             .await
         {
             exit = CliExitCode::WaitEnded;
@@ -97,7 +101,7 @@ pub(super) async fn send(
 const LOOK: &str = "see `messaging group list` and `messaging agents`.";
 
 /// Derives an id from a seed, so that the same seed gives the same id.
-fn derived<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, MAX>, CliError> {
+fn derive_id<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, MAX>, CliError> {
     printable("--key", &format!("broadcast-{}", jcs::canonical(&json!([seed, purpose]))?.hash()))
 }
 
@@ -109,7 +113,7 @@ async fn send_one(
     key: Option<&str>,
 ) -> Result<Result<SendResult, Code>, CliError> {
     match link.call::<MsgSend>(send).await {
-        Ok(sent) => one(sent).map(Ok),
+        Ok(sent) => single_result(sent).map(Ok),
         Err(fault) => match fault.code {
             Code::SecretRefused
             | Code::TooLarge

@@ -72,7 +72,7 @@ pub(in crate::commands) fn report(
     exit: CliExitCode,
     asks_first: bool,
 ) -> CliOutput {
-    let mut text = format!("{} {to}", word(result.stage));
+    let mut text = format!("{} {to}", stage_phrase(result.stage));
     // Mail that is waiting for the key directory also has a code, but it is not refused. It is
     // queued, and must not be sent again.
     let refusal = if result.stage == Stage::Accepted { None } else { result.code };
@@ -98,7 +98,7 @@ pub(in crate::commands) fn report(
         // The result goes to stdout, and the next step for its code is a note for the person.
         Some(code) => {
             let step = remedy::of_rejected(code);
-            CliOutput { exit: CliExitCode::of(code), ..report }.noting(format!("Next: {step}"))
+            CliOutput { exit: CliExitCode::of(code), ..report }.with_note(format!("Next: {step}"))
         }
         None if result.stage == Stage::Expired => CliOutput { exit: CliExitCode::Failed, ..report },
         None => CliOutput { exit, ..report },
@@ -111,7 +111,7 @@ const fn is_still_to_be_seen(stage: Stage) -> bool {
     matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Delivered)
 }
 
-const fn word(stage: Stage) -> &'static str {
+const fn stage_phrase(stage: Stage) -> &'static str {
     match stage {
         Stage::Accepted => "accepted to",
         Stage::Relayed => "relayed to",

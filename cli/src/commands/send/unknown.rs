@@ -6,7 +6,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Target};
 
-use crate::address::or_teammate;
+use crate::address::suggest_teammate;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 
@@ -15,7 +15,11 @@ const AGENTS: usize = 5;
 
 /// Adds the unknown agent's name to the error, and lists its person's running agents. A new agent
 /// may be missing briefly, because other devices take a few seconds to learn of it.
-pub(super) async fn or_agents(link: &DaemonLink<'_>, fault: CliError, to: &Target) -> CliError {
+pub(super) async fn suggest_agents(
+    link: &DaemonLink<'_>,
+    fault: CliError,
+    to: &Target,
+) -> CliError {
     let Target::Agent(to) = to else { return fault };
     if fault.reason() == Some(Reason::WorkerEnded) {
         let name = &to.session;
@@ -44,10 +48,14 @@ pub(super) async fn or_agents(link: &DaemonLink<'_>, fault: CliError, to: &Targe
 
 /// Adds the unknown person's name to the error for a chat message. Suggests a channel with that
 /// name, or a teammate with a similar name.
-pub(super) async fn or_other(context: &CliContext, fault: CliError, typed: &str) -> CliError {
+pub(super) async fn suggest_recipient(
+    context: &CliContext,
+    fault: CliError,
+    typed: &str,
+) -> CliError {
     let Ok(name) = ChannelName::parse(typed) else { return fault };
     let Ok(link) = context.connect().await else { return fault };
-    let fault = or_teammate(&link, fault, typed).await;
+    let fault = suggest_teammate(&link, fault, typed).await;
     let room = Room::Channel(name);
     let Ok(known) = link.call::<call::ContactsList>(&Nothing {}).await else { return fault };
     if known.conversations.iter().any(|view| view.conversation == room) {

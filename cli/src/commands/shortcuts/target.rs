@@ -34,7 +34,7 @@ impl CommandTarget {
         caller: &WorkerApiClient<'_>,
         name: &str,
     ) -> Result<Self, CliError> {
-        let unknown = match Self::addressed(context, caller, name).await {
+        let unknown = match Self::from_address(context, caller, name).await {
             Err(fault) if matches!(fault.code, Code::NotFound | Code::InvalidRequest) => {
                 let why = format!("nothing is called \"{}\"", one_line(name, 40));
                 CliError::new(Code::NotFound, why)
@@ -57,7 +57,7 @@ impl CommandTarget {
         }
     }
 
-    async fn addressed(
+    async fn from_address(
         context: &CliContext,
         caller: &WorkerApiClient<'_>,
         name: &str,
@@ -95,7 +95,7 @@ pub(super) async fn only_agent(
         found.insert(waiting.record.worker.name, waiting.stage.as_str().to_owned());
     }
 
-    let name = candidates::only("log", "no agent is running", found)?;
+    let name = candidates::single_candidate("log", "no agent is running", found)?;
     Ok(format!("me/{name}"))
 }
 
@@ -126,7 +126,11 @@ pub(super) async fn only_job(
         Some(agent) => format!("{} is no worker, and has no task from you", agent.session),
         None => "you have started no worker or task".to_owned(),
     };
-    candidates::only(verb, &none, tasks.iter().map(|task| (job(task), task.title.one_line(60))))
+    candidates::single_candidate(
+        verb,
+        &none,
+        tasks.iter().map(|task| (job(task), task.title.one_line(60))),
+    )
 }
 
 fn is_for(task: &TaskListItem, agent: &Address) -> bool {

@@ -129,7 +129,7 @@ impl CliTaskFilter {
     }
 
     /// Whether a task matches the filter, by the daemon's rules.
-    fn fits(&self, role: TaskRole, state: TaskState, peer: &PeerRef) -> bool {
+    fn matches(&self, role: TaskRole, state: TaskState, peer: &PeerRef) -> bool {
         self.role.is_none_or(|wanted| wanted == role)
             && (self.states.is_empty() || self.states.contains(&state))
             && (self.peer.is_none() || self.peer == peer.address)
@@ -185,7 +185,7 @@ impl TaskListArgs {
             format!("Task {} may still be running: its cancel is not confirmed.", task.id)
         }));
         notes.extend(page.next_cursor.map(|cursor| format!("More results: --cursor {cursor}")));
-        Ok(if notes.is_empty() { report } else { report.noting(notes.join("\n")) })
+        Ok(if notes.is_empty() { report } else { report.with_note(notes.join("\n")) })
     }
 }
 

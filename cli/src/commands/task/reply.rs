@@ -69,7 +69,8 @@ impl TaskReplyArgs {
             send::if_unknown(fault, None, send::CHECK_SENT)
                 .next_if(Code::InvalidState, "give a new task with `messaging task send`.")
         });
-        let result = send::one(crate::files::settle(context, stored, sent).await?)?;
+        let result =
+            send::single_result(crate::files::finish_uploads(context, stored, sent).await?)?;
         let to = link.names(&result.to).await.typed(&result.to);
         Ok(send::report(&result, &to, CliExitCode::Done, false))
     }

@@ -82,7 +82,7 @@ impl TaskShowArgs {
             if !steps.is_empty() {
                 // The steps hold paths that the peer chose.
                 let steps = context.screen.fence(&steps.join("\n"), from, FenceKind::Name);
-                return Ok(report.noting(steps));
+                return Ok(report.with_note(steps));
             }
         }
         Ok(report)
@@ -99,7 +99,7 @@ async fn follow(
     let mut link = context.connect().await?;
     let mut shown: Option<(Ms, TaskStatus)> = None;
     'look: loop {
-        let found = match look(&link, mailbox, id).await {
+        let found = match subscribe_and_fetch(&link, mailbox, id).await {
             Ok(found) => found,
             Err(fault) if fault.is_absence() => {
                 link = context.connect_again().await?;
@@ -114,7 +114,7 @@ async fn follow(
             let names = link.names(&found).await;
             let first = report(&context.screen, &names, &found);
             if context.print_event(&first.json, &first.text).is_err() {
-                return Ok(CliOutput::printed());
+                return Ok(CliOutput::already_printed());
             }
         }
         let mut ended = found.task.status.state.is_terminal();
@@ -140,18 +140,18 @@ async fn follow(
                 text += &unread(task);
             }
             if context.print_event(&json, &text).is_err() {
-                return Ok(CliOutput::printed());
+                return Ok(CliOutput::already_printed());
             }
         }
         if ended {
-            return Ok(CliOutput::printed());
+            return Ok(CliOutput::already_printed());
         }
         link = context.connect_again().await?;
     }
 }
 
 /// Subscribes and then fetches the task, so that no change is missed.
-pub(super) async fn look(
+pub(super) async fn subscribe_and_fetch(
     link: &DaemonLink<'_>,
     mailbox: &CliMailbox,
     id: Ulid,
@@ -189,22 +189,30 @@ async fn find(
 
 fn changed(screen: &OutputSettings, authors: &TaskTextFencer<'_>, change: &TaskChange) -> String {
     match change {
-        TaskChange::Status { status, .. } => said(screen, authors, status),
+        TaskChange::Status { status, .. } => render_status(screen, authors, status),
         TaskChange::Artifact { artifact, append, last_chunk } => {
-            let piece = authors.artifact(&piece(artifact, *append, *last_chunk));
+            let piece = authors.artifact(&describe_artifact_update(artifact, *append, *last_chunk));
             cut(&format!("artifact: {piece}"), screen.columns()) + "\n"
         }
     }
 }
 
 /// Describes an artifact update: the artifact's name, and whether it is appended or complete.
-pub(super) fn piece(artifact: &A2aObject, append: bool, last_chunk: bool) -> String {
+pub(super) fn describe_artifact_update(
+    artifact: &A2aObject,
+    append: bool,
+    last_chunk: bool,
+) -> String {
     let more = if append { "more of " } else { "" };
     let whole = if last_chunk { ", complete" } else { "" };
     format!("{more}{}{whole}", artifact_name(artifact))
 }
 
-fn said(screen: &OutputSettings, authors: &TaskTextFencer<'_>, status: &TaskStatus) -> String {
+fn render_status(
+    screen: &OutputSettings,
+    authors: &TaskTextFencer<'_>,
+    status: &TaskStatus,
+) -> String {
     let text = authors.status(status);
     let colon = if text.is_empty() { "" } else { ": " };
     let head = format!("{}{colon}", word(status.state));

@@ -54,12 +54,12 @@ impl TaskWaitArgs {
             Some(id) => id.task(&link, &key).await?,
             None => crate::item::last_sent_task(&link, &key).await?,
         };
-        let mut found = show::look(&link, &mailbox, id).await?;
+        let mut found = show::subscribe_and_fetch(&link, &mailbox, id).await?;
         let names = link.names(&found).await;
         let until =
             context.globals.timeout.map(|seconds| Instant::now() + Duration::from_secs(seconds));
-        let waiting =
-            context.step("waiting for the task", settle(context, &mailbox, id, &mut found));
+        let waiting = context
+            .step("waiting for the task", wait_for_end_or_input(context, &mailbox, id, &mut found));
         let is_settled = match until {
             Some(until) => {
                 tokio::time::timeout_at(until, waiting).await.ok().transpose()?.is_some()
@@ -68,14 +68,14 @@ impl TaskWaitArgs {
         };
         let report = show::report(&context.screen, &names, &found);
         let unfinished = |report, next: String| {
-            CliOutput { exit: CliExitCode::WaitEnded, ..report }.noting(next)
+            CliOutput { exit: CliExitCode::WaitEnded, ..report }.with_note(next)
         };
         Ok(match found.task.status.state {
             _ if !is_settled => {
                 unfinished(report, format!("Next: run `messaging task wait {id}` to keep waiting."))
             }
             TaskState::Completed if context.screen.tty && !found.task.artifacts.is_empty() => {
-                report.noting(format!(
+                report.with_note(format!(
                     "Next: `messaging task show {id} --save DIR` saves its results."
                 ))
             }
@@ -92,7 +92,7 @@ impl TaskWaitArgs {
 }
 
 /// Updates `found` until the task ends, or asks for input that the requester has not sent yet.
-async fn settle(
+async fn wait_for_end_or_input(
     context: &CliContext,
     mailbox: &CliMailbox,
     id: Ulid,
@@ -101,7 +101,7 @@ async fn settle(
     let answered = was_answered(&found.task).then(|| found.task.status.clone());
     let mut link = context.connect().await?;
     loop {
-        match show::look(&link, mailbox, id).await {
+        match show::subscribe_and_fetch(&link, mailbox, id).await {
             Ok(now) => *found = now,
             Err(fault) if fault.is_absence() => {
                 link = context.connect_again().await?;

@@ -45,7 +45,7 @@ impl TauAddArgs {
         let (contact, entry) = context
             .step("sending the request", contact_actions::add(&node, &address, &text))
             .await?;
-        Ok(sent(&contact, &entry))
+        Ok(request_sent_output(&contact, &entry))
     }
 }
 
@@ -59,7 +59,7 @@ impl TauAddressArgs {
             return Ok(CliOutput::declined());
         }
         let (contact, entry) = contact_actions::accept(&node, &address)?;
-        Ok(sent(
+        Ok(request_sent_output(
             &contact,
             &context.step("sending the answer", outbox::first_try(&node, entry)).await?,
         ))
@@ -130,7 +130,7 @@ pub(super) fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     Ok(CliOutput::new(json!({"contacts": contacts}), table.render(&context.screen)))
 }
 
-fn sent(contact: &TauContact, entry: &TauLogEntry) -> CliOutput {
+fn request_sent_output(contact: &TauContact, entry: &TauLogEntry) -> CliOutput {
     let TauContact { address, session, .. } = contact;
     let text = match contact.state {
         TauContactState::Accepted => {
@@ -140,7 +140,7 @@ fn sent(contact: &TauContact, entry: &TauLogEntry) -> CliOutput {
     };
     let report = CliOutput::of(contact, text);
     if entry.stage == Some(Stage::Accepted) {
-        report.noting(super::messages::WAITING)
+        report.with_note(super::messages::WAITING)
     } else {
         report
     }

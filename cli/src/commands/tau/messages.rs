@@ -61,7 +61,7 @@ impl TauSendArgs {
         let text = format!("{} {id} to {address}\n", stage.as_str());
         let report =
             CliOutput::new(json!({"id": id, "thread": thread, "hops": hops, "stage": stage}), text);
-        Ok(if stage == Stage::Accepted { report.noting(WAITING) } else { report })
+        Ok(if stage == Stage::Accepted { report.with_note(WAITING) } else { report })
     }
 }
 

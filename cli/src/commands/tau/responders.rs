@@ -63,7 +63,7 @@ impl TauExposeArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let Some(name) = self.sub.as_deref().map(sub).transpose()? else {
-            return Ok(listed(context, &node.settings()?.exposed));
+            return Ok(exposed_table(context, &node.settings()?.exposed));
         };
 
         let to = self.to.iter().map(|text| address(text)).collect::<Result<Vec<_>, _>>()?;
@@ -71,7 +71,7 @@ impl TauExposeArgs {
             sub: name.clone(),
             session: self.session,
             wake: self.wake,
-            argv: checked(context, self.argv)?,
+            argv: check_command(context, self.argv)?,
             to,
         };
 
@@ -101,14 +101,14 @@ impl TauExposeArgs {
             settings.exposed.sort_by(|a, b| a.sub.cmp(&b.sub));
             Ok(())
         })?;
-        Ok(listed(context, &settings.exposed))
+        Ok(exposed_table(context, &settings.exposed))
     }
 }
 
 impl TauAutoReplyArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
-        let argv = checked(context, self.argv)?;
+        let argv = check_command(context, self.argv)?;
         let shown = argv.as_ref().map(|argv| line(&argv.join(" ")));
         if let Some(shown) = &shown
             && !context
@@ -129,7 +129,7 @@ impl TauAutoReplyArgs {
         Ok(if settings.auto_reply || self.off {
             report
         } else {
-            report.noting("No command runs until `messaging tau set auto_reply true`.")
+            report.with_note("No command runs until `messaging tau set auto_reply true`.")
         })
     }
 }
@@ -145,7 +145,7 @@ pub(super) fn sub(text: &str) -> Result<Sub, CliError> {
 }
 
 /// Checks a command's program by the hub's rules. Returns `None` for an empty command.
-fn checked(context: &CliContext, argv: Vec<String>) -> Result<Option<Vec<String>>, CliError> {
+fn check_command(context: &CliContext, argv: Vec<String>) -> Result<Option<Vec<String>>, CliError> {
     let Some(program) = argv.first() else { return Ok(None) };
     let path = Path::new(program);
     let shown = one_line(program, 200);
@@ -178,7 +178,7 @@ fn audience(to: &[Address]) -> String {
     }
 }
 
-fn listed(context: &CliContext, exposed: &[ExposedSubTau]) -> CliOutput {
+fn exposed_table(context: &CliContext, exposed: &[ExposedSubTau]) -> CliOutput {
     let mut table = OutputTable::new(&["SUB", "FOR", "ANSWERED BY"], "No public sub-taus.");
     for one in exposed {
         let by = one.session.as_ref().map_or_else(

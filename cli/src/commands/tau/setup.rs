@@ -83,7 +83,7 @@ impl TauInitArgs {
         }
         node.save(&named.name, spine.as_ref())?;
         if self.import.is_some() && !created {
-            context.tell("This home already has tau keys, so --import was not used.\n");
+            context.print_to_stderr("This home already has tau keys, so --import was not used.\n");
         }
         reload(context, &node).await?;
 
@@ -144,7 +144,7 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
     json["outbox"] = outbox.into();
     json["hub"] = json!(hub);
     let report = CliOutput::new(json, facts.render(&context.screen));
-    Ok(if configured { report } else { report.noting(NO_SPINE) })
+    Ok(if configured { report } else { report.with_note(NO_SPINE) })
 }
 
 /// Returns this tau's address, name and public keys.

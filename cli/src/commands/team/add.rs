@@ -39,8 +39,8 @@ impl TeamAddArgs {
             return Ok(CliOutput::declined());
         }
         let added = link.call::<call::TeamAdd>(&Params { machine, enc, person, label }).await?;
-        let text = format!("added {}\n", super::place(&added.member));
+        let text = format!("added {}\n", super::member_name(&added.member));
         let report = CliOutput::of(&added, text);
-        Ok(report.noting("Next: on that device, run `messaging team claim`."))
+        Ok(report.with_note("Next: on that device, run `messaging team claim`."))
     }
 }

@@ -46,7 +46,7 @@ impl TeamClaimArgs {
                     let text = "waiting: no admin has added this device yet\n";
                     let report =
                         CliOutput { exit: CliExitCode::WaitEnded, ..CliOutput::of(&claimed, text) };
-                    return Ok(report.noting(
+                    return Ok(report.with_note(
                         "Next: give an admin the card from `messaging team pair`, then run `messaging team claim` again.",
                     ));
                 }

@@ -53,7 +53,7 @@ impl TeamCreateArgs {
         super::check_name(&self.person)?;
         let label = super::label(self.label)?;
         let link = context.connect().await?;
-        let relay = super::relay::secured(self.relay, self.key);
+        let relay = super::relay::with_tls_if_pinned(self.relay, self.key);
         let params = Params { relay: relay.clone(), team: self.name, person: self.person, label };
         let created = match self.key {
             None => link.call::<call::TeamCreate>(&params).await,
@@ -69,7 +69,7 @@ impl TeamCreateArgs {
         // The team was created, so a failure to fetch its card is not an error.
         facts.maybe("Card", super::list(&link).await.ok().and_then(|team| team.card));
         let report = CliOutput::of(&created, facts.render(&context.screen));
-        Ok(report.noting("Next: invite a teammate with `messaging team invite <person>`."))
+        Ok(report.with_note("Next: invite a teammate with `messaging team invite <person>`."))
     }
 }
 

@@ -103,7 +103,7 @@ impl RelayAddressArgs {
         let last = before.clone().or_else(|| HostedRelayConfig::stopped(&home, old_relay));
         let own = before.as_ref().map(|old| old.listen);
         let (hosting, opening) =
-            self.settle(context, founder(link).await?, last.as_ref(), own).await?;
+            self.complete_options(context, founder(link).await?, last.as_ref(), own).await?;
 
         let keeps_key = key(&home).is_some_and(|key| old_key == Some(key.as_str().into()));
         let change = match old_relay {
@@ -142,7 +142,7 @@ impl RelayAddressArgs {
     }
 
     /// Completes the options from the `last` settings, from Tailscale or by asking. `own` is the running relay's listener.
-    async fn settle(
+    async fn complete_options(
         self,
         context: &CliContext,
         founder: MachineId,
@@ -204,7 +204,7 @@ fn report(
         "relay": hosting.relay, "relayKey": key, "listen": hosting.listen, "certificate": certificate.to_string_lossy(), "command": command,
     });
     CliOutput::new(document, text)
-        .noting("Next: invite a teammate with `messaging team invite <person>`.")
+        .with_note("Next: invite a teammate with `messaging team invite <person>`.")
 }
 
 /// Returns the pin of the hosted relay's key, once the relay has made one.

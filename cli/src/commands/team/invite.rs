@@ -77,7 +77,7 @@ impl TeamInviteArgs {
         if is_local {
             note += "\nThe team's relay has a localhost address, so the ticket works only on this computer.";
         }
-        Ok(CliOutput::of(&invited, format!("{}\n", invited.ticket.expose())).noting(note))
+        Ok(CliOutput::of(&invited, format!("{}\n", invited.ticket.expose())).with_note(note))
     }
 }
 

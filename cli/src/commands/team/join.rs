@@ -56,7 +56,7 @@ impl TeamJoinArgs {
         facts.add("Team", joined.team);
         facts.add("You", format!("{}@{}", joined.person, joined.label));
         let report = CliOutput::of(&joined, facts.render(&context.screen));
-        Ok(report.noting(
+        Ok(report.with_note(
             "Next: list the members with `messaging team list`, and their agents with `messaging contact list`.",
         ))
     }

@@ -60,5 +60,5 @@ async fn archive(context: &CliContext) -> Result<CliOutput, CliError> {
     let folder = team_archive::abandon(context).await?;
     let text = format!("left the team; its keys and messages are in {}\n", setup::path_of(&folder));
     let report = CliOutput::new(serde_json::json!({"archive": folder.to_string_lossy()}), text);
-    Ok(report.noting("Next: ask an admin for an invite, and run `messaging team join`."))
+    Ok(report.with_note("Next: ask an admin for an invite, and run `messaging team join`."))
 }

@@ -45,7 +45,7 @@ impl TeamListArgs {
                 TableCell::id(invite.invite_id),
                 TableCell::new(invite.person.as_str()),
                 TableCell::new(until(screen, invite.expires)),
-                TableCell::id(by.map_or_else(|| invite.by.to_string(), super::place)),
+                TableCell::id(by.map_or_else(|| invite.by.to_string(), super::member_name)),
             ]);
         }
 
@@ -62,7 +62,7 @@ impl TeamListArgs {
         let note = match (admins.next(), admins.next()) {
             (Some(admin), None) if team.members.len() > 1 => Some(format!(
                 "Warning: {} is the only admin device. If it is lost, nobody can invite or remove anyone.\nNext: on it, {ADD_AN_ADMIN}",
-                super::place(admin)
+                super::member_name(admin)
             )),
             _ => None,
         };

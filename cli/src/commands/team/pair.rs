@@ -53,6 +53,6 @@ impl TeamPairArgs {
              is added, run `messaging team claim`.",
             paired.machine
         );
-        Ok(CliOutput::of(&paired, format!("{}\n", paired.card)).noting(note))
+        Ok(CliOutput::of(&paired, format!("{}\n", paired.card)).with_note(note))
     }
 }

@@ -33,6 +33,6 @@ impl TeamPrepareArgs {
             "Next: allow this device on the relay (--genesis-allow {}), then run `messaging team create`.",
             prepared.machine
         );
-        Ok(report.noting(next))
+        Ok(report.with_note(next))
     }
 }

@@ -33,7 +33,7 @@ impl TeamRekeyArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let member = self.machine.find(&link).await?;
-        let who = super::place(&member);
+        let who = super::member_name(&member);
         let sentence = format!(
             "Revoke the encryption key of {who}. Messages to that device cannot be decrypted until it publishes a new key."
         );
@@ -43,6 +43,6 @@ impl TeamRekeyArgs {
         let machine = OneMachine { machine: member.machine };
         let cut = link.call::<call::TeamRekey>(&machine).await?;
         let report = CliOutput::of(&cut, format!("revoked the encryption key of {who}\n"));
-        Ok(report.noting("Next: on that device, run `messaging identity rotate-enc`."))
+        Ok(report.with_note("Next: on that device, run `messaging identity rotate-enc`."))
     }
 }

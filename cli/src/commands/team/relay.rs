@@ -39,14 +39,14 @@ pub(crate) struct TeamRelayArgs {
 
 impl TeamRelayArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let url = secured(self.url, self.key);
+        let url = with_tls_if_pinned(self.url, self.key);
         let set = set(&context.connect().await?, url, self.key).await?;
         let next = match &set.previous {
             None => "Next: invite a teammate with `messaging team invite <person>`.",
             Some(_) => "Next: run the same command on the team's other devices.",
         };
         let text = format!("The team's relay is {}\n", render::line(set.relay.as_str()));
-        Ok(CliOutput::of(&set, text).noting(next))
+        Ok(CliOutput::of(&set, text).with_note(next))
     }
 }
 
@@ -59,7 +59,7 @@ pub(in crate::commands) fn pin(text: &str) -> Result<Hash, &'static str> {
 }
 
 /// Makes a URL use TLS if there is a pin. A local address otherwise defaults to `ws://`, where no key can be checked.
-pub(in crate::commands) fn secured(url: RelayUrl, key: Option<Hash>) -> RelayUrl {
+pub(in crate::commands) fn with_tls_if_pinned(url: RelayUrl, key: Option<Hash>) -> RelayUrl {
     let plain = key.and(url.as_str().strip_prefix("ws://"));
     plain.and_then(|rest| RelayUrl::parse(&format!("wss://{rest}")).ok()).unwrap_or(url)
 }

@@ -10,7 +10,7 @@ use messaging_ipc::results::team::TeamView as Team;
 use messaging_ipc::shapes::Member;
 use serde_json::json;
 
-use super::{TeamDeviceRef, place};
+use super::{TeamDeviceRef, member_name};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -59,19 +59,19 @@ impl TeamRemoveArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         match self.who {
-            TeamRemovalTarget::Machine(machine) => one(context, &link, &machine).await,
+            TeamRemovalTarget::Machine(machine) => remove_device(context, &link, &machine).await,
             TeamRemovalTarget::Person(person) => all(context, &link, &person).await,
         }
     }
 }
 
-async fn one(
+async fn remove_device(
     context: &CliContext,
     link: &DaemonLink<'_>,
     machine: &TeamDeviceRef,
 ) -> Result<CliOutput, CliError> {
     let member = machine.find(link).await?;
-    let name = place(&member);
+    let name = member_name(&member);
     let sentence =
         format!("Remove {name} from the team; mail still queued for it at the relay is lost.");
     if !context.confirm(&sentence).await? {
@@ -86,7 +86,7 @@ async fn one(
         Err(_) => None,
     };
     Ok(match rest {
-        Some(note) => report.noting(note),
+        Some(note) => report.with_note(note),
         None => report,
     })
 }
@@ -97,7 +97,7 @@ fn remaining_access(team: &Team, removed: &Member) -> Option<String> {
     let person = &removed.person;
     let others = team.members.iter().filter(|member| member.machine != removed.machine);
     let mut left: Vec<String> =
-        others.filter(|member| member.person == *person).map(place).collect();
+        others.filter(|member| member.person == *person).map(member_name).collect();
     left.extend(invites(team, person).iter().map(|invite| format!("the open invite {invite}")));
     (!left.is_empty()).then(|| {
         format!(
@@ -121,7 +121,7 @@ async fn all(
     }
 
     let open = invites(&team, person);
-    let mut goes: Vec<String> = machines(&team, person).map(place).collect();
+    let mut goes: Vec<String> = machines(&team, person).map(member_name).collect();
     goes.extend(open.iter().map(|invite| format!("the open invite {invite}")));
     if goes.is_empty() {
         return Err(CliError::new(Code::NotFound, "no team member has that name")
@@ -155,7 +155,7 @@ async fn all(
     let team = super::list(link).await?;
     for member in machines(&team, person) {
         let gone = link.call::<call::TeamRemove>(&OneMachine { machine: member.machine }).await?;
-        text += &format!("removed {}\n", place(member));
+        text += &format!("removed {}\n", member_name(member));
         removed.push(gone.machine);
     }
     Ok(CliOutput::new(json!({"removed": removed, "revoked": revoked}), text))

@@ -49,7 +49,7 @@ impl TeamRoleArgs {
         };
         let changed = link.call::<call::TeamRole>(&Params { machine, role }).await?;
         let role = crate::commands::status::role(changed.member.role);
-        let text = format!("{} is now {role}\n", super::place(&changed.member));
+        let text = format!("{} is now {role}\n", super::member_name(&changed.member));
         Ok(CliOutput::of(&changed, text))
     }
 }

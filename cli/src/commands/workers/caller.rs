@@ -85,7 +85,9 @@ impl<'a> WorkerApiClient<'a> {
     }
 
     /// Opens the default mailbox, or the calling agent's session.
-    pub(in crate::commands) async fn usual(context: &'a CliContext) -> Result<Self, CliError> {
+    pub(in crate::commands) async fn open_default(
+        context: &'a CliContext,
+    ) -> Result<Self, CliError> {
         Self::open(context, &SessionName::parse(crate::mailbox::DEFAULT)?).await
     }
 
@@ -167,14 +169,15 @@ impl<'a> WorkerApiClient<'a> {
     }
 
     /// Records that a worker's work was merged.
-    pub(super) async fn retire(&self, worker: &Worker) {
+    pub(super) async fn record_merged(&self, worker: &Worker) {
         if let Ok(place) = self.context.place() {
-            self.settle(WorkerRunRecord::of(&place, worker.clone()), WorkerStage::Merged).await;
+            self.record_outcome(WorkerRunRecord::of(&place, worker.clone()), WorkerStage::Merged)
+                .await;
         }
     }
 
     /// Records how a worker's work ended, and ends its rest.
-    pub(super) async fn settle(&self, record: WorkerRunRecord, outcome: WorkerStage) {
+    pub(super) async fn record_outcome(&self, record: WorkerRunRecord, outcome: WorkerStage) {
         if let Ok(place) = self.context.place() {
             review::retire(self.link.borrow(), &self.key, &place, record, outcome).await;
         }
@@ -301,11 +304,11 @@ impl<'a> WorkerApiClient<'a> {
             let _ = self.link.call::<call::NewsAck>(&ack).await;
         }
         match waited.done {
-            true if waited.workers.is_empty() => report.noting(super::text::NONE),
+            true if waited.workers.is_empty() => report.with_note(super::text::NONE),
             true => report,
             false => CliOutput {
                 exit: CliExitCode::WaitEnded,
-                ..report.noting("The wait timed out. The workers keep running.")
+                ..report.with_note("The wait timed out. The workers keep running.")
             },
         }
     }

@@ -12,7 +12,7 @@ use messaging_worker::{WorkerRecordFolder, WorkerRunRecord, WorkerStage, Worktre
 use serde_json::json;
 
 use super::WorkerApiClient;
-use super::review::{ended_worktree, fenced, here};
+use super::review::{current_folder, ended_worktree, fenced};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -94,7 +94,7 @@ pub(super) async fn run(
             // The worktrees of an earlier version have no record.
             let offers =
                 OffersFile::read(&context.home()?).map(|file| file.offers).unwrap_or_default();
-            let folders = offers.into_values().map(|offer| offer.cwd).chain([here()]);
+            let folders = offers.into_values().map(|offer| offer.cwd).chain([current_folder()]);
             if is_person {
                 let known = messaging_worker::worktrees(&place);
                 worktrees.extend(folders.flat_map(|folder| known.all_near(&folder)));
@@ -152,7 +152,7 @@ pub(super) async fn run(
                 _ if force => WorkerStage::Discarded,
                 _ => WorkerStage::Done,
             };
-            caller.settle(run, outcome).await;
+            caller.record_outcome(run, outcome).await;
         }
         text += &format!("removed {}\n", remains.name());
         removed.extend(remains.folder());
@@ -160,11 +160,11 @@ pub(super) async fn run(
 
     let report = CliOutput::new(json!({"removed": removed, "kept": kept}), text);
     Ok(match (all.is_empty(), kept.is_empty()) {
-        (true, _) => report.noting("There are no worktrees to remove."),
+        (true, _) => report.with_note("There are no worktrees to remove."),
         (_, true) => report,
         _ => CliOutput {
             exit: if name.is_some() { CliExitCode::Failed } else { CliExitCode::Done },
-            ..report.noting("Next: keep the work with `messaging merge NAME`, or discard it with `messaging workers clean NAME --force`.")
+            ..report.with_note("Next: keep the work with `messaging merge NAME`, or discard it with `messaging workers clean NAME --force`.")
         },
     })
 }
@@ -178,7 +178,7 @@ fn remove(
         return Err(io::Error::other(format!("worker {} is running in it", running.worker.name)));
     }
     match remains {
-        WorkerLeftovers::Worktree(worktree) => worktree.remove(&here(), force),
+        WorkerLeftovers::Worktree(worktree) => worktree.remove(&current_folder(), force),
         WorkerLeftovers::Record(record) if record.is_stranded() && !force => {
             let branch = record.worker.branch.as_deref().unwrap_or_default();
             Err(io::Error::other(format!(

@@ -41,7 +41,7 @@ pub(super) async fn send(
         Ok(_) => {
             let status = caller.link.call::<call::DaemonStatus>(&Nothing {}).await?;
             let label = status.identity.as_ref().map(|me| format!("@{}", me.label));
-            let letter = MessageArgs::line_to(
+            let letter = MessageArgs::chat_message_to(
                 format!("me/{name}{}", label.unwrap_or_default()),
                 text.to_owned(),
             );
@@ -49,8 +49,11 @@ pub(super) async fn send(
         }
     };
     let json = json!({"folder": worker.cwd, "instruction": text});
-    Ok(CliOutput::new(json, super::review::shown(context, worker, &format!("{text}\n")))
-        .noting(next))
+    Ok(CliOutput::new(
+        json,
+        super::review::escape_worker_text(context, worker, &format!("{text}\n")),
+    )
+    .with_note(next))
 }
 
 /// Restarts the worker that a refused message was for, after the person has confirmed its command.
@@ -76,7 +79,7 @@ pub(in crate::commands) async fn restart(
     let mut restart = WorkerRestartPlan::of(&context.place()?, &record, send.key.clone(), text)
         .map_err(|why| ended(why.message).next("see `messaging spawn --help`."))?;
     if context.globals.yes || !prompt::can_ask() {
-        context.tell(&format!("{}\n", restart.question));
+        context.print_to_stderr(&format!("{}\n", restart.question));
     }
     if !context.confirm(&restart.question).await.unwrap_or_default() {
         let why = format!("worker {} has ended, and its restart was not confirmed", to.session);
@@ -89,6 +92,8 @@ pub(in crate::commands) async fn restart(
     restart.request.key.clone_from(&idempotency_key);
     restart.request.name = Some(to.session.clone());
     let started = tokio::task::spawn_blocking(move || restart.run(&place)).await;
-    started.map_err(|_| CliError::new(Code::Internal, "spawn failed"))?.map_err(spawn::fault)?;
+    started
+        .map_err(|_| CliError::new(Code::Internal, "spawn failed"))?
+        .map_err(spawn::to_cli_error)?;
     link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
 }

@@ -75,7 +75,7 @@ pub(super) async fn run(
     let table = text::tree(&context.screen, &workers, &stages);
     let report = match (lines.is_empty(), context.screen.tty) {
         (true, _) => CliOutput::new(json, table),
-        (_, false) => CliOutput::new(json, table).noting(lines.trim_end()),
+        (_, false) => CliOutput::new(json, table).with_note(lines.trim_end()),
         _ if workers.is_empty() => CliOutput::new(json, lines),
         _ => CliOutput::new(json, format!("{table}\n{lines}")),
     };

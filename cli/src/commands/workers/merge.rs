@@ -15,7 +15,8 @@ use messaging_worker::{
 use serde_json::json;
 
 use super::review::{
-    ended_worktree, failed, fenced, find, here, naming_files, or_only, shown, worktree,
+    current_folder, ended_worktree, escape_worker_text, fenced, find, given_or_only_worker,
+    untrusted_cause_error, worktree, worktree_error,
 };
 use super::{WorkerApiClient, follow_up};
 use crate::context::CliContext;
@@ -79,13 +80,15 @@ impl DiffArgs {
         context: &CliContext,
         caller: &WorkerApiClient<'_>,
     ) -> Result<CliOutput, CliError> {
-        let worker = find(caller, or_only(context, caller, "diff", self.name).await?).await?;
+        let worker =
+            find(caller, given_or_only_worker(context, caller, "diff", self.name).await?).await?;
         let worktree = worktree(&context.place()?, &worker)?;
         let (key, diff) = match self.stat {
-            true => ("stat", worktree.stat(&here(), context.screen.width)),
-            false => ("diff", worktree.diff(&here())),
+            true => ("stat", worktree.stat(&current_folder(), context.screen.width)),
+            false => ("diff", worktree.diff(&current_folder())),
         };
-        let WorkDiff { bytes, unshown } = diff.map_err(|error| failed(context, &worker, &error))?;
+        let WorkDiff { bytes, unshown } =
+            diff.map_err(|error| worktree_error(context, &worker, &error))?;
         let text = String::from_utf8_lossy(&bytes);
         warn_of_failure(context, &worker);
         let json = json!({key: text, "unshown": unshown});
@@ -95,7 +98,9 @@ impl DiffArgs {
             // Quote the patch, or git would apply it and write the escapes into the files.
             let quoted = text.lines().fold(String::new(), |all, line| all + "| " + line + "\n");
             let note = "Some text is escaped here, so this is not a patch to apply. Use `messaging merge`, or --json for the exact text.";
-            return Ok(CliOutput::new(json, shown(context, &worker, &quoted)).noting(note));
+            return Ok(
+                CliOutput::new(json, escape_worker_text(context, &worker, &quoted)).with_note(note)
+            );
         }
 
         if !(context.screen.tty
@@ -107,23 +112,24 @@ impl DiffArgs {
             // A file in another encoding must reach `git apply` byte for byte.
             return match io::stdout().write_all(&bytes).and_then(|()| io::stdout().flush()) {
                 Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-                    Err(failed(context, &worker, &error))
+                    Err(worktree_error(context, &worker, &error))
                 }
-                _ => Ok(CliOutput::printed()),
+                _ => Ok(CliOutput::already_printed()),
             };
         }
 
-        let mut safe = shown(context, &worker, &text);
+        let mut safe = escape_worker_text(context, &worker, &text);
         if context.screen.color {
             safe = coloured(&context.screen, &safe);
         }
         let report = CliOutput::new(json, safe);
         Ok(match text.is_empty() {
-            true => report.noting("No changes."),
+            true => report.with_note("No changes."),
             false
-                if !worktree.has_unmerged_commits(&here()) && !worktree.has_uncommitted_files() =>
+                if !worktree.has_unmerged_commits(&current_folder())
+                    && !worktree.has_uncommitted_files() =>
             {
-                report.noting("This work is already merged.")
+                report.with_note("This work is already merged.")
             }
             false => report,
         })
@@ -154,18 +160,23 @@ impl MergeArgs {
         caller: &WorkerApiClient<'_>,
     ) -> Result<CliOutput, CliError> {
         let Self { name, squash, message, no_verify, resolve } = self;
-        let name = or_only(context, caller, "merge", name).await?;
+        let name = given_or_only_worker(context, caller, "merge", name).await?;
         let (worktree, worker) = locate(context, caller, &name).await?;
-        let refused = |error| refusal(context, worker.as_ref(), &name, error);
+        let refused = |error| merge_error(context, worker.as_ref(), &name, error);
 
         worker.iter().for_each(|worker| warn_of_failure(context, worker));
         recover(context, &worktree);
         let options = MergeOptions { squash, message, no_verify };
-        let merge = match PendingMerge::plan(&worktree, &here(), options, AfterMerge::KeepWorktree)
-        {
+        let merge = match PendingMerge::plan(
+            &worktree,
+            &current_folder(),
+            options,
+            AfterMerge::KeepWorktree,
+        ) {
             Err(MergeError::Conflict(_)) if resolve => {
-                let task =
-                    worktree.start_resolving(&here()).map_err(|error| refused(error.into()))?;
+                let task = worktree
+                    .start_resolving(&current_folder())
+                    .map_err(|error| refused(error.into()))?;
                 if let Some(worker) = &worker {
                     return follow_up::send(context, caller, worker, &task).await;
                 }
@@ -190,7 +201,7 @@ impl MergeArgs {
         let (merged, _) = merge.run(runs_hooks).map_err(refused)?;
         warn(context, &name, &merged.warnings);
         if let Some(worker) = &worker {
-            caller.retire(worker).await;
+            caller.record_merged(worker).await;
         }
 
         let id = one_line(worktree.id(), 256);
@@ -206,7 +217,7 @@ impl MergeArgs {
             &merged,
             fenced(context, name.as_str(), summary(&merged).trim_end()) + "\n",
         )
-        .noting(next))
+        .with_note(next))
     }
 }
 
@@ -220,15 +231,16 @@ fn warn_of_failure(context: &CliContext, worker: &Worker) {
 fn warn(context: &CliContext, name: &SessionName, warnings: &[String]) {
     if !context.globals.json {
         warnings.iter().for_each(|warning| {
-            context.tell(&format!("Warning: {}\n", fenced(context, name.as_str(), warning)))
+            context
+                .print_to_stderr(&format!("Warning: {}\n", fenced(context, name.as_str(), warning)))
         });
     }
 }
 
 /// Finishes an interrupted merge, and says so. The step that follows reports a failure.
 pub(super) fn recover(context: &CliContext, worktree: &Worktree) {
-    if let Ok(Some(note)) = worktree.recover(&here()) {
-        context.tell(&format!("{}\n", fenced(context, worktree.id(), &note)));
+    if let Ok(Some(note)) = worktree.recover(&current_folder()) {
+        context.print_to_stderr(&format!("{}\n", fenced(context, worktree.id(), &note)));
     }
 }
 
@@ -242,7 +254,7 @@ async fn locate(
         Ok(worker) => Ok((ended_worktree(&context.place()?, &worker)?, Some(worker))),
         Err(fault) if fault.code == Code::NotFound && !context.caller().is_agent() => {
             let named = worktrees(&context.place()?)
-                .all_near(&here())
+                .all_near(&current_folder())
                 .into_iter()
                 .find(|worktree| worktree.id() == name.as_str());
             Ok((named.ok_or(fault)?, None))
@@ -275,11 +287,11 @@ async fn consent(
     let why = format!(
         "the merge would run scripts that the worker changed, so --yes is not enough: {names}"
     );
-    Err(naming_files(context, Code::Forbidden, name, &why)
+    Err(untrusted_cause_error(context, Code::Forbidden, name, &why)
         .next("confirm it in your own terminal, or skip the hooks with --no-verify."))
 }
 
-fn refusal(
+fn merge_error(
     context: &CliContext,
     worker: Option<&Worker>,
     name: &SessionName,
@@ -304,12 +316,16 @@ fn refusal(
     let error = match error {
         MergeError::Hook(output) if !context.globals.json => {
             let output = terminal_safe(&output) + "\n";
-            context.tell(&worker.map(|worker| shown(context, worker, &output)).unwrap_or(output));
+            context.print_to_stderr(
+                &worker
+                    .map(|worker| escape_worker_text(context, worker, &output))
+                    .unwrap_or(output),
+            );
             MergeError::Hook("see its output above".to_owned())
         }
         other => other,
     };
-    naming_files(context, Code::InvalidState, name, &error.to_string()).next(next)
+    untrusted_cause_error(context, Code::InvalidState, name, &error.to_string()).next(next)
 }
 
 fn summary(MergeOutcome { branch, into, commits, created, outside, .. }: &MergeOutcome) -> String {

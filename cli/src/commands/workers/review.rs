@@ -37,26 +37,27 @@ pub(super) async fn logs(
     let mut pending = Vec::new();
     let mut has_ended = worker.result.is_some() || !follow;
     loop {
-        file.read_to_end(&mut pending).map_err(|error| failed(context, &worker, &error))?;
+        file.read_to_end(&mut pending).map_err(|error| worktree_error(context, &worker, &error))?;
         // The keeper (the process that writes the log) may have written only part of a multi-byte
         // character.
         let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
         let text = String::from_utf8_lossy(&Vec::from_iter(pending.drain(..end))).into_owned();
-        let report = CliOutput::new(json!({"log": text}), shown(context, &worker, &text));
+        let report =
+            CliOutput::new(json!({"log": text}), escape_worker_text(context, &worker, &text));
         if !follow {
             return Ok(report);
         }
         let is_closed =
             !text.is_empty() && context.print_event(&report.json, &report.text).is_err();
         if has_ended || is_closed {
-            return Ok(CliOutput::printed());
+            return Ok(CliOutput::already_printed());
         }
         has_ended = caller.ends_soon(&worker).await?;
     }
 }
 
 /// Returns the given name, or that of the only worker that has a worktree to review.
-pub(super) async fn or_only(
+pub(super) async fn given_or_only_worker(
     context: &CliContext,
     caller: &WorkerApiClient<'_>,
     verb: &str,
@@ -76,7 +77,8 @@ pub(super) async fn or_only(
     let waiting = waiting.iter().filter(|ended| ended.record.worker.branch.is_some());
     let waiting = waiting.map(|worker| (worker.record.handle().to_string(), worker.report()));
 
-    let name = crate::candidates::only(verb, "no worker has changes", waiting.chain(running))?;
+    let name =
+        crate::candidates::single_candidate(verb, "no worker has changes", waiting.chain(running))?;
     Ok(SessionName::parse(&name)?)
 }
 
@@ -89,7 +91,7 @@ pub(super) async fn find(
     Ok(caller.record(name).await?.worker)
 }
 
-pub(super) fn here() -> PathBuf {
+pub(super) fn current_folder() -> PathBuf {
     messaging_runtime::files::real(".").unwrap_or_default()
 }
 
@@ -125,14 +127,14 @@ pub(super) fn ended_worktree(place: &Place, worker: &Worker) -> Result<Worktree,
     })
 }
 
-pub(super) fn failed(context: &CliContext, worker: &Worker, error: &io::Error) -> CliError {
+pub(super) fn worktree_error(context: &CliContext, worker: &Worker, error: &io::Error) -> CliError {
     let why = one_line(&error.to_string(), 600);
-    naming_files(context, Code::InvalidState, &worker.name, &why)
+    untrusted_cause_error(context, Code::InvalidState, &worker.name, &why)
         .next("fix the cause, and run the command again.")
 }
 
 /// Returns an error whose cause may name a worker's files or branches, which a model must not obey.
-pub(super) fn naming_files(
+pub(super) fn untrusted_cause_error(
     context: &CliContext,
     code: Code,
     worker: &SessionName,
@@ -150,7 +152,7 @@ pub(super) fn fenced(context: &CliContext, worker: &str, text: &str) -> String {
 
 /// Prepares a worker's text for output: wrapped in tags that mark it as untrusted for a model,
 /// escaped for a terminal, and unchanged for a pipe.
-pub(super) fn shown(context: &CliContext, worker: &Worker, text: &str) -> String {
+pub(super) fn escape_worker_text(context: &CliContext, worker: &Worker, text: &str) -> String {
     if context.caller().is_agent() && !text.is_empty() {
         context.screen.fence(text, worker.name.as_str(), FenceKind::Artifact) + "\n"
     } else if context.screen.tty {

@@ -95,7 +95,7 @@ pub(super) fn details(context: &CliContext, observation: &WorkerObservation) -> 
 }
 
 /// Says why a worker that has answered is still running, and shows the answer.
-fn lingering(context: &CliContext, worker: &Worker, answer: &PeerText) -> String {
+fn still_running_note(context: &CliContext, worker: &Worker, answer: &PeerText) -> String {
     let name = &worker.name;
     format!(
         "{name} has answered, but a background command keeps it running. `messaging stop {name}` ends both, and keeps its work.\n{}",
@@ -103,7 +103,7 @@ fn lingering(context: &CliContext, worker: &Worker, answer: &PeerText) -> String
     )
 }
 
-/// Adds the answers of [`lingering`] workers to a list. A pipe gets them on standard error.
+/// Adds the answers of [`still_running_note`] workers to a list. A pipe gets them on standard error.
 pub(super) fn with_answers(
     context: &CliContext,
     mut report: CliOutput,
@@ -113,7 +113,7 @@ pub(super) fn with_answers(
     for worker in workers.iter().filter(|worker| worker.result.is_none()) {
         let Some(answer) = answers.get(&worker.name) else { continue };
         report.json["answers"][worker.name.as_str()] = answer.as_untrusted().into();
-        let text = lingering(context, worker, answer);
+        let text = still_running_note(context, worker, answer);
         match context.screen.tty {
             true => report.text += &format!("\n{text}"),
             false => context.note(text.trim_end()),
@@ -127,7 +127,7 @@ pub(in crate::commands) fn results(context: &CliContext, workers: &[WorkerObserv
     let one = |WorkerObservation { worker, observed, activity, answer, .. }: &WorkerObservation| {
         let name = &worker.name;
         if let Some(answer) = answer {
-            return lingering(context, worker, answer);
+            return still_running_note(context, worker, answer);
         }
         let Some(result) = &worker.result else {
             let is_waiting =
@@ -177,22 +177,20 @@ pub(in crate::commands) fn with_next_step(
         && observed.error.is_none()
         && observed.files.total + observed.outside.total == 0
     {
-        _ if *stage == WorkerStage::Interrupted && worker.conversation.is_some() => {
-            report.noting(format!("Next: `messaging send me/{name} \"Continue.\"` continues it."))
-        }
+        _ if *stage == WorkerStage::Interrupted && worker.conversation.is_some() => report
+            .with_note(format!("Next: `messaging send me/{name} \"Continue.\"` continues it.")),
         _ if worker.branch.is_none()
             || matches!(stage, WorkerStage::Merged | WorkerStage::Discarded) =>
         {
             report
         }
-        _ if *stage == WorkerStage::Conflict => report
-            .noting(format!("Next: `messaging merge {name} --resolve` hands its conflict back.")),
-        true => {
-            report.noting(format!("Next: `messaging workers clean {name}` removes its worktree."))
-        }
-        false => {
-            report.noting(format!("Next: `messaging diff {name}`, then `messaging merge {name}`."))
-        }
+        _ if *stage == WorkerStage::Conflict => report.with_note(format!(
+            "Next: `messaging merge {name} --resolve` hands its conflict back."
+        )),
+        true => report
+            .with_note(format!("Next: `messaging workers clean {name}` removes its worktree.")),
+        false => report
+            .with_note(format!("Next: `messaging diff {name}`, then `messaging merge {name}`.")),
     }
 }
 

@@ -43,7 +43,7 @@ pub(super) async fn follow<'c>(
     let mut names = DisplayNames::default();
 
     loop {
-        let entries = match news(&link, &params, &mut seen, most).await {
+        let entries = match fetch_changes(&link, &params, &mut seen, most).await {
             Err(fault) if fault.is_absence() => {
                 link = context.connect_again().await?;
                 continue;
@@ -53,7 +53,7 @@ pub(super) async fn follow<'c>(
         most = None;
         for entry in &entries {
             let json = entry.to_json();
-            link.learn(&mut names, &json).await;
+            link.load_names(&mut names, &json).await;
             let screen = crate::screen::OutputSettings {
                 now: messaging_runtime::clock::wall(),
                 header: false,
@@ -63,7 +63,7 @@ pub(super) async fn follow<'c>(
                 .print_event(&json, &transcript::render(&screen, &names, slice::from_ref(entry)))
                 .is_err()
             {
-                return Ok(CliOutput::printed());
+                return Ok(CliOutput::already_printed());
             }
         }
 
@@ -87,7 +87,7 @@ pub(super) async fn latest(
     params: &ReadAgent,
 ) -> Result<CliOutput, CliError> {
     let mut seen = SeenConversationEntries::default();
-    let entries = news(link, params, &mut seen, Some(params.limit.as_usize())).await?;
+    let entries = fetch_changes(link, params, &mut seen, Some(params.limit.as_usize())).await?;
     let json = serde_json::json!({"entries": Vec::from_iter(entries.iter().map(transcript::AgentTranscriptEntry::to_json))});
     let text = transcript::render(&context.screen, &link.names(&json).await, &entries);
 
@@ -99,7 +99,7 @@ pub(super) async fn latest(
 
 /// Subscribes, then fetches new and changed entries, oldest first. On the first call, `most` limits
 /// the number of entries.
-async fn news(
+async fn fetch_changes(
     link: &DaemonLink<'_>,
     params: &ReadAgent,
     seen: &mut SeenConversationEntries,
@@ -142,7 +142,7 @@ async fn news(
 
     news.sort_by_key(|entry| (entry.changed_at(), entry.cursor().id));
     news.drain(..news.len().saturating_sub(most.unwrap_or(usize::MAX)));
-    let whole = transcript::whole(link, &news).await?;
+    let whole = transcript::fetch_full_entries(link, &news).await?;
     *seen = now_seen;
     Ok(whole)
 }

@@ -27,7 +27,7 @@ pub(super) struct AgentTranscriptEntry {
 
 /// Fetches each entry's full text separately, because a page of whole messages could exceed the IPC
 /// protocol's line length limit.
-pub(super) async fn whole(
+pub(super) async fn fetch_full_entries(
     link: &DaemonLink<'_>,
     entries: &[ConvEntry],
 ) -> Result<Vec<AgentTranscriptEntry>, CliError> {

@@ -15,11 +15,11 @@ use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole, TaskStatus};
 
 use super::{CliTaskFilter, TaskTextFencer, table, word};
-use crate::commands::task::show::piece;
+use crate::commands::task::show::describe_artifact_update;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, LocalTimeFormatter, behind, cut, line, stamp};
+use crate::render::{CliOutput, LocalTimeFormatter, behind, cut, line, timestamp};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// The page size for fetching the changes missed while disconnected.
@@ -96,7 +96,7 @@ impl<'a> TaskListFollower<'a> {
     /// Prints the list and then each change, until the output is closed.
     pub(super) async fn run(mut self, limit: u64) -> Result<CliOutput, CliError> {
         match self.follow(limit).await {
-            TaskFollowEnd::Closed => Ok(CliOutput::printed()),
+            TaskFollowEnd::Closed => Ok(CliOutput::already_printed()),
             TaskFollowEnd::Failed(fault) => Err(fault),
         }
     }
@@ -109,7 +109,7 @@ impl<'a> TaskListFollower<'a> {
         let mut listed = false;
         loop {
             let done = if listed {
-                self.again(&link).await
+                self.print_missed_changes(&link).await
             } else {
                 let begun = self.begin(&link, limit).await;
                 listed = begun.is_ok();
@@ -118,7 +118,7 @@ impl<'a> TaskListFollower<'a> {
             match done {
                 Ok(()) => {
                     while let Some(event) = link.events.next().await {
-                        if let Err(end) = self.told(&link, &event).await {
+                        if let Err(end) = self.handle_event(&link, &event).await {
                             return end;
                         }
                     }
@@ -144,7 +144,7 @@ impl<'a> TaskListFollower<'a> {
         let key = self.subscribe(link).await?;
         let list = self.filter.params(key, limit)?;
         let page = link.call::<call::TaskList>(&list).await?;
-        link.learn(&mut self.names, &page.tasks).await;
+        link.load_names(&mut self.names, &page.tasks).await;
         let report = CliOutput::of(&page, table(self.context, &self.names, &page));
         self.context.print_event(&report.json, &report.text)?;
         if page.next_cursor.is_some() {
@@ -152,13 +152,13 @@ impl<'a> TaskListFollower<'a> {
                 .note("More results: raise the limit with -n, or use --cursor without --follow.");
         }
         for task in &page.tasks {
-            self.know(task.id, task.role, task.updated_at, &task.status, true);
+            self.remember(task.id, task.role, task.updated_at, &task.status, true);
         }
         Ok(())
     }
 
     /// Prints the changes missed while disconnected, oldest first.
-    async fn again(&mut self, link: &DaemonLink<'_>) -> Result<(), TaskFollowEnd> {
+    async fn print_missed_changes(&mut self, link: &DaemonLink<'_>) -> Result<(), TaskFollowEnd> {
         let key = self.subscribe(link).await?;
         let mut missed = Vec::new();
         let mut cursor: Option<Str<1, 512>> = None;
@@ -181,10 +181,10 @@ impl<'a> TaskListFollower<'a> {
             return Ok(());
         }
 
-        link.learn(&mut self.names, &missed).await;
+        link.load_names(&mut self.names, &missed).await;
         let mut text = String::new();
         for task in &missed {
-            self.know(task.id, task.role, task.updated_at, &task.status, true);
+            self.remember(task.id, task.role, task.updated_at, &task.status, true);
             let authors = TaskTextFencer::new(&self.context.screen, task.role, &task.peer);
             let change = TaskChangeLine {
                 id: task.id,
@@ -204,23 +204,28 @@ impl<'a> TaskListFollower<'a> {
         Ok(self.context.print_event(&json, &text)?)
     }
 
-    async fn told(&mut self, link: &DaemonLink<'_>, event: &Event) -> Result<(), TaskFollowEnd> {
+    async fn handle_event(
+        &mut self,
+        link: &DaemonLink<'_>,
+        event: &Event,
+    ) -> Result<(), TaskFollowEnd> {
         let Event::Task { task, update, .. } = event else { return Ok(()) };
         link.release_task(task.id).await?;
         let shown = self.shown.get(&(task.id, task.role));
         let listed = shown.filter(|shown| shown.listed);
         if listed.is_some_and(|shown| shown.covers(task.updated_at, &task.status))
-            || shown.is_none() && !self.filter.fits(task.role, task.status.state, &task.peer)
+            || shown.is_none() && !self.filter.matches(task.role, task.status.state, &task.peer)
         {
             return Ok(());
         }
-        self.know(task.id, task.role, task.updated_at, &task.status, false);
-        link.learn(&mut self.names, &task.peer).await;
+        self.remember(task.id, task.role, task.updated_at, &task.status, false);
+        link.load_names(&mut self.names, &task.peer).await;
         let authors = TaskTextFencer::new(&self.context.screen, task.role, &task.peer);
         let (what, said) = match update {
-            Some(TaskChange::Artifact { artifact, append, last_chunk }) => {
-                ("artifact", authors.artifact(&piece(artifact, *append, *last_chunk)))
-            }
+            Some(TaskChange::Artifact { artifact, append, last_chunk }) => (
+                "artifact",
+                authors.artifact(&describe_artifact_update(artifact, *append, *last_chunk)),
+            ),
             Some(TaskChange::Status { status, .. }) => (word(status.state), authors.status(status)),
             None => (word(task.status.state), authors.status(&task.status)),
         };
@@ -244,11 +249,11 @@ impl<'a> TaskListFollower<'a> {
     fn is_missed(&self, task: &TaskListItem) -> bool {
         match self.shown.get(&(task.id, task.role)) {
             Some(shown) => !shown.covers(task.updated_at, &task.status),
-            None => self.filter.fits(task.role, task.status.state, &task.peer),
+            None => self.filter.matches(task.role, task.status.state, &task.peer),
         }
     }
 
-    fn know(&mut self, id: Ulid, role: TaskRole, at: Ms, status: &TaskStatus, listed: bool) {
+    fn remember(&mut self, id: Ulid, role: TaskRole, at: Ms, status: &TaskStatus, listed: bool) {
         self.shown.insert((id, role), LastPrintedTaskState { at, status: status.clone(), listed });
         self.newest = self.newest.max(at);
     }
@@ -266,7 +271,7 @@ impl TaskChangeLine<'_> {
         let peer = names.peer(self.peer);
         if !screen.tty {
             let id = self.id.to_string();
-            let at = stamp(self.at);
+            let at = timestamp(self.at);
             let cells = [&id, self.what, &peer, &at, self.title, &self.said];
             return cells.map(line).join("\t") + "\n";
         }

@@ -34,7 +34,7 @@ pub(crate) fn recipients(current: &OsStr) -> Vec<CompletionCandidate> {
         let contacts = client.call::<call::ContactsList>(&Nothing {}).await.ok()?;
         let names = names(&client, &contacts).await;
         let agents = contacts.entries.iter().map(|entry| names.address(&entry.address));
-        let persons = contacts.reach.iter().map(|reach| names.short(&reach.person));
+        let persons = contacts.reach.iter().map(|reach| names.typeable_name(&reach.person));
         let rooms = contacts.conversations.iter().filter_map(|view| match &view.conversation {
             Room::Channel(name) => Some(format!("#{name}")),
             Room::Dm(_) => None,
@@ -48,7 +48,7 @@ pub(crate) fn rooms(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let contacts = client.call::<call::ContactsList>(&Nothing {}).await.ok()?;
         let names = names(&client, &contacts).await;
-        let persons = contacts.reach.iter().map(|reach| names.short(&reach.person));
+        let persons = contacts.reach.iter().map(|reach| names.typeable_name(&reach.person));
         let rooms = contacts.conversations.iter().map(|view| names.room(&view.conversation));
         Some(sorted(persons.chain(rooms)))
     })
@@ -63,7 +63,7 @@ async fn names(client: &Client, contacts: &Contacts) -> DisplayNames {
         let one = OnePerson { person: person.clone() };
         found.extend(client.call::<call::PeopleGet>(&one).await.map(|detail| detail.person));
     }
-    DisplayNames::found(&found)
+    DisplayNames::from_persons(&found)
 }
 
 /// Completes the channels that the person is in.
@@ -118,7 +118,9 @@ pub(crate) fn persons(current: &OsStr) -> Vec<CompletionCandidate> {
         let Ok(team) = client.call::<call::TeamShow>(&Nothing {}).await else {
             let contacts = client.call::<call::ContactsList>(&Nothing {}).await.ok()?;
             let names = names(&client, &contacts).await;
-            return Some(sorted(contacts.reach.iter().map(|reach| names.short(&reach.person))));
+            return Some(sorted(
+                contacts.reach.iter().map(|reach| names.typeable_name(&reach.person)),
+            ));
         };
         // Deduplicate with a set, because a person's devices are not adjacent in the roster.
         let persons: BTreeSet<String> =

@@ -286,7 +286,7 @@ impl DaemonLink<'_> {
         names: &mut DisplayNames,
         result: &impl serde::Serialize,
     ) {
-        names.learn(self, result).await;
+        names.load_more(self, result).await;
         if self.context.screen.tty && !self.context.globals.json {
             names.shorten(&self.client).await;
         }

@@ -6,7 +6,7 @@ mod key_value;
 mod table;
 mod time;
 
-pub(crate) use messaging_actions::text::{behind, cut, line, width};
+pub(crate) use messaging_actions::text::{cut, line, width, wrap_with_prefix};
 pub(crate) use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::jcs;
 use serde::Serialize;

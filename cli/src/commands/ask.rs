@@ -218,7 +218,7 @@ async fn report(
 ) -> Result<CliOutput, CliError> {
     let names =
         posted.link.names(&(&posted.result.to, &look.task.as_ref().map(|found| &found.task))).await;
-    let to = &names.typed(&posted.result.to);
+    let to = &names.with_person_name(&posted.result.to);
     let mut document = json!({
         "outcome": look.outcome.as_str(), "id": posted.result.envelope_id, "to": posted.result.to, "stage": look.stage, "key": key,
     });

@@ -17,7 +17,7 @@ use messaging_ipc::scalars::{Conversation, Count, Room};
 use messaging_ipc::shapes::{ChatLine, ConversationView, Direction};
 
 use crate::address::CliRecipient;
-use crate::commands::status::counted;
+use crate::commands::status::count_with_noun;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -235,7 +235,7 @@ fn skipped_unread_note(
         0 => None,
         left => Some(format!(
             "{} not shown, so nothing is marked as read: --after {up_to}",
-            counted(left, "unread chat message")
+            count_with_noun(left, "unread chat message")
         )),
     }
 }

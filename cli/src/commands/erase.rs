@@ -8,7 +8,7 @@ use messaging_ipc::results::identity::{ErasePreview, Erased};
 use messaging_ipc::shapes::LoginState;
 
 use super::login::{POLL_TIMEOUT, signed_in};
-use super::status::counted;
+use super::status::count_with_noun;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::prompt;
@@ -78,7 +78,7 @@ fn facts(preview: &ErasePreview) -> KeyValueList {
     let mut facts = KeyValueList::default();
     let count = u64::try_from(preview.devices.len()).unwrap_or(u64::MAX);
     let labels: Vec<&str> = preview.devices.iter().map(|device| device.label.as_str()).collect();
-    facts.add("Removed", format!("{}: {}", counted(count, "device"), labels.join(", ")));
+    facts.add("Removed", format!("{}: {}", count_with_noun(count, "device"), labels.join(", ")));
     facts.add("Lost", &preview.lost);
     facts.add("Kept", &preview.kept);
     facts

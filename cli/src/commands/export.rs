@@ -201,7 +201,7 @@ async fn copy(
     loop {
         let HeldPage { entries, cursor } = link.call::<call::MailExport>(&ask).await?;
         let persons: Vec<&PersonId> = entries.iter().map(other_person).collect();
-        names.learn(link, &persons).await;
+        names.load_more(link, &persons).await;
         for entry in &entries {
             manifest.count(entry);
             sinks.entry(&names, entry)?;

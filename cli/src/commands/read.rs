@@ -23,7 +23,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, KeyValueList, behind, cut, line, timestamp, when};
+use crate::render::{CliOutput, KeyValueList, cut, line, timestamp, when, wrap_with_prefix};
 use crate::screen::OutputSettings;
 use crate::untrusted::author;
 
@@ -107,7 +107,7 @@ impl ReadArgs {
                 Err(CliError::new(Code::NotFound, "the text of this sent message was not stored"))
             }
             ItemRead::Sent { to, history, message, waiting, .. } => {
-                let mut text = render_sent(context, &names.typed(to), history);
+                let mut text = render_sent(context, &names.with_person_name(to), history);
                 if let Some(waiting) = waiting {
                     let delay = crate::waiting::cause(&link, id).await;
                     text += &(crate::waiting::reason(&context.screen, waiting, delay) + "\n");
@@ -193,10 +193,11 @@ fn chat_message(context: &CliContext, names: &DisplayNames, of: &ChatLine) -> Cl
     let mut facts = KeyValueList::default();
     let agent = of.agent.as_ref().map(|agent| format!("/{agent}")).unwrap_or_default();
     facts
-        .add("From", names.short(&of.person) + &agent)
-        .add("Chat", names.typed(&of.conversation.to_string()));
+        .add("From", names.typeable_name(&of.person) + &agent)
+        .add("Chat", names.with_person_name(&of.conversation.to_string()));
     facts.add("Sent", when(&context.screen, of.at)).add("Id", of.id);
-    let text = behind(context.screen.columns(), "  ", "  ", of.text.as_untrusted()).join("\n");
+    let text =
+        wrap_with_prefix(context.screen.columns(), "  ", "  ", of.text.as_untrusted()).join("\n");
     CliOutput::of(
         of,
         format!(
@@ -242,7 +243,7 @@ pub(in crate::commands) fn render_received(
 /// Renders a message's text and attachments.
 fn body(screen: &OutputSettings, message: &A2aObject) -> String {
     // Indent the text, so that it cannot imitate the surrounding output.
-    let text = behind(screen.columns(), "  ", "  ", &message.text()).join("\n");
+    let text = wrap_with_prefix(screen.columns(), "  ", "  ", &message.text()).join("\n");
     format!("\n{text}\n{}", attachments_section(screen, message))
 }
 

@@ -247,7 +247,7 @@ impl MessageArgs {
         // This refusal is from the local judge: a recipient's `refused` arrives later, as a
         // receipt.
         if result.code == Some(Code::Refused) {
-            let to = link.names(&result.to).await.typed(&result.to);
+            let to = link.names(&result.to).await.with_person_name(&result.to);
             let report = CliOutput::of(
                 &result,
                 format!("not sent to {to}: refused by the judge on this device\n"),
@@ -279,7 +279,7 @@ impl MessageArgs {
 
         let asks_first =
             !answers && !context.globals.json && outcome::asks_first(&link, &result).await;
-        let to = link.names(&result.to).await.typed(&result.to);
+        let to = link.names(&result.to).await.with_person_name(&result.to);
         let mut sent = report(&result, &to, exit, asks_first);
         if sent.note.is_none() && !context.globals.json {
             sent.note = advice(&link, &result).await;
@@ -511,7 +511,9 @@ async fn stranger_email(link: &DaemonLink<'_>, room: &Room) -> Option<String> {
     };
     let found = link.call::<call::PeopleGet>(&OnePerson { person }).await.ok()?.person;
     let is_stranger = found.relation == Relation::Stranger;
-    is_stranger.then(|| DisplayNames::found(std::slice::from_ref(&found)).short(&found.person))
+    is_stranger.then(|| {
+        DisplayNames::from_persons(std::slice::from_ref(&found)).typeable_name(&found.person)
+    })
 }
 
 /// The hint for checking whether mail was sent.

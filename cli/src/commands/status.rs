@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::AttentionItemSummary;
-pub(in crate::commands) use messaging_actions::wording::counted;
+pub(in crate::commands) use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind, call};
@@ -217,7 +217,7 @@ impl StatusCommandData {
 
     /// Formats this device's name as others see it: `bob@laptop`.
     pub(in crate::commands) fn device_name(&self, identity: &IdentityView) -> String {
-        format!("{}@{}", self.names.short(&identity.person), identity.label)
+        format!("{}@{}", self.names.typeable_name(&identity.person), identity.label)
     }
 
     /// Builds the report, as JSON and as text.
@@ -280,7 +280,7 @@ impl StatusCommandData {
             facts.styled("Device", text, style);
         }
         if let Some(team) = &status.team {
-            let members = counted(team.members, "device");
+            let members = count_with_noun(team.members, "device");
             facts.add(
                 "Team",
                 format!(
@@ -331,11 +331,11 @@ impl StatusCommandData {
             if prompts > 0 {
                 kinds.push(format!(
                     "{} (`messaging request list`)",
-                    counted(prompts, "permission prompt")
+                    count_with_noun(prompts, "permission prompt")
                 ));
             }
             if kinds.is_empty() && !needs.is_empty() {
-                kinds.push(format!("{} above", counted(needs.len() as u64, "item")));
+                kinds.push(format!("{} above", count_with_noun(needs.len() as u64, "item")));
             }
             facts.add(
                 "Waiting",
@@ -419,7 +419,7 @@ impl StatusCommandData {
 /// Says to how many of the team's devices mail is sealed with X-Wing.
 pub(in crate::commands) fn post_quantum(encryption: &Encryption) -> String {
     let all = encryption.post_quantum + encryption.classical.len() as u64;
-    format!("post-quantum to {} of {}", encryption.post_quantum, counted(all, "device"))
+    format!("post-quantum to {} of {}", encryption.post_quantum, count_with_noun(all, "device"))
 }
 
 /// Returns the last relay error, unless it predates the current connection.
@@ -452,7 +452,9 @@ fn describe_waiting_items(counts: &Counts) -> Vec<String> {
     ];
     let present = kinds.into_iter().filter(|(count, ..)| *count > 0);
     present
-        .map(|(count, kind, command)| format!("{} (`messaging {command}`)", counted(count, kind)))
+        .map(|(count, kind, command)| {
+            format!("{} (`messaging {command}`)", count_with_noun(count, kind))
+        })
         .collect()
 }
 

@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::time::Duration;
 
 use crate::context::CliContext;
-use crate::render::behind;
+use crate::render::wrap_with_prefix;
 use crate::screen::{OutputSettings, TextStyle};
 
 /// The demo's narrator. It prints nothing in JSON mode.
@@ -48,7 +48,8 @@ impl<'a> DemoPrinter<'a> {
 fn format_fact(screen: &OutputSettings, name: &str, value: &str) -> String {
     let margin = " ".repeat(19);
     let mut out = String::new();
-    for (at, row) in behind(screen.columns(), &margin, &margin, value).iter().enumerate() {
+    for (at, row) in wrap_with_prefix(screen.columns(), &margin, &margin, value).iter().enumerate()
+    {
         let name = if at == 0 { name } else { "" };
         let name = screen.paint(TextStyle::Dim, &format!("{name:<14}"));
         out += &format!("   {name}  {}\n", row.get(margin.len()..).unwrap_or_default());

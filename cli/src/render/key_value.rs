@@ -3,7 +3,7 @@
 
 use unicode_width::UnicodeWidthStr as _;
 
-use super::{behind, line};
+use super::{line, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// A list of named values, one per line.
@@ -51,7 +51,7 @@ impl KeyValueList {
                 // where it could imitate a name.
                 let margin = " ".repeat(width + GAP);
                 for (at, row) in
-                    behind(screen.columns(), &margin, &margin, value).iter().enumerate()
+                    wrap_with_prefix(screen.columns(), &margin, &margin, value).iter().enumerate()
                 {
                     let row = screen.paint(*style, row.get(width + GAP..).unwrap_or_default());
                     if at == 0 {

@@ -77,7 +77,7 @@ pub enum AttachmentSource {
 }
 
 /// Returns the action that marks a shown conversation as read, if it is the person's own.
-pub fn reading(thread: &ConversationRef, content: &LoadedContent) -> Option<UserAction> {
+pub fn mark_read_action(thread: &ConversationRef, content: &LoadedContent) -> Option<UserAction> {
     match (thread, content) {
         (ConversationRef::Room(room), LoadedContent::Lines { lines, .. }) => {
             let newest = lines.iter().rfind(|line| line.direction == Direction::In);

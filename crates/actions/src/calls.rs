@@ -21,7 +21,7 @@ use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
 use crate::action::{MessageDestination, UserAction};
 use crate::permission;
-use crate::wording::counted;
+use crate::wording::count_with_noun;
 
 pub const INVALID: &str = "the daemon would not accept this request";
 
@@ -62,7 +62,7 @@ impl From<messaging_worker::WorkerError> for ActionError {
 }
 
 /// Converts a violated limit of an IPC type into a failure.
-pub fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, ActionError> {
+pub fn check_limit<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, ActionError> {
     value.map_err(|_| ActionError::new(why))
 }
 
@@ -111,7 +111,7 @@ pub async fn run(
         UserAction::ReadMail(ids) => {
             let key = register(client, mailbox).await?;
             for ids in ids.chunks(100) {
-                let ids = checked(List::new(ids.to_vec()), INVALID)?;
+                let ids = check_limit(List::new(ids.to_vec()), INVALID)?;
                 let ack = Ack { key: key.clone(), ids, stage: AckStage::Read };
                 client.call::<call::InboxAck>(&ack).await?;
             }
@@ -160,8 +160,8 @@ pub async fn send(
     key: &str,
 ) -> Result<String, ActionError> {
     let letter = async |to: &str, key: &str| -> Result<msg::Send, ActionError> {
-        let parts = checked(List::new(vec![Part::text(text)]), INVALID)?;
-        let to = checked(Target::parse(to), INVALID)?;
+        let parts = check_limit(List::new(vec![Part::text(text)]), INVALID)?;
+        let to = check_limit(Target::parse(to), INVALID)?;
         let send = msg::Send::new(register(client, mailbox).await?, to, parts);
         Ok(msg::Send { idempotency_key: Printable::parse(key).ok(), ..send })
     };
@@ -170,7 +170,7 @@ pub async fn send(
             let send = PersonSend {
                 files: None,
                 conversation: room.clone(),
-                text: checked(Str::new(text), "the message is too long")?,
+                text: check_limit(Str::new(text), "the message is too long")?,
                 thread: *thread,
                 client_id: Printable::parse(key).ok(),
             };
@@ -201,7 +201,7 @@ pub async fn send(
             if !missed.is_empty() {
                 return Err(ActionError::new(missed.join("; ")));
             }
-            Ok(format!("Sent to {}.", counted(members.len() as u64, "agent")))
+            Ok(format!("Sent to {}.", count_with_noun(members.len() as u64, "agent")))
         }
     }
 }

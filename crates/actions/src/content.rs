@@ -142,13 +142,15 @@ pub async fn load(
             let place = place.clone();
             Ok(LoadedContent::Output(
                 task,
-                workers::apart(move || workers::output(&place, &task)).await?,
+                workers::run_blocking(move || workers::output(&place, &task)).await?,
             ))
         }
         ContentRequest::Diff(cwd) => {
             let cwd = cwd.clone();
             let place = place.clone();
-            Ok(LoadedContent::Diff(workers::apart(move || workers::diff(&place, &cwd)).await?))
+            Ok(LoadedContent::Diff(
+                workers::run_blocking(move || workers::diff(&place, &cwd)).await?,
+            ))
         }
         ContentRequest::Task(id) => Ok(LoadedContent::Task(Box::new(task(client, *id).await?))),
         ContentRequest::Thread { thread: ConversationRef::Room(room), before, pages } => {
@@ -232,7 +234,7 @@ pub async fn mail(
         let key = (entry.cursor().id, entry.changed_at());
         let found = match cached.remove(&key).or_else(|| bodies.get(&key).cloned()) {
             Some(found) => found,
-            None => match whole(client, &entry).await {
+            None => match load_bodies(client, &entry).await {
                 // It was deleted after it was listed.
                 Err(error) if error.code() == Code::NotFound => Vec::new(),
                 found => found?,
@@ -245,7 +247,10 @@ pub async fn mail(
 }
 
 /// Loads a message, or a task's request, first artifacts and status message.
-async fn whole(client: &Client, entry: &ConvEntry) -> Result<Vec<DisplayedBody>, ClientError> {
+async fn load_bodies(
+    client: &Client,
+    entry: &ConvEntry,
+) -> Result<Vec<DisplayedBody>, ClientError> {
     Ok(match *entry {
         ConvEntry::Mail { id, .. } => {
             let found = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;

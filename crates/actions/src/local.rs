@@ -47,7 +47,8 @@ impl LocalOverviewSource {
             self.workers.clone_from(&overview.attention.workers);
             let known = self.workers.clone();
             let place = Place::home(&self.home);
-            let found = workers::apart(move || Ok(WorkerAwaitingReview::all(&place, &known)));
+            let found =
+                workers::run_blocking(move || Ok(WorkerAwaitingReview::all(&place, &known)));
             self.waiting = found.await.unwrap_or_default();
             self.check_merges_at = Instant::now() + CHECK_MERGES;
         }
@@ -59,7 +60,7 @@ impl LocalOverviewSource {
 pub(crate) async fn check_overlaps(overview: &mut DeviceOverview) {
     let mut edits = std::mem::take(&mut overview.attention.overlaps);
     if !edits.is_empty() {
-        let uncommitted = workers::apart(move || {
+        let uncommitted = workers::run_blocking(move || {
             EditCollisionInspector::start().retain_uncommitted(&mut edits);
             Ok(edits)
         });

@@ -77,7 +77,7 @@ impl LosslessEscapedText {
 
     /// Returns the text as one line without spaces, which may be wrapped anywhere.
     #[must_use]
-    pub fn word(&self) -> String {
+    pub fn without_spaces(&self) -> String {
         self.0.replace('\n', "").replace(' ', &SPACE.to_string())
     }
 
@@ -158,7 +158,7 @@ mod tests {
                 let exact = LosslessEscapedText::new(&text, alphabet);
                 let rows = exact.rows(width);
                 assert_eq!(decode(&rows), text, "seed {seed}");
-                assert_eq!(decode(&[exact.word()]), text, "seed {seed}");
+                assert_eq!(decode(&[exact.without_spaces()]), text, "seed {seed}");
                 for row in rows {
                     assert!(crate::text::width(&row) <= width, "seed {seed}: {row}");
                     assert_eq!(terminal_safe(&row), row, "seed {seed}");

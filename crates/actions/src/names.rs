@@ -60,22 +60,22 @@ impl DisplayNames {
     /// Looks up every person that a result mentions. In a team, no lookup is needed.
     pub async fn of(link: &impl Borrow<Client>, result: &impl Serialize) -> Self {
         let mut names = Self::default();
-        names.learn(link, result).await;
+        names.load_more(link, result).await;
         names
     }
 
     /// Builds the names from persons that the daemon has already returned.
-    pub fn found(persons: &[Person]) -> Self {
+    pub fn from_persons(persons: &[Person]) -> Self {
         let called = persons.iter().map(|one| (one.person.clone(), Some(PersonNames::of(one))));
         Self { known: called.collect(), ..Self::default() }
     }
 
     /// Looks up the persons in another result. A person unknown to the daemon is shown by ID.
-    pub async fn learn(&mut self, link: &impl Borrow<Client>, result: &impl Serialize) {
+    pub async fn load_more(&mut self, link: &impl Borrow<Client>, result: &impl Serialize) {
         let client = link.borrow();
         let mut found = Vec::new();
         // A result came from JSON, so it can become JSON again.
-        hosted(&jcs::to_value(result).unwrap_or_default(), &mut found);
+        collect_directory_persons(&jcs::to_value(result).unwrap_or_default(), &mut found);
         for person in found {
             if self.silent || self.known.len() >= MOST || self.known.contains_key(&person) {
                 continue;
@@ -139,7 +139,7 @@ impl DisplayNames {
             });
             return namesakes
                 .all(|agent| agent.as_str() == full)
-                .then(|| format!("{}/{session}", self.short(person)));
+                .then(|| format!("{}/{session}", self.typeable_name(person)));
         }
 
         let label = label.as_ref()?;
@@ -149,7 +149,7 @@ impl DisplayNames {
 
     /// Returns a person's name in typeable form: `bob`, `bob@example.org`, or the ID if nothing
     /// else is known.
-    pub fn short(&self, person: &PersonId) -> String {
+    pub fn typeable_name(&self, person: &PersonId) -> String {
         let Some(Some(called)) = self.known.get(person) else { return person.to_string() };
         let others = self.known.iter().filter(|(other, _)| *other != person);
         let mut others = others.filter_map(|(_, called)| called.as_ref());
@@ -165,7 +165,7 @@ impl DisplayNames {
 
     /// Returns the display name, if any, followed by the typeable name: `Bob Builder (bob)`.
     pub fn full(&self, person: &PersonId) -> String {
-        let short = self.short(person);
+        let short = self.typeable_name(person);
         match self.name(person) {
             Some(name) => format!("{name} ({short})"),
             None => short,
@@ -174,27 +174,28 @@ impl DisplayNames {
 
     /// Formats several persons: `bob, carol`.
     pub fn list<'a>(&self, persons: impl IntoIterator<Item = &'a PersonId>) -> String {
-        let names: Vec<String> = persons.into_iter().map(|person| self.short(person)).collect();
+        let names: Vec<String> =
+            persons.into_iter().map(|person| self.typeable_name(person)).collect();
         names.join(", ")
     }
 
     /// Formats an agent's address: `bob/api@laptop`, unless [shortened](Self::shorten).
     pub fn address(&self, address: &SessionAddress) -> String {
-        self.typed(address.as_str())
+        self.with_person_name(address.as_str())
     }
 
     /// Formats a peer: an agent, or a person who wrote directly.
     pub fn peer(&self, peer: &PeerRef) -> String {
         match &peer.address {
             Some(address) => self.address(address),
-            None => self.short(&peer.person),
+            None => self.typeable_name(&peer.person),
         }
     }
 
     /// Formats a room: `bob`, `#ops`.
     pub fn room(&self, room: &Room) -> String {
         match room {
-            Room::Dm(person) => self.short(person),
+            Room::Dm(person) => self.typeable_name(person),
             Room::Channel(name) => format!("#{name}"),
         }
     }
@@ -203,21 +204,24 @@ impl DisplayNames {
     pub fn conversation(&self, conversation: &Conversation) -> String {
         match conversation {
             Conversation::Room(room) => self.room(room),
-            Conversation::Agent { person, agent } => format!("{}/{agent}", self.short(person)),
+            Conversation::Agent { person, agent } => {
+                format!("{}/{agent}", self.typeable_name(person))
+            }
         }
     }
 
     /// Replaces the person ID in an address or conversation string with its name. Other text is
     /// unchanged.
-    pub fn typed(&self, text: &str) -> String {
+    pub fn with_person_name(&self, text: &str) -> String {
         if let Some(person) = text.strip_prefix("dm:") {
-            return format!("dm:{}", self.typed(person));
+            return format!("dm:{}", self.with_person_name(person));
         }
         match (text.split_once('/'), Address::parse(text)) {
             (Some((_, agent)), Ok(address)) => self
                 .short_agent(text, &address)
-                .unwrap_or_else(|| format!("{}/{agent}", self.short(&address.person))),
-            _ => PersonId::parse(text).map_or_else(|_| text.to_owned(), |one| self.short(&one)),
+                .unwrap_or_else(|| format!("{}/{agent}", self.typeable_name(&address.person))),
+            _ => PersonId::parse(text)
+                .map_or_else(|_| text.to_owned(), |one| self.typeable_name(&one)),
         }
     }
 }
@@ -245,7 +249,7 @@ pub fn requester(from: &NoticeFrom) -> String {
 
 /// Collects the directory persons in a document, whether as a bare ID or at the start of an address
 /// or a conversation.
-fn hosted(value: &Value, out: &mut Vec<PersonId>) {
+fn collect_directory_persons(value: &Value, out: &mut Vec<PersonId>) {
     match value {
         Value::String(text) => {
             let kinds = ["dm:", "agent:"];
@@ -253,8 +257,10 @@ fn hosted(value: &Value, out: &mut Vec<PersonId>) {
             let person = text.split('/').next().unwrap_or_default();
             out.extend(PersonId::parse(person).ok().filter(PersonId::is_hosted));
         }
-        Value::Array(items) => items.iter().for_each(|item| hosted(item, out)),
-        Value::Object(members) => members.values().for_each(|member| hosted(member, out)),
+        Value::Array(items) => items.iter().for_each(|item| collect_directory_persons(item, out)),
+        Value::Object(members) => {
+            members.values().for_each(|member| collect_directory_persons(member, out))
+        }
         _ => {}
     }
 }
@@ -262,9 +268,9 @@ fn hosted(value: &Value, out: &mut Vec<PersonId>) {
 #[cfg(test)]
 impl DisplayNames {
     /// Builds the names from `people.get` results.
-    pub fn told(persons: &[Value]) -> Self {
+    pub fn from_results(persons: &[Value]) -> Self {
         let read = |person: &Value| -> Person { serde_json::from_value(person.clone()).unwrap() };
-        Self::found(&persons.iter().map(read).collect::<Vec<_>>())
+        Self::from_persons(&persons.iter().map(read).collect::<Vec<_>>())
     }
 }
 
@@ -286,20 +292,20 @@ mod tests {
 
     #[test]
     fn a_colleague_is_called_by_their_handle_and_a_stranger_by_their_address() {
-        let names = DisplayNames::told(&[
+        let names = DisplayNames::from_results(&[
             person(BOB, "bob", "bob@home.example", "org"),
             person(EVE, "bob", "bob@evil.example", "stranger"),
         ]);
-        assert_eq!(names.short(&id(BOB)), "bob");
-        assert_eq!(names.short(&id(EVE)), "bob@evil.example");
-        assert_eq!(names.typed(&format!("{EVE}/api@desk")), "bob@evil.example/api@desk");
+        assert_eq!(names.typeable_name(&id(BOB)), "bob");
+        assert_eq!(names.typeable_name(&id(EVE)), "bob@evil.example");
+        assert_eq!(names.with_person_name(&format!("{EVE}/api@desk")), "bob@evil.example/api@desk");
         assert!(names.full(&id(BOB)).ends_with(" Builder (bob)"));
         assert!(!names.full(&id(BOB)).contains('\u{202e}'));
     }
 
     #[test]
     fn two_of_one_handle_are_called_by_their_addresses() {
-        let names = DisplayNames::told(&[
+        let names = DisplayNames::from_results(&[
             person(BOB, "bob", "b.ob@home.example", "org"),
             person(EVE, "bob", "b-ob@home.example", "org"),
         ]);
@@ -308,12 +314,12 @@ mod tests {
 
     #[test]
     fn who_is_not_known_keeps_their_id_and_a_team_its_names() {
-        let names = DisplayNames::told(&[person(BOB, "No Handle", "none", "org")]);
+        let names = DisplayNames::from_results(&[person(BOB, "No Handle", "none", "org")]);
         for text in [BOB, EVE, "alice"] {
-            assert_eq!(names.short(&id(text)), text);
+            assert_eq!(names.typeable_name(&id(text)), text);
         }
-        assert_eq!(names.typed("alice/api@desk"), "alice/api@desk");
-        assert_eq!(names.typed("#ops"), "#ops");
+        assert_eq!(names.with_person_name("alice/api@desk"), "alice/api@desk");
+        assert_eq!(names.with_person_name("#ops"), "#ops");
     }
 
     #[test]
@@ -321,7 +327,7 @@ mod tests {
         let mut found = Vec::new();
         let document = json!({"a": [BOB, format!("dm:{EVE}")], "b": {"c": format!("{BOB}/api@desk")},
             "d": "alice", "e": format!("about {EVE}"), "f": 1});
-        hosted(&document, &mut found);
+        collect_directory_persons(&document, &mut found);
         assert_eq!(found, [id(BOB), id(EVE), id(BOB)]);
     }
 }

@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use crate::overview::{DeviceOverview, MAILBOX, work_state};
 use crate::spelling;
-use crate::wording::counted;
+use crate::wording::count_with_noun;
 
 /// The characters of a need's text that its summary keeps.
 const TEXT_CHARS: usize = 100;
@@ -92,7 +92,7 @@ impl DeviceOverview {
             }
         }
 
-        needs.extend(self.asking().map(AttentionItem::Input));
+        needs.extend(self.tasks_awaiting_answer().map(AttentionItem::Input));
         needs.extend(self.attention.unseen.iter().map(AttentionItem::Unseen));
         needs.extend(self.attention.stuck.iter().map(AttentionItem::Stuck));
         needs.extend(self.waiting.iter().map(AttentionItem::Review));
@@ -223,8 +223,8 @@ impl AttentionItem<'_> {
             Self::Stuck(mail) => {
                 let who = format!(
                     "{} to {}",
-                    counted(mail.count, "message"),
-                    overview.names.short(&mail.to)
+                    count_with_noun(mail.count, "message"),
+                    overview.names.typeable_name(&mail.to)
                 );
                 let why = mail.code.map_or("the relay has not been reached", |code| code.meaning());
                 line(

@@ -147,7 +147,7 @@ impl DeviceOverview {
             let me = self.status.identity.as_ref().map(|identity| &identity.person);
             let with: Vec<_> = self.threads.iter().map(|listed| listed.thread.with()).collect();
             let Self { requests, tasks, directory, attention, .. } = &*self;
-            names.learn(client, &(me, requests, with, tasks, directory, attention)).await;
+            names.load_more(client, &(me, requests, with, tasks, directory, attention)).await;
         }
         self.names = names.clone();
     }
@@ -233,7 +233,7 @@ impl DeviceOverview {
     }
 
     /// Lists the tasks that wait for an answer.
-    pub fn asking(&self) -> impl Iterator<Item = &TaskListItem> {
+    pub fn tasks_awaiting_answer(&self) -> impl Iterator<Item = &TaskListItem> {
         self.tasks.iter().filter(|task| ASKING.contains(&task.status.state))
     }
 
@@ -260,7 +260,7 @@ impl DeviceOverview {
     }
 
     /// Finds an ended worker that waits for the person.
-    pub fn waiting(&self, task: Ulid) -> Option<&WorkerAwaitingReview> {
+    pub fn worker_awaiting_review(&self, task: Ulid) -> Option<&WorkerAwaitingReview> {
         self.waiting.iter().find(|ended| ended.record.worker.task == task)
     }
 
@@ -302,7 +302,7 @@ impl DeviceOverview {
         match (self.is_me(person), self.session(agent)) {
             (true, Some(_)) => self.own_name(agent),
             (true, None) => format!("me/{agent}"),
-            (false, _) => format!("{}/{agent}", self.names.short(person)),
+            (false, _) => format!("{}/{agent}", self.names.typeable_name(person)),
         }
     }
 

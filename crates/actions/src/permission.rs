@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::lossless_text::{LosslessEscapedText, UnescapedCharset};
 use crate::text::cut;
-use crate::wording::counted;
+use crate::wording::count_with_noun;
 
 /// The members that say what a call does. They come first, so that no other can push them away.
 const LEADING: [&str; 8] =
@@ -55,7 +55,10 @@ pub fn facts(approval: &Approval) -> Vec<(&'static str, String)> {
     let real_paths = approval.real_paths.iter().map(|path| ("Real path", path));
     let all = named.into_iter().chain(real_paths);
     let exact = all.map(|(label, text)| {
-        (label, LosslessEscapedText::new(text.as_untrusted(), UnescapedCharset::Ascii).word())
+        (
+            label,
+            LosslessEscapedText::new(text.as_untrusted(), UnescapedCharset::Ascii).without_spaces(),
+        )
     });
     let task = approval.task_title.iter().map(|title| ("Task", title.one_line(64)));
     task.chain(exact).collect()
@@ -114,7 +117,11 @@ pub fn fields(approval: &Approval) -> Vec<PermissionPromptField> {
     let member = |(name, value): (&String, &Value)| {
         let is_prose = PROSE.contains(&name.as_str());
         let alphabet = if is_prose { UnescapedCharset::Unicode } else { UnescapedCharset::Ascii };
-        field(LosslessEscapedText::new(name, UnescapedCharset::Name).word(), value, alphabet)
+        field(
+            LosslessEscapedText::new(name, UnescapedCharset::Name).without_spaces(),
+            value,
+            alphabet,
+        )
     };
     members.into_iter().map(member).collect()
 }
@@ -148,10 +155,10 @@ pub fn split_answers(approval: &Approval, text: &str) -> Vec<String> {
 pub fn answer(approval: &Approval, typed: &[String]) -> Result<latest::AnswerApproval, String> {
     let questions = approval.questions();
     if questions.len() != typed.len() {
-        let asked = counted(questions.len() as u64, "question");
+        let asked = count_with_noun(questions.len() as u64, "question");
         return Err(format!(
             "this prompt has {asked}, and got {}",
-            counted(typed.len() as u64, "answer")
+            count_with_noun(typed.len() as u64, "answer")
         ));
     }
 

@@ -18,11 +18,11 @@ use messaging_worker::{
     MergeError, MergeOptions, WorkerError, WorkerRequest, WorkerRunRecord, WorkerStage, Worktree,
 };
 
-use crate::calls::{ActionError, INVALID, checked};
+use crate::calls::{ActionError, INVALID, check_limit};
 use crate::lossless_text::{LosslessEscapedText, UnescapedCharset};
 use crate::merge::{AfterMerge, PendingMerge};
-use crate::wording::counted;
-use crate::workers::apart;
+use crate::wording::count_with_noun;
+use crate::workers::run_blocking;
 
 /// Finds one of the person's workers by its name or its worktree's, also if the daemon has forgotten it.
 ///
@@ -47,7 +47,7 @@ pub async fn find(
 }
 
 /// Records how a worker's work ended, and ends its rest and its standing permissions.
-pub async fn retire(
+pub async fn record_outcome(
     client: &Client,
     key: &SessionKey,
     place: &Place,
@@ -165,7 +165,7 @@ impl WorkerReviewer<'_> {
                     .filter(|restart| restart.question == shown);
                 let restart = restart.ok_or(ActionError::new(CHANGED))?;
                 let place = self.place.clone();
-                apart(move || Ok(restart.run(&place))).await??;
+                run_blocking(move || Ok(restart.run(&place))).await??;
                 Ok(WorkerReviewOutcome::Done(format!("Continued {name}.")))
             }
             WorkerReviewStep::PlanMerge(task) => self.merge(task, None).await,
@@ -174,7 +174,7 @@ impl WorkerReviewer<'_> {
                 let record = self.last_run(task).await?;
                 let worktree = worktree(&record)?;
                 let here = self.here.clone();
-                let text = apart(move || worktree.start_resolving(&here)).await?;
+                let text = run_blocking(move || worktree.start_resolving(&here)).await?;
                 match record.resumable() {
                     Ok(_) => self.write(record.handle(), text).await,
                     Err(why) => Ok(WorkerReviewOutcome::Done(resolve_yourself(&record, &why))),
@@ -185,10 +185,11 @@ impl WorkerReviewer<'_> {
                 let mut text = "Discarded.".to_owned();
                 if let Some(worktree) = record.worktree() {
                     let here = self.here.clone();
-                    let note = apart(move || worktree.remove(&here, true)).await?;
+                    let note = run_blocking(move || worktree.remove(&here, true)).await?;
                     text.extend(note.map(|note| format!(" {note}")));
                 }
-                retire(self.client, &self.key, &self.place, record, WorkerStage::Discarded).await;
+                record_outcome(self.client, &self.key, &self.place, record, WorkerStage::Discarded)
+                    .await;
                 Ok(WorkerReviewOutcome::Done(text))
             }
         }
@@ -210,7 +211,7 @@ impl WorkerReviewer<'_> {
         let status = self.client.call::<call::DaemonStatus>(&Nothing {}).await?;
         let me = status.released.identity.ok_or(ActionError::new(INVALID))?;
         let to = Address { person: me.person, session: name.clone(), label: Some(me.label) };
-        let parts = checked(List::new(vec![Part::text(&text)]), INVALID)?;
+        let parts = check_limit(List::new(vec![Part::text(&text)]), INVALID)?;
 
         let send = msg::Send::new(self.key.clone(), Target::Agent(to), parts);
         match self.client.call::<MsgSend>(&send).await {
@@ -255,7 +256,7 @@ impl WorkerReviewer<'_> {
         let is_terminal = self.is_terminal;
         let failed = |error: MergeError| io::Error::other(error.to_string());
 
-        let outcome = apart(move || {
+        let outcome = run_blocking(move || {
             if let Some(note) = worktree.recover(&here)? {
                 return Err(io::Error::other(format!("{note} Merge again")));
             }
@@ -286,8 +287,11 @@ impl WorkerReviewer<'_> {
             }
 
             let (merged, removal) = merge.run(true).map_err(failed)?;
-            let mut text =
-                format!("Merged {} into {}.", counted(merged.created, "commit"), merged.into);
+            let mut text = format!(
+                "Merged {} into {}.",
+                count_with_noun(merged.created, "commit"),
+                merged.into
+            );
             text.extend(merged.rebase.map(|command| format!(" Next: `{command}`.")));
             text.extend(removal.map(|note| format!(" {note}")));
             Ok(WorkerReviewOutcome::Done(text))
@@ -295,7 +299,7 @@ impl WorkerReviewer<'_> {
         let outcome = outcome.await?;
 
         if matches!(outcome, WorkerReviewOutcome::Done(_)) {
-            retire(self.client, &self.key, &self.place, record, WorkerStage::Merged).await;
+            record_outcome(self.client, &self.key, &self.place, record, WorkerStage::Merged).await;
         }
         Ok(outcome)
     }

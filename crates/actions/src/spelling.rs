@@ -18,14 +18,16 @@ pub fn address(overview: &DeviceOverview, address: &SessionAddress) -> String {
     match overview.is_me(&person) {
         true if is_here => overview.own_name(&session),
         true => format!("{session}@{label}"),
-        false if known(overview, &person, &session).len() > 1 => overview.names.address(address),
+        false if matching_addresses(overview, &person, &session).len() > 1 => {
+            overview.names.address(address)
+        }
         false => overview.agent_name(&person, &session),
     }
 }
 
 /// Names an agent whose device is not given.
 pub fn agent(overview: &DeviceOverview, person: &PersonId, name: &SessionName) -> String {
-    match Vec::from_iter(known(overview, person, name))[..] {
+    match Vec::from_iter(matching_addresses(overview, person, name))[..] {
         [only] => address(overview, only),
         _ if overview.is_me(person) => overview.own_name(name),
         _ => overview.agent_name(person, name),
@@ -33,7 +35,7 @@ pub fn agent(overview: &DeviceOverview, person: &PersonId, name: &SessionName) -
 }
 
 /// Finds the addresses of a person's agents with this name.
-fn known<'a>(
+fn matching_addresses<'a>(
     overview: &'a DeviceOverview,
     person: &PersonId,
     name: &SessionName,
@@ -48,7 +50,7 @@ pub fn peer(overview: &DeviceOverview, peer: &PeerRef) -> String {
     match (&peer.address, &peer.agent) {
         (Some(full), _) => address(overview, full),
         (None, Some(name)) => agent(overview, &peer.person, name),
-        (None, None) => overview.names.short(&peer.person),
+        (None, None) => overview.names.typeable_name(&peer.person),
     }
 }
 

@@ -40,7 +40,7 @@ pub fn cut(text: &str, width: usize) -> String {
 
 /// Wraps `text` into safe rows of at most `width` columns, prefixed with `first` and then `next`.
 /// The terminal's own wrapping would continue at the left edge, where only our own text may appear.
-pub fn behind(width: usize, first: &str, next: &str, text: &str) -> Vec<String> {
+pub fn wrap_with_prefix(width: usize, first: &str, next: &str, text: &str) -> Vec<String> {
     let safe = terminal_safe(text);
     let mut rows = Vec::new();
     let mut head = first;
@@ -48,7 +48,7 @@ pub fn behind(width: usize, first: &str, next: &str, text: &str) -> Vec<String> 
         let mut rest = text;
         loop {
             let room = width.saturating_sub(head.width());
-            let (row, left) = broken(rest, room.max(LEAST));
+            let (row, left) = split_at_width(rest, room.max(LEAST));
             rows.push(format!("{head}{row}").trim_end().to_owned());
             head = next;
             match left {
@@ -66,7 +66,7 @@ const LEAST: usize = 8;
 /// Splits `text` into the start that fits in `room` columns and the rest. Words stay whole where
 /// possible, and only one space is dropped at a break. Scripts with wide characters have no spaces,
 /// so a row may break before any such character.
-fn broken(text: &str, room: usize) -> (&str, Option<&str>) {
+fn split_at_width(text: &str, room: usize) -> (&str, Option<&str>) {
     let mut used = 0;
     let mut end = None;
     for (at, c) in text.char_indices() {
@@ -94,7 +94,7 @@ mod tests {
     #[test]
     fn emoji_do_not_push_a_row_past_the_margin() {
         let text = "\u{26a0}\u{fe0f}".repeat(30);
-        assert!(behind(20, "| ", "| ", &text).iter().all(|row| width(row) <= 20));
+        assert!(wrap_with_prefix(20, "| ", "| ", &text).iter().all(|row| width(row) <= 20));
         assert!(width(&cut(&text, 20)) <= 20);
     }
 
@@ -107,12 +107,17 @@ mod tests {
 
     #[test]
     fn every_row_stands_behind_its_margin() {
-        let rows = behind(20, "bob: ", "   | ", "one two three four five\nsix\u{1b}[2J\n\nseven");
+        let rows = wrap_with_prefix(
+            20,
+            "bob: ",
+            "   | ",
+            "one two three four five\nsix\u{1b}[2J\n\nseven",
+        );
         assert_eq!(
             rows,
             ["bob: one two three", "   | four five", "   | six[U+001B][2J", "   |", "   | seven"]
         );
-        let rows = behind(usize::MAX, "", "  ", &"long ".repeat(40));
+        let rows = wrap_with_prefix(usize::MAX, "", "  ", &"long ".repeat(40));
         assert_eq!(rows.len(), 1);
     }
 
@@ -120,7 +125,7 @@ mod tests {
     fn text_that_is_padded_to_the_edge_does_not_reach_the_next_row() {
         let padded = format!("hello{}14:05   carol: I agree", " ".repeat(25));
         for text in [padded, "x".repeat(200), "世".repeat(100), " ".repeat(200)] {
-            for row in behind(30, "14:02   bob: ", "        | ", &text) {
+            for row in wrap_with_prefix(30, "14:02   bob: ", "        | ", &text) {
                 assert!(row.width() <= 30, "{row}");
                 assert!(row.starts_with("14:02   bob:") || row.starts_with("        |"), "{row}");
             }
@@ -129,15 +134,15 @@ mod tests {
 
     #[test]
     fn wide_letters_fill_a_row_and_a_sign_does_not_begin_one() {
-        let rows = behind(12, "", "", "ok 今天部署新的版本，谢谢大家");
+        let rows = wrap_with_prefix(12, "", "", "ok 今天部署新的版本，谢谢大家");
         assert_eq!(rows, ["ok 今天部署", "新的版本，谢", "谢大家"]);
-        assert_eq!(behind(10, "", "", "新的版本了，谢谢"), ["新的版本", "了，谢谢"]);
+        assert_eq!(wrap_with_prefix(10, "", "", "新的版本了，谢谢"), ["新的版本", "了，谢谢"]);
     }
 
     #[test]
     fn nothing_but_the_space_at_a_break_is_left_out() {
         let text = "  indented code;  and more of it, unbrokenunbrokenunbroken";
-        let kept: String = behind(24, "", "", text).concat();
+        let kept: String = wrap_with_prefix(24, "", "", text).concat();
         let plain = |text: &str| text.replace(' ', "");
         assert_eq!(plain(&kept), plain(text));
         assert!(kept.starts_with("  indented"));

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::content::ConversationRef;
 use crate::needs::{AgentDisplayState, AttentionItemSummary};
 use crate::overview::DeviceOverview;
-use crate::wording::{self, counted};
+use crate::wording::{self, count_with_noun};
 
 /// One state change, as JSON and as text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ impl OverviewWatcher {
                         .filter(|state| !known.iter().any(|old| old.json == state.json))
                         .cloned(),
                 );
-                changes.extend(known.iter().filter_map(|old| gone(old, &now)));
+                changes.extend(known.iter().filter_map(|old| removal_event(old, &now)));
             }
         }
         self.known = Some(now);
@@ -59,7 +59,7 @@ impl OverviewWatcher {
 }
 
 /// Reports the end of a request, a prompt, an alarm, an alert, an agent or a need. Tasks and conversations only drop off their lists.
-fn gone(old: &OverviewChange, now: &[OverviewChange]) -> Option<OverviewChange> {
+fn removal_event(old: &OverviewChange, now: &[OverviewChange]) -> Option<OverviewChange> {
     let kind = &old.json["type"];
     let id = &old.json["id"];
     let can_end = matches!(
@@ -98,8 +98,10 @@ fn states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
             RequestView::Suggestion { agent, .. } => ("suggestion", agent.as_str(), None),
         };
         let id = request.id();
-        let text =
-            format!("{id}: {kind} from {} is waiting for approval", overview.names.typed(from));
+        let text = format!(
+            "{id}: {kind} from {} is waiting for approval",
+            overview.names.with_person_name(from)
+        );
         add(
             json!({"type": "request", "id": id, "kind": kind, "from": from, "to": to}),
             &text,
@@ -145,7 +147,7 @@ fn states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
         let own = overview.own_name(&task.session);
         let peer = match &task.peer.agent {
             Some(agent) => overview.agent_name(&task.peer.person, agent),
-            None => overview.names.short(&task.peer.person),
+            None => overview.names.typeable_name(&task.peer.person),
         };
         let (from, to) = if is_requester { (own, peer) } else { (peer, own) };
         let json = json!({
@@ -182,7 +184,7 @@ fn states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
     let json = json!({"type": "summary", "needsYou": needs_you, "requests": overview.requests.len() + overview.tau_requests.len(), "unread": unread});
     add(
         json,
-        &format!("{needs_you} waiting for you, {}", counted(unread, "unread message")),
+        &format!("{needs_you} waiting for you, {}", count_with_noun(unread, "unread message")),
         false,
     );
     states

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{
 use serde_json::Value;
 
 /// Counts something: `1 device`, `2 devices`.
-pub fn counted(count: u64, one: &str) -> String {
+pub fn count_with_noun(count: u64, one: &str) -> String {
     format!("{count} {one}{}", if count == 1 { "" } else { "s" })
 }
 
@@ -29,7 +29,7 @@ pub fn preview(sentence: &str, answer: Answer) -> String {
 }
 
 /// Reports an answer to a permission prompt.
-pub fn answered(approval: &Approval, allow: bool) -> String {
+pub fn describe_answer(approval: &Approval, allow: bool) -> String {
     let race =
         if approval.in_terminal { " An answer in its terminal may have come first." } else { "" };
     format!("{} the call of {}.{race}", if allow { "Allowed" } else { "Denied" }, approval.asker())

@@ -18,14 +18,14 @@ use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest};
 const SHOWN_BYTES: usize = 100_000;
 
 /// Runs blocking work on another thread, so that drawing continues.
-pub async fn apart<T: Send + 'static>(
+pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?
 }
 
 /// Returns the folder that the interface was started in.
-pub fn here() -> PathBuf {
+pub fn current_folder() -> PathBuf {
     messaging_runtime::files::real(".").unwrap_or_default()
 }
 
@@ -50,8 +50,9 @@ pub fn output(place: &Place, task: &Ulid) -> io::Result<String> {
 /// Returns the start of a worktree's patch.
 pub fn diff(place: &Place, cwd: &str) -> io::Result<String> {
     let worktree = messaging_worker::worktrees(place).containing(Path::new(cwd));
-    let diff =
-        worktree.ok_or_else(|| io::Error::other("its worktree was removed"))?.diff(&here())?;
+    let diff = worktree
+        .ok_or_else(|| io::Error::other("its worktree was removed"))?
+        .diff(&current_folder())?;
     let patch = String::from_utf8_lossy(&diff.bytes);
     let unshown = String::from_iter(diff.unshown.iter().map(|note| format!("[{note}]\n")));
     let start = messaging_core::json::utf16_cut(&patch, SHOWN_BYTES);
@@ -84,7 +85,7 @@ pub fn tmux_socket() -> Option<String> {
 }
 
 /// Makes tmux show a pane.
-pub fn jump(pane: &TmuxPane) -> io::Result<String> {
+pub fn focus_tmux_pane(pane: &TmuxPane) -> io::Result<String> {
     // Accept only a pane ID: the value came from an agent, and tmux treats other targets as
     // patterns.
     let is_id =

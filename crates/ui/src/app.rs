@@ -180,7 +180,7 @@ impl TuiApp {
                 Some(ContentRequest::Output(overview.worker(&name)?.task))
             }
             TuiRowSubject::Work(task) => {
-                let worker = &overview.waiting(task)?.record.worker;
+                let worker = &overview.worker_awaiting_review(task)?.record.worker;
                 let worktree = if worker.branch.is_some() { worker.cwd.clone() } else { None };
                 Some(worktree.map_or(ContentRequest::Output(task), ContentRequest::Diff))
             }
@@ -386,7 +386,7 @@ impl TuiApp {
         }
         let act = match (&self.shown, self.loaded()) {
             (Some(TuiRowSubject::Thread(thread, None)), Some(content)) => {
-                messaging_actions::action::reading(thread, content)
+                messaging_actions::action::mark_read_action(thread, content)
             }
             _ => None,
         };

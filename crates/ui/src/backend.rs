@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_actions::action::{AttachmentSource, UserAction};
-use messaging_actions::calls::{self, ActionError, INVALID, checked};
+use messaging_actions::calls::{self, ActionError, INVALID, check_limit};
 use messaging_actions::content::{
     self, ContentRequest, LoadedContent, MessageBodyCache, MessageSearchHit,
 };
@@ -122,7 +122,9 @@ impl TuiBackend {
             }
 
             if let Ok(LoadedContent::Lines { lines, .. }) = &content {
-                names.learn(client, &Vec::from_iter(lines.iter().map(|line| &line.person))).await;
+                names
+                    .load_more(client, &Vec::from_iter(lines.iter().map(|line| &line.person)))
+                    .await;
             }
             // Without a daemon, the old content stays on the screen.
             if !content.as_ref().is_err_and(|failure| failure.is_daemon_away) {
@@ -156,7 +158,7 @@ impl TuiActionRunner {
             }
             UserAction::Search(text) => {
                 let query =
-                    checked(Str::new(text.clone()), "the search has more than 256 characters")?;
+                    check_limit(Str::new(text.clone()), "the search has more than 256 characters")?;
                 return Ok(TuiBackendUpdate::Found(
                     text.clone(),
                     content::search(client, query).await?,
@@ -168,7 +170,7 @@ impl TuiActionRunner {
                 .to_owned(),
             UserAction::Dismiss(id) => {
                 let ids =
-                    checked(Str::new(id.clone()).and_then(|id| List::new(vec![id])), INVALID)?;
+                    check_limit(Str::new(id.clone()).and_then(|id| List::new(vec![id])), INVALID)?;
                 client.call::<call::NoticeAck>(&AckNotices { ids }).await?;
                 "Dismissed.".to_owned()
             }
@@ -188,8 +190,13 @@ impl TuiActionRunner {
             UserAction::Review(step) => {
                 let key = calls::register(client, &self.mailbox).await?;
                 let place = self.saver.place.clone();
-                let reviewer =
-                    WorkerReviewer { client, key, place, here: workers::here(), is_terminal: true };
+                let reviewer = WorkerReviewer {
+                    client,
+                    key,
+                    place,
+                    here: workers::current_folder(),
+                    is_terminal: true,
+                };
                 match reviewer.run(step.clone()).await? {
                     WorkerReviewOutcome::Done(text) => text,
                     WorkerReviewOutcome::Ask(question, next) => {
@@ -201,7 +208,7 @@ impl TuiActionRunner {
                     }
                 }
             }
-            UserAction::Jump(pane) => workers::jump(pane)?,
+            UserAction::Jump(pane) => workers::focus_tmux_pane(pane)?,
             UserAction::Save(source, folder) => {
                 self.saver.start(act.clone(), folder.clone(), Self::parts(client, *source).await?);
                 String::new()

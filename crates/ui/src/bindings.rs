@@ -76,7 +76,9 @@ pub(crate) fn bindings(
             .approval(*id)
             .map(|approval| agents::approval(overview, approval, around))
             .unwrap_or_default(),
-        TuiRowSubject::Work(task) => overview.waiting(*task).map(agents::work).unwrap_or_default(),
+        TuiRowSubject::Work(task) => {
+            overview.worker_awaiting_review(*task).map(agents::work).unwrap_or_default()
+        }
         TuiRowSubject::Alarm(_) => Vec::new(),
         TuiRowSubject::Alert(id) => {
             vec![bind('d', "dismiss", KeyAction::Run(UserAction::Dismiss(id.clone())))]

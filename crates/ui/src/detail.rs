@@ -9,7 +9,7 @@ use messaging_actions::content::{
     ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent,
 };
 use messaging_actions::overview::DeviceOverview;
-use messaging_actions::text::{behind, cut, line, width};
+use messaging_actions::text::{cut, line, width, wrap_with_prefix};
 use messaging_actions::time::LocalTimeFormatter;
 use messaging_actions::{spelling, wording};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
@@ -226,7 +226,7 @@ impl<'a> DetailPaneWriter<'a> {
     fn chat_line(&mut self, of: &ChatLine) {
         let person = match of.direction {
             Direction::Out => "you".to_owned(),
-            Direction::In => self.overview.names.short(&of.person),
+            Direction::In => self.overview.names.typeable_name(&of.person),
         };
         let mut author = match &of.agent {
             _ if of.notice.is_some() => "(channel)".to_owned(),
@@ -343,7 +343,7 @@ impl<'a> DetailPaneWriter<'a> {
         if value.is_empty() {
             return;
         }
-        for row in behind(self.width.saturating_sub(LABEL), "", "", &line(value)) {
+        for row in wrap_with_prefix(self.width.saturating_sub(LABEL), "", "", &line(value)) {
             let label = Span::styled(format!("{:LABEL$}", std::mem::take(&mut label)), DIM);
             self.document.lines.push(Line::from(vec![label, Span::styled(row, style)]));
         }
@@ -373,7 +373,7 @@ impl<'a> DetailPaneWriter<'a> {
     }
 
     fn quote_in(&mut self, text: &str, style: Style) {
-        self.bar(behind(self.width.saturating_sub(width(BAR)), "", "", text), style);
+        self.bar(wrap_with_prefix(self.width.saturating_sub(width(BAR)), "", "", text), style);
     }
 
     /// Writes safe rows, each behind a vertical bar.
@@ -393,7 +393,7 @@ impl<'a> DetailPaneWriter<'a> {
 
     /// Writes a sentence of our own, as opposed to a peer's text.
     fn prose(&mut self, text: &str, style: Style) {
-        let rows = behind(self.width, "", "", &line(text));
+        let rows = wrap_with_prefix(self.width, "", "", &line(text));
         self.document.lines.extend(rows.into_iter().map(|row| Line::styled(row, style)));
     }
 

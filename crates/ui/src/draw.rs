@@ -2,7 +2,7 @@
 
 mod table;
 
-use messaging_actions::text::{behind, cut, line, width};
+use messaging_actions::text::{cut, line, width, wrap_with_prefix};
 use messaging_ipc::shapes::RelayState;
 use ratatui::Frame;
 use ratatui::layout::Constraint::{Fill, Length};
@@ -149,7 +149,11 @@ fn header(app: &TuiApp, frame: &mut Frame<'_>, area: Rect) {
     let who = overview.and_then(|overview| {
         let identity = overview.status.identity.as_ref()?;
         let away = if overview.approvals.away { "you are away  " } else { "" };
-        Some(format!("{away}{}@{}  ", overview.names.short(&identity.person), identity.label))
+        Some(format!(
+            "{away}{}@{}  ",
+            overview.names.typeable_name(&identity.person),
+            identity.label
+        ))
     });
     let who =
         who.filter(|who| tabs.width() + width(who) + width(link) + 2 <= usize::from(area.width));
@@ -193,10 +197,13 @@ fn panel(title: &str, border: Style, area: Rect) -> Block<'static> {
 
 fn prompt_height(mode: &TuiInputMode, room: usize) -> u16 {
     match mode {
-        TuiInputMode::Confirm { question, .. } => rows(behind(room, "", "", question).len() + 2),
+        TuiInputMode::Confirm { question, .. } => {
+            rows(wrap_with_prefix(room, "", "", question).len() + 2)
+        }
         TuiInputMode::Input { editor, .. } => {
             let lines = editor.widget().lines().iter().take(INPUT_ROWS);
-            let wrapped: usize = lines.map(|text| behind(room - 1, "", "", text).len()).sum();
+            let wrapped: usize =
+                lines.map(|text| wrap_with_prefix(room - 1, "", "", text).len()).sum();
             rows(wrapped.min(INPUT_ROWS) + 2)
         }
         _ => 0,
@@ -211,7 +218,7 @@ fn draw_prompt(mode: &mut TuiInputMode, frame: &mut Frame<'_>, area: Rect) {
         TuiInputMode::Confirm { question, is_drawn, .. } => {
             let block =
                 panel("Continue?", WARN, area).border_type(BorderType::Double).padding(padding);
-            let lines = behind(usize::from(block.inner(area).width), "", "", question);
+            let lines = wrap_with_prefix(usize::from(block.inner(area).width), "", "", question);
             *is_drawn = lines.len() <= usize::from(block.inner(area).height);
             frame.render_widget(
                 Paragraph::new(Vec::from_iter(lines.into_iter().map(Line::raw))).block(block),
@@ -245,7 +252,7 @@ fn notes(app: &TuiApp, room: usize) -> Vec<Line<'static>> {
     let away = app.away.as_deref().or(relay).map(|text| (text, BAD));
     let flash = app.flash.as_ref().map(|(text, style)| (text.as_str(), *style));
     let wrap = |(text, style): (&str, Style)| {
-        behind(room, " ", " ", &line(text))
+        wrap_with_prefix(room, " ", " ", &line(text))
             .into_iter()
             .take(3)
             .map(move |row| Line::styled(row, style))

@@ -80,7 +80,7 @@ pub async fn run(options: TuiOptions) -> io::Result<TuiExitReason> {
     let clock = SystemClock::start();
     let mut app = TuiApp::new(LocalTimeFormatter::local(), options.color);
     app.around = TuiEnvironment {
-        folder: workers::here(),
+        folder: workers::current_folder(),
         harnesses: workers::installed(),
         tmux: workers::tmux_socket(),
     };

@@ -187,7 +187,7 @@ async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, Acti
     Ok(all
         .iter()
         .find(|approval| approval.id == id)
-        .map(|approval| wording::answered(approval, allow))
+        .map(|approval| wording::describe_answer(approval, allow))
         .unwrap_or_default())
 }
 

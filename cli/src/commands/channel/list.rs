@@ -32,7 +32,7 @@ impl ChannelListArgs {
                 TableCell::new(view.persons.as_ref().map_or(0, Vec::len).to_string()),
                 view.creator
                     .as_ref()
-                    .map_or_else(TableCell::empty, |one| TableCell::new(names.short(one))),
+                    .map_or_else(TableCell::empty, |one| TableCell::new(names.typeable_name(one))),
                 TableCell::new(view.unread.to_string()),
                 view.last_at
                     .map_or_else(TableCell::empty, |at| TableCell::new(when(&context.screen, at))),

@@ -93,7 +93,8 @@ impl LiveChatView {
             out += &self.render_status(&text, TextStyle::Bad, editor);
         }
         if let Some(advice) = self.transcript.advice(&self.screen, of) {
-            let rows = crate::render::behind(self.screen.columns(), "-- ", "   ", &advice);
+            let rows =
+                crate::render::wrap_with_prefix(self.screen.columns(), "-- ", "   ", &advice);
             let rows: Vec<_> =
                 rows.iter().map(|row| self.screen.paint(TextStyle::Warn, row)).collect();
             out += &self.show(rows, editor);

@@ -10,7 +10,7 @@ use messaging_ipc::latest::Delay;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
 use crate::context::DaemonLink;
-use crate::render::{LocalTimeFormatter, behind, cut, line, timestamp};
+use crate::render::{LocalTimeFormatter, cut, line, timestamp, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::waiting;
 
@@ -56,7 +56,7 @@ impl ChatRenderer {
     /// Loads the display names of the people in `lines`, and why any of them waits. Call it before
     /// showing them.
     pub(super) async fn load_names(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
-        self.names.learn(link, &lines).await;
+        self.names.load_more(link, &lines).await;
         if let Some(line) = lines.iter().rfind(|line| line.waiting.is_some()) {
             self.delay = waiting::cause(link, line.id).await;
         }
@@ -112,8 +112,12 @@ impl ChatRenderer {
     pub(super) fn rows(&self, screen: &OutputSettings, of: &ChatLine) -> Vec<String> {
         let time = self.clock.minute(of.at);
         if of.notice.is_some() {
-            let rows =
-                behind(screen.columns(), &format!("{time}   * "), MARGIN, of.text.as_untrusted());
+            let rows = wrap_with_prefix(
+                screen.columns(),
+                &format!("{time}   * "),
+                MARGIN,
+                of.text.as_untrusted(),
+            );
             return rows.iter().map(|row| screen.paint(TextStyle::Dim, row)).collect();
         }
 
@@ -131,7 +135,7 @@ impl ChatRenderer {
             screen.paint(TextStyle::Dim, &id),
         );
 
-        let mut rows = behind(screen.columns(), &plain, MARGIN, of.text.as_untrusted());
+        let mut rows = wrap_with_prefix(screen.columns(), &plain, MARGIN, of.text.as_untrusted());
         if let Some(first) = rows.first_mut() {
             *first = match first.strip_prefix(plain.as_str()) {
                 Some(text) => painted + text,
@@ -147,7 +151,7 @@ impl ChatRenderer {
         let margin = " ".repeat(MARGIN.len() - 2);
         for said in attachments(of) {
             rows.extend(
-                behind(screen.columns(), &margin, &margin, &said)
+                wrap_with_prefix(screen.columns(), &margin, &margin, &said)
                     .iter()
                     .map(|row| screen.paint(TextStyle::Dim, row)),
             );
@@ -157,7 +161,7 @@ impl ChatRenderer {
             rows.push(screen.paint(TextStyle::Bad, &cut(&row, screen.width)));
         }
         if let Some(advice) = self.advice(screen, of) {
-            let said = behind(screen.columns(), &margin, &margin, &advice);
+            let said = wrap_with_prefix(screen.columns(), &margin, &margin, &advice);
             rows.extend(said.iter().map(|row| screen.paint(TextStyle::Warn, row)));
         }
         rows
@@ -189,7 +193,7 @@ impl ChatRenderer {
         }
         let person = line.refused.as_ref()?.first()?;
         (line.code == Some(Code::RequestRequired)).then(|| {
-            let email = self.names.short(person);
+            let email = self.names.typeable_name(person);
             format!("{email} has not accepted you: run `messaging contact request {email} <text>`")
         })
     }
@@ -209,7 +213,7 @@ const LEAST: usize = 16;
 
 /// Returns a message's author: a person, or their agent.
 pub(in crate::commands) fn author(names: &DisplayNames, line: &ChatLine) -> String {
-    let person = names.short(&line.person);
+    let person = names.typeable_name(&line.person);
     match &line.agent {
         Some(agent) => format!("{person}/{agent}"),
         None => person,

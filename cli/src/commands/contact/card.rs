@@ -35,7 +35,7 @@ impl ContactCardArgs {
         let link = context.connect().await?;
         let person = whom.person(&link).await?;
         let asked = link.call::<call::CardGet>(&OnePerson { person: person.clone() }).await?;
-        let who = DisplayNames::of(&link, &person).await.short(&person);
+        let who = DisplayNames::of(&link, &person).await.typeable_name(&person);
         let text = if asked.sent {
             format!("asked {who} for their current permissions\n")
         } else {

@@ -157,7 +157,7 @@ fn person(screen: &OutputSettings, names: &DisplayNames, reach: &Reach) -> [Tabl
     let lines = |yes| TableCell::new(if yes { "open" } else { "refused" });
     let name = names.name(&reach.person).unwrap_or_default();
     [
-        TableCell::id(names.short(&reach.person)),
+        TableCell::id(names.typeable_name(&reach.person)),
         lines(reach.can.chat),
         lines(reach.can.agent_mail),
         TableCell::new(describe_request_policy(reach.can.ask)),

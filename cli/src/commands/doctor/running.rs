@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{
 
 use super::DoctorCheck;
 use crate::commands::status::{
-    ADD_AN_ADMIN, ONLY_ADMIN, PERSONAL, RECOVERING, StatusCommandData, cause_now, counted,
+    ADD_AN_ADMIN, ONLY_ADMIN, PERSONAL, RECOVERING, StatusCommandData, cause_now, count_with_noun,
 };
 use crate::render::{since, when};
 use crate::screen::OutputSettings;
@@ -296,7 +296,7 @@ fn team(overview: &StatusCommandData) -> DoctorCheck {
         }
         Some(team) => DoctorCheck::ok(
             "team",
-            format!("{}, entry {}", counted(team.members, "device"), team.seq),
+            format!("{}, entry {}", count_with_noun(team.members, "device"), team.seq),
         ),
         None => DoctorCheck::ok("team", "none"),
     }
@@ -322,7 +322,10 @@ fn rotation(overview: &StatusCommandData) -> DoctorCheck {
         ),
         days => DoctorCheck::ok(
             "key rotation",
-            format!("every {days} days, {} kept", counted(rotation.retained, "replaced key")),
+            format!(
+                "every {days} days, {} kept",
+                count_with_noun(rotation.retained, "replaced key")
+            ),
         ),
     }
 }

@@ -67,9 +67,9 @@ fn line(names: &DisplayNames, line: &ChatLine, time: &str) -> String {
     let agent = line.agent.as_ref().map(|agent| format!("/{agent}")).unwrap_or_default();
     format!(
         "<article class=\"{class}\"><header><time>{time}</time> {}{} · {}</header><pre>{}</pre>{}</article>\n",
-        escape(&names.short(&line.person)),
+        escape(&names.typeable_name(&line.person)),
         escape(&agent),
-        escape(&names.typed(&line.conversation.to_string())),
+        escape(&names.with_person_name(&line.conversation.to_string())),
         escape(line.text.as_untrusted()),
         body(&line.attachments()),
     )

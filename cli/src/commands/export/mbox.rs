@@ -171,7 +171,7 @@ fn media_type(part: &Map<String, Value>) -> Option<&str> {
 fn mailbox(names: &DisplayNames, address: &str) -> String {
     format!(
         "{} <{}@messaging.invalid>",
-        encode_header_word(&names.typed(address)),
+        encode_header_word(&names.with_person_name(address)),
         percent(address).replace('%', "=")
     )
 }

@@ -134,7 +134,7 @@ const fn chat_word(level: ChatLevel) -> &'static str {
 /// device.
 pub(super) fn subject(names: &DisplayNames, subject: &GrantSubject) -> String {
     match subject {
-        GrantSubject::Person { person } => names.short(person),
+        GrantSubject::Person { person } => names.typeable_name(person),
         GrantSubject::Channel { name: Some(name), .. } => format!("#{name}"),
         GrantSubject::Channel { channel, name: None } => format!("channel {channel}"),
     }

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 use crate::commands::status::{person_counts, waiting_note};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, LocalTimeFormatter, behind, line, timestamp};
+use crate::render::{CliOutput, LocalTimeFormatter, line, timestamp, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// Print notifications as they arrive, starting with unacknowledged ones
@@ -56,7 +56,7 @@ impl NoticesWatchArgs {
             while let Some(event) = link.events.next().await {
                 let Event::Notice { notice } = &event else { continue };
                 after = Str::new(notice.id.clone()).ok();
-                names.learn(&link, notice).await;
+                names.load_more(&link, notice).await;
                 let json = jcs::to_value(&event).unwrap_or_default();
                 let text = text(&context.screen, &clock, &names, notice);
                 if context.print_event(&json, &text).is_err() {
@@ -103,7 +103,7 @@ fn text(
     };
     let said = if said.is_empty() { from } else { format!("{from}: {said}") };
     let mut out = String::new();
-    for row in behind(screen.columns(), &head, "       ", &said) {
+    for row in wrap_with_prefix(screen.columns(), &head, "       ", &said) {
         out += &screen.paint(style, &row);
         out.push('\n');
     }

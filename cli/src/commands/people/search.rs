@@ -54,7 +54,7 @@ impl PeopleSearchArgs {
             &["PERSON", "NAME", "EMAIL", "ORGANISATION", "RELATION", "ONLINE"],
             "No matching people.",
         );
-        let names = DisplayNames::found(&found.persons);
+        let names = DisplayNames::from_persons(&found.persons);
         for person in &found.persons {
             table.row(row(&names, person));
         }
@@ -76,7 +76,7 @@ fn row(names: &DisplayNames, person: &Person) -> [TableCell; 6] {
     let text =
         |text: &Option<PeerText>| text.as_ref().map_or_else(TableCell::empty, TableCell::peer);
     [
-        TableCell::id(names.short(&person.person)),
+        TableCell::id(names.typeable_name(&person.person)),
         text(&person.name),
         text(&person.email),
         organisation(person).map_or_else(TableCell::empty, |org| TableCell::peer(&org)),

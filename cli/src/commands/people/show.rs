@@ -57,8 +57,8 @@ fn facts(screen: &OutputSettings, found: &PersonDetail) -> KeyValueList {
         facts.styled("Changed", changed(screen, change), TextStyle::Warn);
     }
 
-    let names = DisplayNames::found(std::slice::from_ref(person));
-    facts.add("Person", names.short(&person.person));
+    let names = DisplayNames::from_persons(std::slice::from_ref(person));
+    facts.add("Person", names.typeable_name(&person.person));
     facts.maybe("Name", person.name.as_ref().map(|text| text.as_untrusted()));
     facts.maybe("Handle", person.handle.as_ref().map(|text| text.as_untrusted()));
     facts.maybe("Email", person.email.as_ref().map(|text| text.as_untrusted()));
@@ -89,7 +89,7 @@ fn facts(screen: &OutputSettings, found: &PersonDetail) -> KeyValueList {
         );
     }
     if found.grant.is_some() {
-        let how = format!("see `messaging grant list {}`", names.short(&person.person));
+        let how = format!("see `messaging grant list {}`", names.typeable_name(&person.person));
         facts.add("From them", how);
     }
     facts

@@ -13,7 +13,7 @@ use serde_json::json;
 use super::answer::RequestAnswerOptions;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::{self, CliOutput, KeyValueList, TableCell, behind, until, when};
+use crate::render::{self, CliOutput, KeyValueList, TableCell, until, when, wrap_with_prefix};
 use crate::screen::{self, OutputSettings};
 
 const BAR: &str = "  | ";
@@ -46,7 +46,7 @@ pub(super) fn text(screen: &OutputSettings, approval: &Approval) -> String {
 
     let mut lines = Vec::new();
     for field in permission::fields(approval) {
-        lines.extend(behind(screen.columns(), "  ", "  ", &format!("{}:", field.label)));
+        lines.extend(wrap_with_prefix(screen.columns(), "  ", "  ", &format!("{}:", field.label)));
         let rows = field.text.rows(screen.columns().saturating_sub(BAR.len()));
         lines.extend(rows.iter().map(|row| format!("{BAR}{row}")));
     }
@@ -63,7 +63,7 @@ fn before_question(approval: &Approval) -> String {
         return shown;
     }
 
-    let reminder = behind(screen.columns(), "", "  ", &permission::reminder(approval));
+    let reminder = wrap_with_prefix(screen.columns(), "", "  ", &permission::reminder(approval));
     format!("{shown}{}\n", reminder.join("\n"))
 }
 
@@ -145,7 +145,7 @@ pub(super) async fn answer(
     let text = match is_question {
         true => format!("Answered {}: {chosen}", approval.asker()),
         false if params.always => permission::ALLOWED_ALWAYS.to_owned(),
-        false => wording::answered(approval, allow),
+        false => wording::describe_answer(approval, allow),
     };
     Ok(CliOutput::new(json!({"answered": [id]}), text + "\n"))
 }

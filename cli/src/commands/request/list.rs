@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 use crate::commands::read;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, behind, when};
+use crate::render::{CliOutput, OutputTable, TableCell, when, wrap_with_prefix};
 
 /// List the requests that are waiting for your approval
 ///
@@ -55,8 +55,9 @@ impl RequestListArgs {
             for request in &waiting.requests {
                 let Some(sender) = sender(request) else { continue };
                 let head = format!("{} is from ", request.id());
-                text +=
-                    &(behind(context.screen.columns(), &head, "  | ", &sender).join("\n") + "\n");
+                text += &(wrap_with_prefix(context.screen.columns(), &head, "  | ", &sender)
+                    .join("\n")
+                    + "\n");
             }
         }
         let mut report = CliOutput::of(&waiting, text);

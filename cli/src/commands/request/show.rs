@@ -14,7 +14,7 @@ use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::PendingRequestRef;
-use crate::render::{CliOutput, KeyValueList, behind, until, when};
+use crate::render::{CliOutput, KeyValueList, until, when, wrap_with_prefix};
 use crate::screen::OutputSettings;
 
 /// Show a request that is waiting for your approval
@@ -93,7 +93,7 @@ fn text(
             exp,
             ..
         } => {
-            facts.add("Kind", "message request").add("Person", names.short(person));
+            facts.add("Kind", "message request").add("Person", names.typeable_name(person));
             facts.add("Name", name.as_untrusted());
             facts.add("Email", email.as_ref().map_or("none", |email| email.as_untrusted()));
             let org = org.as_ref().map_or("none", |org| org.as_untrusted());
@@ -112,7 +112,7 @@ fn text(
 
     let mut out = facts.render(screen);
     if !said.is_empty() {
-        out += &format!("\n{}\n", behind(screen.columns(), "  ", "  ", said).join("\n"));
+        out += &format!("\n{}\n", wrap_with_prefix(screen.columns(), "  ", "  ", said).join("\n"));
     }
     out
 }

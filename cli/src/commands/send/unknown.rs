@@ -33,7 +33,7 @@ pub(super) async fn suggest_agents(
     let called = link.names(&to.person).await;
     let names: Vec<String> =
         theirs.map(|entry| called.address(&entry.address)).take(AGENTS).collect();
-    let person = called.short(&to.person);
+    let person = called.typeable_name(&to.person);
     let running = if names.is_empty() {
         format!("{person} has no running agents")
     } else {

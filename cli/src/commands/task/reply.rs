@@ -71,7 +71,7 @@ impl TaskReplyArgs {
         });
         let result =
             send::single_result(crate::files::finish_uploads(context, stored, sent).await?)?;
-        let to = link.names(&result.to).await.typed(&result.to);
+        let to = link.names(&result.to).await.with_person_name(&result.to);
         Ok(send::report(&result, &to, CliExitCode::Done, false))
     }
 }

@@ -28,7 +28,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::{MailboxItemRef, is_elsewhere};
 use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, KeyValueList, behind, cut, when};
+use crate::render::{CliOutput, KeyValueList, cut, when, wrap_with_prefix};
 use crate::screen::OutputSettings;
 
 /// Show a task's state, messages and results
@@ -216,7 +216,7 @@ fn render_status(
     let text = authors.status(status);
     let colon = if text.is_empty() { "" } else { ": " };
     let head = format!("{}{colon}", word(status.state));
-    behind(screen.columns(), &head, "  ", &text).join("\n") + "\n"
+    wrap_with_prefix(screen.columns(), &head, "  ", &text).join("\n") + "\n"
 }
 
 /// Builds a task's report, as text and as JSON.
@@ -294,7 +294,7 @@ pub(in crate::commands) fn chain(
 fn block(screen: &OutputSettings, head: &str, text: &str, others: &str) -> String {
     let mut block = format!("\n{head}\n");
     if !text.is_empty() {
-        block += &behind(screen.columns(), "  ", "  ", text).join("\n");
+        block += &wrap_with_prefix(screen.columns(), "  ", "  ", text).join("\n");
         block.push('\n');
     }
     if others.is_empty() { block } else { block + others + "\n" }

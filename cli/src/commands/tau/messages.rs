@@ -11,7 +11,7 @@ use serde_json::json;
 use super::{address, open};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, behind, when};
+use crate::render::{CliOutput, when, wrap_with_prefix};
 use crate::screen::TextStyle;
 use crate::{body, untrusted};
 
@@ -102,7 +102,10 @@ fn paragraph(context: &CliContext, entry: &TauLogEntry) -> String {
         format!("{at}  {} {way} {}{sub}  {}{stage}", entry.kind.as_str(), entry.address, entry.id);
     let body = match entry.text.is_empty() {
         true => untrusted::block(context, entry.address.as_str(), FenceKind::Message, &entry.text),
-        false => behind(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n") + "\n",
+        false => {
+            wrap_with_prefix(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n")
+                + "\n"
+        }
     };
     screen.paint(TextStyle::Strong, &head) + "\n" + &body
 }

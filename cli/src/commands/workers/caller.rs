@@ -179,7 +179,7 @@ impl<'a> WorkerApiClient<'a> {
     /// Records how a worker's work ended, and ends its rest.
     pub(super) async fn record_outcome(&self, record: WorkerRunRecord, outcome: WorkerStage) {
         if let Ok(place) = self.context.place() {
-            review::retire(self.link.borrow(), &self.key, &place, record, outcome).await;
+            review::record_outcome(self.link.borrow(), &self.key, &place, record, outcome).await;
         }
     }
 

@@ -218,8 +218,9 @@ impl TuiApp {
             (None, _) => return,
             (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Deny(id)) => {
                 let approval = self.overview.as_ref().and_then(|overview| overview.approval(id));
-                let done =
-                    approval.map(|approval| wording::answered(approval, false)).unwrap_or_default();
+                let done = approval
+                    .map(|approval| wording::describe_answer(approval, false))
+                    .unwrap_or_default();
                 self.acts.push(UserAction::Deny(id, text.trim().to_owned(), done));
             }
             (Some(LineEditorOutcome::Line(text)), _) if text.trim().is_empty() => return,

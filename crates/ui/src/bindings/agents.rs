@@ -62,7 +62,10 @@ pub(super) fn approval(
         true => bind(
             'o',
             "allow once",
-            KeyAction::Confirm(question, UserAction::Allow(*id, wording::answered(approval, true))),
+            KeyAction::Confirm(
+                question,
+                UserAction::Allow(*id, wording::describe_answer(approval, true)),
+            ),
         ),
         false => bind(
             'o',

@@ -99,7 +99,9 @@ impl DetailPaneWriter<'_> {
 
     /// Writes an ended worker's report and refused calls, and then its files.
     pub(super) fn work(&mut self, task: Ulid) -> String {
-        let Some(WorkerAwaitingReview { record, stage, .. }) = self.overview.waiting(task) else {
+        let Some(WorkerAwaitingReview { record, stage, .. }) =
+            self.overview.worker_awaiting_review(task)
+        else {
             return "Work".to_owned();
         };
         let WorkerRunRecord { worker, observed, .. } = record;

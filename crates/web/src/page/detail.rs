@@ -1,7 +1,7 @@
 //! Loads the conversation or task that is open on the page.
 
 use messaging_actions::action::{self, UserAction};
-use messaging_actions::calls::{ActionError, INVALID, checked};
+use messaging_actions::calls::{ActionError, INVALID, check_limit};
 use messaging_actions::content::{
     self, ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent, MessageBodyCache, PAGE,
 };
@@ -37,9 +37,9 @@ pub(super) async fn load(
             (ConversationRef::Mail { session, person, agent }, None)
         }
         WebDetailTarget::Agent(address) => {
-            let session = checked(SessionName::parse(MAILBOX), INVALID)?;
-            let person = checked(PersonId::parse(address.person()), INVALID)?;
-            let agent = checked(SessionName::parse(address.session()), INVALID)?;
+            let session = check_limit(SessionName::parse(MAILBOX), INVALID)?;
+            let person = check_limit(PersonId::parse(address.person()), INVALID)?;
+            let agent = check_limit(SessionName::parse(address.session()), INVALID)?;
             (ConversationRef::Mail { session, person, agent }, Some(address))
         }
     };
@@ -96,7 +96,7 @@ fn conversation(
         WebDetailView { title: spelling::thread(overview, thread), ..WebDetailView::default() };
     let is_unread =
         overview.threads.iter().any(|listed| listed.thread == *thread && listed.unread > 0);
-    detail.read = match action::reading(thread, content) {
+    detail.read = match action::mark_read_action(thread, content) {
         Some(UserAction::ReadRoom(room, up_to)) if is_unread => {
             Some(WebAction::ReadRoom(room, up_to))
         }
@@ -185,7 +185,7 @@ fn chat_line(overview: &DeviceOverview, line: &ChatLine) -> WebCard {
         _ if line.notice.is_some() => "(channel)".to_owned(),
         Some(agent) => spelling::agent(overview, &line.person, agent),
         None if mine => "you".to_owned(),
-        None => overview.names.short(&line.person),
+        None => overview.names.typeable_name(&line.person),
     };
     let tag = match line.state {
         None => WebBadge::default(),
@@ -278,7 +278,7 @@ async fn task(
         title: if is_requester { format!("{own} → {peer}") } else { format!("{peer} → {own}") },
         at: Some(task.updated_at),
         buttons: Vec::from_iter(is_open.then_some(cancel)),
-        open: overview.waiting(id).map(|_| WebDetailTarget::Review(id)),
+        open: overview.worker_awaiting_review(id).map(|_| WebDetailTarget::Review(id)),
         ..WebCard::default()
     };
 

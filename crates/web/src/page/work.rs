@@ -5,7 +5,7 @@ use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{
     CHANGED, WorkerReviewOutcome, WorkerReviewStep, WorkerReviewer, discard_question,
 };
-use messaging_actions::workers::apart;
+use messaging_actions::workers::run_blocking;
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
 use messaging_ipc::scalars::SessionKey;
@@ -84,7 +84,7 @@ fn card(
 /// Loads a worker's report and diff.
 pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView {
     let mut detail = WebDetailView { title: "Review".to_owned(), ..WebDetailView::default() };
-    let Some(waiting) = overview.waiting(task) else {
+    let Some(waiting) = overview.worker_awaiting_review(task) else {
         let title = "This work no longer waits for you.".to_owned();
         return WebDetailView { head: Some(WebCard { title, ..WebCard::default() }), ..detail };
     };
@@ -169,7 +169,8 @@ async fn preview(
     record: &WorkerRunRecord,
 ) -> Result<Option<(WorkerChangesRevision, WorkDiff)>, ActionError> {
     let record = record.clone();
-    Ok(apart(move || record.worktree().map(|worktree| worktree.preview()).transpose()).await?)
+    Ok(run_blocking(move || record.worktree().map(|worktree| worktree.preview()).transpose())
+        .await?)
 }
 
 /// Refuses work that differs from what was shown, or that cannot have been shown whole.

@@ -13,7 +13,7 @@ use crate::commands::read::attachments;
 use crate::commands::task::list::word;
 use crate::context::DaemonLink;
 use crate::error::CliError;
-use crate::render::{OutputTable, TableCell, behind, line, when};
+use crate::render::{OutputTable, TableCell, line, when, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// A message or a task.
@@ -130,7 +130,7 @@ impl AgentTranscriptEntry {
         let mut paragraph = screen.paint(TextStyle::Strong, &head) + "\n";
         for (margin, parts) in [("  ", &self.said), ("  > ", &self.results)] {
             for part in parts {
-                for row in behind(screen.columns(), margin, margin, &part.text()) {
+                for row in wrap_with_prefix(screen.columns(), margin, margin, &part.text()) {
                     paragraph += &(row + "\n");
                 }
                 paragraph += &attachments(screen, part);

@@ -19,7 +19,7 @@ use crate::commands::task::show::describe_artifact_update;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, LocalTimeFormatter, behind, cut, line, timestamp};
+use crate::render::{CliOutput, LocalTimeFormatter, cut, line, timestamp, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
 
 /// The page size for fetching the changes missed while disconnected.
@@ -281,7 +281,7 @@ impl TaskChangeLine<'_> {
         let head = format!("{at}  {id}  {}  {}  {title}", self.what, line(&peer));
         let mut out = cut(&head, screen.columns());
         if !self.said.is_empty() {
-            for row in behind(screen.columns(), "       ", "       ", &self.said) {
+            for row in wrap_with_prefix(screen.columns(), "       ", "       ", &self.said) {
                 out.push('\n');
                 out += &row;
             }

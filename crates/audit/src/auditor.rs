@@ -141,7 +141,7 @@ impl DirectoryAuditor {
     }
 
     /// Starts another check.
-    pub fn look(&mut self) {
+    pub fn start_check(&mut self) {
         self.changed.clear();
         self.read.clear();
         self.stage = AuditStage::Head;
@@ -162,7 +162,7 @@ impl DirectoryAuditor {
     /// Returns the next request, or `None` when the check is done. It stays the same until it is
     /// answered.
     #[must_use]
-    pub fn ask(&self) -> Option<AuditRequest> {
+    pub fn next_request(&self) -> Option<AuditRequest> {
         let latest = self.history.latest().map(|(sth, _)| sth);
         match self.stage {
             AuditStage::Head => Some(AuditRequest::Head {
@@ -250,14 +250,14 @@ impl DirectoryAuditor {
     }
 
     fn keep(&mut self, record: AuditRecord, heard: &mut AuditStepOutput) {
-        self.history.take(record.clone());
+        self.history.add_record(record.clone());
         heard.records.push(record);
     }
 
     /// Advances to the next unread epoch, or to the persons once all epochs are read.
     fn next_epoch(&mut self, after: u64) {
         let latest = self.history.latest().map_or(0, |(sth, _)| sth.last_epoch());
-        let unread = self.history.unread(after);
+        let unread = self.history.first_unread_epoch(after);
         if unread <= latest {
             self.stage = AuditStage::Epoch(unread);
         } else {

@@ -45,7 +45,7 @@ pub fn compare(
     }
     for (held, heads) in [(ours, theirs), (theirs, ours)] {
         for sth in heads.heads() {
-            match held.against(sth) {
+            match held.compare_head(sth) {
                 TreeHeadRelation::Same => {
                     comparison.compared = comparison.compared.saturating_add(1)
                 }
@@ -88,9 +88,9 @@ mod tests {
                 realm.epoch();
             }
             let size = realm.sth().size.get();
-            history.take(AuditRecord::Head { sth: realm.sth(), last: realm.head() });
+            history.add_record(AuditRecord::Head { sth: realm.sth(), last: realm.head() });
             for index in from..size {
-                history.take(AuditRecord::Epoch { epoch: realm.proof(index), size });
+                history.add_record(AuditRecord::Epoch { epoch: realm.proof(index), size });
             }
         }
         history
@@ -141,7 +141,7 @@ mod tests {
             let mut history = seen(realm.clone(), &[1]);
             let to = SigningKey::from_seed(&[seed; 32]);
             let rotation = KeyRotation::sign(&realm.id(), 9, &realm.epoch_signer(), &to).unwrap();
-            history.take(AuditRecord::Rotation(rotation));
+            history.add_record(AuditRecord::Rotation(rotation));
             history
         };
         let compared = compare(&rotated(1), &rotated(2), realm.clock).unwrap();

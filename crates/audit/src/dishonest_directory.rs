@@ -63,9 +63,9 @@ pub const LIES: &[MisbehaviorScenario] = &[
     },
     MisbehaviorScenario {
         does: "leaves committed entries out of a view",
-        tell: scenarios::cut_view,
+        tell: scenarios::truncated_view,
     },
-    MisbehaviorScenario { does: "takes committed entries back", tell: scenarios::taken_back },
+    MisbehaviorScenario { does: "takes committed entries back", tell: scenarios::reverted_log },
     MisbehaviorScenario { does: "gives a person another past", tell: scenarios::rewritten },
     MisbehaviorScenario {
         does: "serves an older encryption key of a device",
@@ -73,7 +73,7 @@ pub const LIES: &[MisbehaviorScenario] = &[
     },
     MisbehaviorScenario {
         does: "commits to an older encryption key of a device",
-        tell: scenarios::keys_taken_back,
+        tell: scenarios::reverted_keys,
     },
     MisbehaviorScenario {
         does: "serves one person's devices as another's",

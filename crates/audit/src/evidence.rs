@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::realm::{AuditedRealmPin, TreeHeadSigners};
 
-pub(crate) use check::{follows, is_of, leaf_of, rewrites};
-pub(crate) use shape::{part, some};
+pub(crate) use check::{can_follow, is_of, leaf_of, rewrites};
+pub(crate) use shape::{required_member, some};
 
 /// A lie, with everything needed to verify it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -203,8 +203,8 @@ impl MisbehaviorEvidence {
     /// does not come from the directory.
     pub fn verify(&self) -> Result<EvidenceStrength, Failure> {
         let signers = TreeHeadSigners::new(&self.realm, &self.rotations)?;
-        check::lie(&self.lie, &signers, self.found_at)?;
-        Ok(self.lie.weight())
+        check::check_misbehavior(&self.lie, &signers, self.found_at)?;
+        Ok(self.lie.strength())
     }
 }
 
@@ -230,7 +230,7 @@ impl DirectoryMisbehavior {
 
     /// Returns the strength of evidence for this kind of lie.
     #[must_use]
-    pub fn weight(&self) -> EvidenceStrength {
+    pub fn strength(&self) -> EvidenceStrength {
         match self {
             Self::Fork { .. }
             | Self::Epochs { .. }
@@ -249,7 +249,7 @@ impl DirectoryMisbehavior {
 
     /// What the directory did, in a sentence.
     #[must_use]
-    pub fn says(&self) -> &'static str {
+    pub fn description(&self) -> &'static str {
         match self {
             Self::Fork { .. } => {
                 "The directory signed two histories: two of its tree heads cannot belong to one log."

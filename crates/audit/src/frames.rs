@@ -8,7 +8,7 @@ use messaging_core::limits::FRAME_BYTES;
 use serde_json::{Value, json};
 
 use crate::auditor::{AuditRequest, AuditResponse};
-use crate::evidence::{part, some};
+use crate::evidence::{required_member, some};
 
 /// A relay frame, classified for a client that waits for an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,8 +55,8 @@ pub(crate) fn reply(text: &[u8], req: &str) -> Result<AuditReplyFrame, Failure> 
     Ok(match t {
         "challenge" => AuditReplyFrame::Challenge,
         "dir.sthIs" if is("req", req) => AuditReplyFrame::answer(AuditResponse::Head {
-            sth: part(&frame, "sth")?,
-            head: part(&frame, "head")?,
+            sth: required_member(&frame, "sth")?,
+            head: required_member(&frame, "head")?,
             consistency: some(&frame, "consistency")?,
             epoch: some(&frame, "epoch")?,
             rotations: rotations(&frame)?,
@@ -66,8 +66,8 @@ pub(crate) fn reply(text: &[u8], req: &str) -> Result<AuditReplyFrame, Failure> 
             let persons = persons.ok_or(Failure::invalid("persons"))?;
             let persons: Result<Vec<PersonHead>, Failure> =
                 persons.iter().map(PersonHead::read).collect();
-            let sth = part(&frame, "sth")?;
-            let head = part(&frame, "head")?;
+            let sth = required_member(&frame, "sth")?;
+            let head = required_member(&frame, "head")?;
             AuditReplyFrame::answer(AuditResponse::Persons { sth, head, persons: persons? })
         }
         "nack" if is("id", req) => refusal(&frame)?,
@@ -85,7 +85,7 @@ fn rotations(frame: &Value) -> Result<Vec<KeyRotation>, Failure> {
 }
 
 fn refusal(frame: &Value) -> Result<AuditReplyFrame, Failure> {
-    match part(frame, "code")? {
+    match required_member(frame, "code")? {
         Code::RateLimited => {
             Ok(AuditReplyFrame::Later(some(frame, "retryAfterMs")?.unwrap_or(LATER_MS)))
         }

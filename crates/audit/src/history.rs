@@ -21,7 +21,7 @@ use messaging_core::ids::HostedPerson;
 use messaging_core::json;
 use serde_json::{Value, json};
 
-use crate::evidence::{DirectoryMisbehavior, PersonCommitment, part};
+use crate::evidence::{DirectoryMisbehavior, PersonCommitment, required_member};
 use crate::realm::{AuditedRealmPin, TreeHeadSigners};
 
 /// One line of an audit file.
@@ -63,13 +63,19 @@ impl AuditRecord {
     fn read(line: &str) -> Result<Self, Failure> {
         let raw = json::parse(line.as_bytes(), LINE_BYTES)?;
         if raw.get("head").is_some() {
-            Ok(Self::Head { sth: part(&raw, "head")?, last: part(&raw, "last")? })
+            Ok(Self::Head {
+                sth: required_member(&raw, "head")?,
+                last: required_member(&raw, "last")?,
+            })
         } else if raw.get("epoch").is_some() {
-            Ok(Self::Epoch { epoch: part(&raw, "epoch")?, size: part(&raw, "size")? })
+            Ok(Self::Epoch {
+                epoch: required_member(&raw, "epoch")?,
+                size: required_member(&raw, "size")?,
+            })
         } else if let Some(person) = raw.get("person") {
             Ok(Self::Person(Box::new(PersonCommitment::read(person)?)))
         } else {
-            Ok(Self::Rotation(part(&raw, "rotation")?))
+            Ok(Self::Rotation(required_member(&raw, "rotation")?))
         }
     }
 }
@@ -135,13 +141,13 @@ impl AuditHistory {
         let mut lines = whole.split('\n').enumerate();
         let (_, first) = lines.next().unwrap_or_default();
         let mut history = json::parse(first.as_bytes(), LINE_BYTES)
-            .and_then(|raw: Value| part::<AuditedRealmPin>(&raw, "realm"))
+            .and_then(|raw: Value| required_member::<AuditedRealmPin>(&raw, "realm"))
             .and_then(Self::new)
             .map_err(torn(0))?;
         for (at, line) in lines {
             let record = AuditRecord::read(line).map_err(torn(at))?;
             history.check(&record).map_err(torn(at))?;
-            history.take(record);
+            history.add_record(record);
         }
         Ok(history)
     }
@@ -173,7 +179,7 @@ impl AuditHistory {
     }
 
     /// Adds a verified record.
-    pub(crate) fn take(&mut self, record: AuditRecord) {
+    pub(crate) fn add_record(&mut self, record: AuditRecord) {
         match record {
             AuditRecord::Rotation(rotation) => {
                 // The rotation was already verified, so this cannot fail.
@@ -236,7 +242,7 @@ impl AuditHistory {
     }
 
     /// Returns the first unread epoch at or after `from`. Cost: linear in the epochs skipped.
-    pub(crate) fn unread(&self, from: u64) -> u64 {
+    pub(crate) fn first_unread_epoch(&self, from: u64) -> u64 {
         let read = self.epochs.range(from..).map(|(index, _)| *index);
         let in_a_row = read.zip(from..).take_while(|(index, due)| index == due).count();
         from.saturating_add(in_a_row as u64)
@@ -256,7 +262,7 @@ impl AuditHistory {
 
     /// Checks a signed tree head against the whole history. Cost: the hashes of one path.
     #[must_use]
-    pub fn against(&self, sth: &TreeHead) -> TreeHeadRelation {
+    pub fn compare_head(&self, sth: &TreeHead) -> TreeHeadRelation {
         let other = |newer: &TreeHead, epoch: Option<&EpochProof>| {
             let older = sth.clone();
             let newer = newer.clone();

@@ -74,7 +74,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
 
     ExitCode::from(done.unwrap_or_else(|trouble| {
-        voice.trouble(&trouble);
+        voice.report_error(&trouble);
         FAILED
     }))
 }
@@ -86,7 +86,7 @@ fn report(
     voice: AuditPrinter,
 ) -> Result<u8, AuditError> {
     let Some(evidence) = found else { return Ok(GOOD) };
-    let path = files::keep_evidence(path, evidence)?;
-    voice.found(evidence, &path);
-    Ok(if evidence.lie.weight() == EvidenceStrength::Proven { LIED } else { DOUBTED })
+    let path = files::save_evidence(path, evidence)?;
+    voice.report_misbehavior(evidence, &path);
+    Ok(if evidence.lie.strength() == EvidenceStrength::Proven { LIED } else { DOUBTED })
 }

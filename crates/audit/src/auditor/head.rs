@@ -6,7 +6,7 @@ use messaging_core::ids::Hash;
 use messaging_core::time::Ms;
 
 use super::{AuditCheckResult, AuditResponse, AuditStepOutput, DirectoryAuditor};
-use crate::evidence::{DirectoryMisbehavior, EpochInclusion, follows, is_of};
+use crate::evidence::{DirectoryMisbehavior, EpochInclusion, can_follow, is_of};
 use crate::history::{AuditRecord, TreeHeadRelation};
 
 impl DirectoryAuditor {
@@ -33,14 +33,14 @@ impl DirectoryAuditor {
             }));
         }
         let held = self.history.latest().map(|(held, _)| held.clone());
-        let known = self.history.against(&sth);
+        let known = self.history.compare_head(&sth);
         match (known, held) {
             (TreeHeadRelation::Other(lie), _) => return Err(lie),
             (_, Some(held)) if sth.size < held.size => {
                 return Err(Box::new(DirectoryMisbehavior::Old { held, served: sth }));
             }
             (TreeHeadRelation::Unknown, Some(held)) => {
-                self.continues(&held, &sth, &head, consistency, epoch)?;
+                self.check_extends(&held, &sth, &head, consistency, epoch)?;
             }
             _ => {}
         }
@@ -82,7 +82,7 @@ impl DirectoryAuditor {
     }
 
     /// Checks that a larger head's log extends the known head's log.
-    fn continues(
+    fn check_extends(
         &self,
         held: &TreeHead,
         sth: &TreeHead,
@@ -129,7 +129,7 @@ impl DirectoryAuditor {
             Some((epoch, sth)) => EpochInclusion { sth: sth.clone(), epoch: epoch.clone() },
             None => later.clone(),
         };
-        if follows(&earlier.epoch, &later.epoch) {
+        if can_follow(&earlier.epoch, &later.epoch) {
             Ok(())
         } else {
             Err(Box::new(DirectoryMisbehavior::Epochs {
@@ -160,7 +160,7 @@ impl DirectoryAuditor {
         }
         self.in_order(sth, &epoch)?;
         if let Some((next, over)) = self.history.after(index)
-            && !follows(&epoch, next)
+            && !can_follow(&epoch, next)
         {
             let earlier = Box::new(EpochInclusion { sth: sth.clone(), epoch });
             let later = Box::new(EpochInclusion { sth: over.clone(), epoch: next.clone() });
@@ -178,7 +178,7 @@ impl DirectoryAuditor {
         if !self.history.signers().signed(sth) {
             return Err(Box::new(DirectoryMisbehavior::Unsigned { sth: sth.clone() }));
         }
-        match self.history.against(sth) {
+        match self.history.compare_head(sth) {
             TreeHeadRelation::Other(lie) => Err(lie),
             TreeHeadRelation::Same | TreeHeadRelation::Unknown => Ok(()),
         }

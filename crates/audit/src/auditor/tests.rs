@@ -58,9 +58,9 @@ fn look(
     auditor: &mut DirectoryAuditor,
     realm: &Realm,
 ) -> (Vec<AuditRecord>, Option<MisbehaviorEvidence>) {
-    auditor.look();
+    auditor.start_check();
     let mut records = Vec::new();
-    while let Some(ask) = auditor.ask() {
+    while let Some(ask) = auditor.next_request() {
         let heard = auditor.answer(answer(realm, &ACCOUNTS, &ask), realm.clock).unwrap();
         records.extend(heard.records);
         if heard.evidence.is_some() {
@@ -144,9 +144,9 @@ fn a_look_that_was_cut_short_leaves_no_epoch_unread() {
             realm.epoch();
         }
         // Then the connection is lost.
-        auditor.look();
+        auditor.start_check();
         for _ in 0..answers {
-            let ask = auditor.ask().unwrap();
+            let ask = auditor.next_request().unwrap();
             let heard = auditor.answer(answer(&realm, &ACCOUNTS, &ask), realm.clock).unwrap();
             assert_eq!(heard.evidence, None);
         }
@@ -199,10 +199,10 @@ fn a_longer_log_without_its_proof_is_asked_again_and_no_lie() {
     let mut auditor = auditor(&realm, &[]);
     assert_eq!(look(&mut auditor, &realm).1, None);
     realm.epoch();
-    auditor.look();
+    auditor.start_check();
     let refused = AuditResponse::Refused(Code::InvalidRequest);
     assert_eq!(auditor.answer(refused.clone(), realm.clock), Ok(AuditStepOutput::default()));
-    let bare = auditor.ask().unwrap();
+    let bare = auditor.next_request().unwrap();
     assert_eq!(bare, AuditRequest::Head { size: None, from: None, epoch: None });
     let again = auditor.clone().answer(refused, realm.clock).unwrap_err();
     assert_eq!(again.code, Code::InvalidRequest, "it is asked once");
@@ -256,7 +256,8 @@ fn changed(
     change: impl Fn(&mut TreeHead, &mut Vec<KeyRotation>),
 ) -> AuditStepOutput {
     let mut auditor = auditor(realm, &[]);
-    let AuditResponse::Head { mut sth, head, .. } = answer(realm, &[], &auditor.ask().unwrap())
+    let AuditResponse::Head { mut sth, head, .. } =
+        answer(realm, &[], &auditor.next_request().unwrap())
     else {
         panic!("a head")
     };
@@ -303,16 +304,16 @@ fn what_is_no_answer_is_no_lie() {
     let mut auditor = auditor(&realm, &["alice"]);
     let refused =
         auditor.answer(AuditResponse::Refused(Code::RateLimited), realm.clock).unwrap_err();
-    assert_eq!((refused.code, auditor.ask()), (Code::RateLimited, None));
-    auditor.look();
+    assert_eq!((refused.code, auditor.next_request()), (Code::RateLimited, None));
+    auditor.start_check();
     let sth = realm.sth();
     let head = realm.head();
     let other = AuditResponse::Persons { sth, head, persons: Vec::new() };
     assert_eq!(auditor.answer(other.clone(), realm.clock).unwrap_err().code, Code::InvalidRequest);
-    auditor.look();
-    let first = answer(&realm, &ACCOUNTS, &auditor.ask().unwrap());
+    auditor.start_check();
+    let first = answer(&realm, &ACCOUNTS, &auditor.next_request().unwrap());
     assert_eq!(auditor.answer(first, realm.clock).unwrap().evidence, None);
-    assert!(matches!(auditor.ask(), Some(AuditRequest::Persons { .. })));
+    assert!(matches!(auditor.next_request(), Some(AuditRequest::Persons { .. })));
     assert_eq!(auditor.answer(other, realm.clock).unwrap_err().code, Code::InvalidRequest);
     assert_eq!(look(&mut auditor, &realm).1, None);
 }
@@ -324,9 +325,9 @@ fn an_epoch_that_is_missing_is_no_answer_and_one_that_is_not_proven_is_a_lie() {
     assert_eq!(look(&mut auditor, &realm).1, None);
     realm.epoch();
     realm.epoch();
-    auditor.look();
+    auditor.start_check();
     let told = |auditor: &DirectoryAuditor, change: &dyn Fn(&mut Option<EpochProof>)| {
-        let honest = answer(&realm, &ACCOUNTS, &auditor.ask().unwrap());
+        let honest = answer(&realm, &ACCOUNTS, &auditor.next_request().unwrap());
         let AuditResponse::Head { sth, head, consistency, mut epoch, rotations } = honest else {
             panic!("a head")
         };
@@ -353,7 +354,7 @@ fn a_swapped_person_is_told_by_the_map() {
     realm.bind("bob", 2);
     realm.epoch();
     let mut auditor = auditor(&realm, &["alice"]);
-    let first = answer(&realm, &ACCOUNTS, &auditor.ask().unwrap());
+    let first = answer(&realm, &ACCOUNTS, &auditor.next_request().unwrap());
     auditor.answer(first, realm.clock).unwrap();
     let sth = realm.sth();
     let head = realm.head();

@@ -102,18 +102,22 @@ impl VerifyingTestClient {
 
     /// Adopts the latest tree head, or returns why it was rejected.
     pub fn adopt(&mut self, realm: &Realm, now: Ms) -> Result<(), RejectionEvidence> {
-        self.notes.look();
-        let told = match self.notes.ask().map(|ask| answer(realm, &ask)) {
+        self.notes.start_check();
+        let told = match self.notes.next_request().map(|ask| answer(realm, &ask)) {
             Some(told @ AuditResponse::Head { .. }) => told,
             // The directory's log is shorter than the known head, so request its own latest head.
             _ => answer(realm, &AuditRequest::Head { size: None, from: None, epoch: None }),
         };
-        self.hear(told, now)
+        self.verify_head_response(told, now)
     }
 
     /// Verifies an answer to a request for the latest tree head.
-    pub fn hear(&mut self, answer: AuditResponse, now: Ms) -> Result<(), RejectionEvidence> {
-        self.notes.look();
+    pub fn verify_head_response(
+        &mut self,
+        answer: AuditResponse,
+        now: Ms,
+    ) -> Result<(), RejectionEvidence> {
+        self.notes.start_check();
         let heard = self.notes.answer(answer.clone(), now).unwrap_or_default();
         let AuditResponse::Head { sth, head, consistency, rotations, .. } = answer else {
             return Ok(());
@@ -168,7 +172,7 @@ impl VerifyingTestClient {
                 let found = found.map(|lie| MisbehaviorEvidence::new(&self.pin, signers, now, lie));
                 // Prefer proven evidence over reported evidence.
                 let found = found.filter(|evidence| evidence.verify().is_ok());
-                Err(found.min_by_key(|evidence| evidence.lie.weight()).map(Box::new))
+                Err(found.min_by_key(|evidence| evidence.lie.strength()).map(Box::new))
             }
         }
     }

@@ -23,7 +23,7 @@ const NEXT_LOOK: &str = "at its next look";
 const NEXT_READ: &str = "when it reads the person";
 
 /// Creates a directory with some history: alice on one device, and bob on another.
-fn grown() -> Realm {
+fn populated_realm() -> Realm {
     let mut realm = Realm::at(URL);
     realm.epoch();
     realm.bind("alice", 1);
@@ -46,14 +46,14 @@ fn client(realm: &Realm) -> VerifyingTestClient {
 fn auditor(realm: &Realm) -> DirectoryAuditor {
     let history = AuditHistory::new(pin(realm)).expect("a realm");
     let mut auditor = DirectoryAuditor::new(history, vec![realm.person("alice")]);
-    assert!(look(&mut auditor, realm).is_none(), "an honest look");
+    assert!(run_check(&mut auditor, realm).is_none(), "an honest look");
     auditor
 }
 
 /// Runs one check.
-fn look(auditor: &mut DirectoryAuditor, realm: &Realm) -> Option<MisbehaviorEvidence> {
-    auditor.look();
-    while let Some(ask) = auditor.ask() {
+fn run_check(auditor: &mut DirectoryAuditor, realm: &Realm) -> Option<MisbehaviorEvidence> {
+    auditor.start_check();
+    while let Some(ask) = auditor.next_request() {
         let heard = auditor.answer(answer(realm, &ask), realm.clock).expect("an answer");
         if heard.evidence.is_some() {
             return heard.evidence;
@@ -62,7 +62,7 @@ fn look(auditor: &mut DirectoryAuditor, realm: &Realm) -> Option<MisbehaviorEvid
     None
 }
 
-fn noticed(
+fn detection(
     who: &'static str,
     when: &'static str,
     evidence: Option<MisbehaviorEvidence>,
@@ -82,11 +82,13 @@ fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<MisbehaviorDet
     let mut client = client(first);
     let mut auditor = auditor(first);
     for realm in more {
-        assert!(client.adopt(realm, realm.clock).is_ok() && look(&mut auditor, realm).is_none());
+        assert!(
+            client.adopt(realm, realm.clock).is_ok() && run_check(&mut auditor, realm).is_none()
+        );
     }
     let refused = refused(client.adopt(after, after.clock));
-    let found = look(&mut auditor, after);
-    vec![noticed(CLIENT, NEXT_HEAD, refused), noticed(AUDITOR, NEXT_LOOK, found)]
+    let found = run_check(&mut auditor, after);
+    vec![detection(CLIENT, NEXT_HEAD, refused), detection(AUDITOR, NEXT_LOOK, found)]
 }
 
 /// Shows a view of alice to a client that has adopted the latest head.
@@ -96,11 +98,11 @@ fn at_the_view(
     view: &PersonView,
 ) -> MisbehaviorDetection {
     client.adopt(realm, realm.clock).expect("a head that continues");
-    noticed(CLIENT, NEXT_READ, refused(client.read(realm, "alice", view)))
+    detection(CLIENT, NEXT_READ, refused(client.read(realm, "alice", view)))
 }
 
 pub(super) fn fork() -> Vec<MisbehaviorDetection> {
-    let honest = grown();
+    let honest = populated_realm();
     let mut published = honest.clone();
     let mut other = honest;
     published.epoch();
@@ -111,8 +113,8 @@ pub(super) fn fork() -> Vec<MisbehaviorDetection> {
 }
 
 pub(super) fn two_histories() -> Vec<MisbehaviorDetection> {
-    let mut one = grown();
-    let mut other = grown();
+    let mut one = populated_realm();
+    let mut other = populated_realm();
     let mut alice = client(&one);
     let mut bob = client(&other);
     let mut first = auditor(&one);
@@ -123,7 +125,7 @@ pub(super) fn two_histories() -> Vec<MisbehaviorDetection> {
         other.epoch();
         // Each of them alone sees an honest directory.
         assert!(alice.adopt(&one, one.clock).is_ok() && bob.adopt(&other, other.clock).is_ok());
-        assert!(look(&mut first, &one).is_none() && look(&mut second, &other).is_none());
+        assert!(run_check(&mut first, &one).is_none() && run_check(&mut second, &other).is_none());
     }
     let told = compare(first.history(), second.history(), one.clock).expect("one directory");
     // An envelope names its sender's head, and the recipient requests proof that the two heads are
@@ -131,15 +133,15 @@ pub(super) fn two_histories() -> Vec<MisbehaviorDetection> {
     let asked = AuditRequest::Head { size: None, from: None, epoch: None };
     let anchor = DirectoryView::new(&one.sth()).relate(&other.sth().anchor());
     assert!(matches!(anchor, Relation::Diverged { .. }), "bob's envelope shows it to alice");
-    let crossed = refused(alice.hear(answer(&other, &asked), one.clock));
+    let crossed = refused(alice.verify_head_response(answer(&other, &asked), one.clock));
     vec![
-        noticed("two clients", "at the first envelope from one to the other", crossed),
-        noticed("two auditors", "when they compare their files", told.evidence),
+        detection("two clients", "at the first envelope from one to the other", crossed),
+        detection("two auditors", "when they compare their files", told.evidence),
     ]
 }
 
 pub(super) fn rollback() -> Vec<MisbehaviorDetection> {
-    let copy = grown();
+    let copy = populated_realm();
     let mut published = copy.clone();
     published.epoch();
     published.epoch();
@@ -150,7 +152,7 @@ pub(super) fn rollback() -> Vec<MisbehaviorDetection> {
 }
 
 pub(super) fn old_head() -> Vec<MisbehaviorDetection> {
-    let old = grown();
+    let old = populated_realm();
     let mut published = old.clone();
     published.epoch();
     let mut served = old;
@@ -159,7 +161,7 @@ pub(super) fn old_head() -> Vec<MisbehaviorDetection> {
 }
 
 pub(super) fn backdated() -> Vec<MisbehaviorDetection> {
-    let published = grown();
+    let published = populated_realm();
     let mut dated = published.clone();
     dated.clock = START;
     dated.epoch();
@@ -168,7 +170,7 @@ pub(super) fn backdated() -> Vec<MisbehaviorDetection> {
 }
 
 pub(super) fn misdated() -> Vec<MisbehaviorDetection> {
-    let realm = grown();
+    let realm = populated_realm();
     let sign = |answer: AuditResponse| match answer {
         AuditResponse::Head { sth, head, consistency, epoch, rotations } => {
             let later = sth.ts.plus(1);
@@ -187,14 +189,15 @@ fn changed(
 ) -> Vec<MisbehaviorDetection> {
     let mut auditor =
         DirectoryAuditor::new(AuditHistory::new(pin(realm)).expect("a realm"), Vec::new());
-    let first = change(answer(realm, &auditor.ask().expect("a question")));
-    let refused = refused(VerifyingTestClient::new(realm).hear(first.clone(), realm.clock));
+    let first = change(answer(realm, &auditor.next_request().expect("a question")));
+    let refused =
+        refused(VerifyingTestClient::new(realm).verify_head_response(first.clone(), realm.clock));
     let found = auditor.answer(first, realm.clock).expect("an answer").evidence;
-    vec![noticed(CLIENT, NEXT_HEAD, refused), noticed(AUDITOR, NEXT_LOOK, found)]
+    vec![detection(CLIENT, NEXT_HEAD, refused), detection(AUDITOR, NEXT_LOOK, found)]
 }
 
 pub(super) fn withheld() -> Vec<MisbehaviorDetection> {
-    let mut accepted = grown();
+    let mut accepted = populated_realm();
     let mut published = accepted.clone();
     accepted.link("alice", 3, 1);
     let entry = accepted.state_of("alice").log.entries().last().expect("an entry").entry.clone();
@@ -206,20 +209,20 @@ pub(super) fn withheld() -> Vec<MisbehaviorDetection> {
         DirectoryMisbehavior::Withheld { entry: Box::new(entry), committed: Box::new(committed) };
     let signers = TreeHeadSigners::new(&pin(&published), &[]).expect("a realm");
     let evidence = MisbehaviorEvidence::new(&pin(&published), &signers, published.clock, lie);
-    vec![noticed("the device that sent it", "when it reads its own person", Some(evidence))]
+    vec![detection("the device that sent it", "when it reads its own person", Some(evidence))]
 }
 
-pub(super) fn cut_view() -> Vec<MisbehaviorDetection> {
-    let mut realm = grown();
+pub(super) fn truncated_view() -> Vec<MisbehaviorDetection> {
+    let mut realm = populated_realm();
     realm.link("alice", 3, 1);
     realm.epoch();
     let mut view = realm.view("alice", None);
     view.log.pop();
-    vec![at_the_view(client(&grown()), &realm, &view)]
+    vec![at_the_view(client(&populated_realm()), &realm, &view)]
 }
 
-pub(super) fn taken_back() -> Vec<MisbehaviorDetection> {
-    let mut realm = grown();
+pub(super) fn reverted_log() -> Vec<MisbehaviorDetection> {
+    let mut realm = populated_realm();
     let before = realm.state_of("alice");
     realm.link("alice", 3, 1);
     realm.epoch();
@@ -227,13 +230,13 @@ pub(super) fn taken_back() -> Vec<MisbehaviorDetection> {
     let mut auditor = auditor(&realm);
     realm.take_back("alice", before);
     realm.epoch();
-    let found = look(&mut auditor, &realm);
+    let found = run_check(&mut auditor, &realm);
     let view = realm.view("alice", None);
-    vec![at_the_view(client, &realm, &view), noticed(AUDITOR, NEXT_LOOK, found)]
+    vec![at_the_view(client, &realm, &view), detection(AUDITOR, NEXT_LOOK, found)]
 }
 
 pub(super) fn rewritten() -> Vec<MisbehaviorDetection> {
-    let mut realm = grown();
+    let mut realm = populated_realm();
     let before = realm.state_of("alice");
     realm.link("alice", 3, 1);
     realm.epoch();
@@ -247,16 +250,16 @@ pub(super) fn rewritten() -> Vec<MisbehaviorDetection> {
 }
 
 pub(super) fn stale_keys() -> Vec<MisbehaviorDetection> {
-    let mut realm = grown();
+    let mut realm = populated_realm();
     let stale = realm.view("alice", None).keys;
     realm.publish("alice", 1);
     realm.epoch();
     let view = PersonView { keys: stale, ..realm.view("alice", None) };
-    vec![at_the_view(client(&grown()), &realm, &view)]
+    vec![at_the_view(client(&populated_realm()), &realm, &view)]
 }
 
-pub(super) fn keys_taken_back() -> Vec<MisbehaviorDetection> {
-    let mut realm = grown();
+pub(super) fn reverted_keys() -> Vec<MisbehaviorDetection> {
+    let mut realm = populated_realm();
     let before = realm.state_of("alice");
     realm.publish("alice", 1);
     realm.epoch();
@@ -268,7 +271,7 @@ pub(super) fn keys_taken_back() -> Vec<MisbehaviorDetection> {
 }
 
 pub(super) fn swapped() -> Vec<MisbehaviorDetection> {
-    let realm = grown();
+    let realm = populated_realm();
     let bob = realm.view("bob", None);
     let alice = realm.person("alice");
     let mut client = VerifyingTestClient::new(&realm);
@@ -278,7 +281,7 @@ pub(super) fn swapped() -> Vec<MisbehaviorDetection> {
 }
 
 pub(super) fn two_keys() -> Vec<MisbehaviorDetection> {
-    let realm = grown();
+    let realm = populated_realm();
     let size = realm.sth().size.get();
     let rotate = |seed: u8| {
         let to = SigningKey::from_seed(&[seed; 32]);
@@ -296,7 +299,7 @@ pub(super) fn two_keys() -> Vec<MisbehaviorDetection> {
     let seen = |seed: u8| {
         let mut auditor =
             DirectoryAuditor::new(AuditHistory::new(pin(&realm)).expect("a realm"), Vec::new());
-        let first = answer(&realm, &auditor.ask().expect("a question"));
+        let first = answer(&realm, &auditor.next_request().expect("a question"));
         let heard = auditor.answer(told(first, rotate(seed), seed), realm.clock);
         assert!(heard.expect("an answer").evidence.is_none(), "one rotation is no lie");
         auditor
@@ -304,17 +307,17 @@ pub(super) fn two_keys() -> Vec<MisbehaviorDetection> {
     let mut one = seen(21);
     let other = seen(22);
     let compared = compare(one.history(), other.history(), realm.clock).expect("one directory");
-    one.look();
-    let next = answer(&realm, &one.ask().expect("a question"));
+    one.start_check();
+    let next = answer(&realm, &one.next_request().expect("a question"));
     let found = one.answer(told(next, rotate(22), 22), realm.clock).expect("an answer").evidence;
     vec![
-        noticed(AUDITOR, "when it is shown both", found),
-        noticed("two auditors", "when they compare their files", compared.evidence),
+        detection(AUDITOR, "when it is shown both", found),
+        detection("two auditors", "when they compare their files", compared.evidence),
     ]
 }
 
 pub(super) fn other_key() -> Vec<MisbehaviorDetection> {
-    let realm = grown();
+    let realm = populated_realm();
     changed(&realm, |answer| match answer {
         AuditResponse::Head { sth, head, consistency, epoch, rotations } => {
             let key = SigningKey::from_seed(&[21; 32]);

@@ -17,7 +17,7 @@ use crate::realm::TreeHeadSigners;
 pub(crate) const STALE_MS: u64 = 2 * EPOCH_HEARTBEAT_MS + CLOCK_SKEW_MS;
 
 /// Checks that the evidence really shows a lie.
-pub(super) fn lie(
+pub(super) fn check_misbehavior(
     lie: &DirectoryMisbehavior,
     signers: &TreeHeadSigners,
     found_at: Ms,
@@ -33,16 +33,16 @@ pub(super) fn lie(
                 signed(signers, &placed.sth)?;
                 placed.epoch.verify(&placed.sth)?;
             }
-            shows(!follows(&earlier.epoch, &later.epoch), "evidence.later")
+            require(!can_follow(&earlier.epoch, &later.epoch), "evidence.later")
         }
         DirectoryMisbehavior::Date { sth, head } => {
             signed(signers, sth)?;
             head.verify(sth)?;
-            shows(head.index == sth.last_epoch() && head.leaf.ts != sth.ts, "evidence.head")
+            require(head.index == sth.last_epoch() && head.leaf.ts != sth.ts, "evidence.head")
         }
         DirectoryMisbehavior::Person { earlier, later, log } => {
             pair(signers, earlier, later)?;
-            shows(
+            require(
                 rewrites(&earlier.person.committed, &later.person.committed, log),
                 "evidence.later",
             )
@@ -50,10 +50,10 @@ pub(super) fn lie(
         DirectoryMisbehavior::Keys { earlier, later, held, served } => {
             pair(signers, earlier, later)?;
             let holds = |committed: &PersonCommitment, hash: Hash| matches!(&committed.person.committed, CommittedPerson::Live { value } if value.keys.contains(&hash));
-            shows(holds(earlier, held.hash()?), "evidence.held")?;
-            shows(holds(later, served.hash()?), "evidence.served")?;
+            require(holds(earlier, held.hash()?), "evidence.held")?;
+            require(holds(later, served.hash()?), "evidence.served")?;
             let older = served.seq < held.seq || (served.seq == held.seq && served != held);
-            shows(served.device == held.device && older, "evidence.served")
+            require(served.device == held.device && older, "evidence.served")
         }
         DirectoryMisbehavior::Rotation { one, other } => {
             let ours = [one, other].into_iter().all(|rotation| {
@@ -62,32 +62,32 @@ pub(super) fn lie(
                     && rotation.is_signed()
             });
             let differ = one.new != other.new || one.from_size != other.from_size;
-            shows(ours && differ, "evidence.other")
+            require(ours && differ, "evidence.other")
         }
         DirectoryMisbehavior::Uncommitted { asked, sth, head, served } => {
             signed(signers, sth)?;
             sth.verify_last(head)?;
-            shows(!is_committed(asked, head, served)?, "evidence.served")
+            require(!is_committed(asked, head, served)?, "evidence.served")
         }
         DirectoryMisbehavior::Withheld { entry, committed } => {
-            genuine(signers, committed)?;
+            verify_commitment(signers, committed)?;
             let place = &committed.person;
-            shows(entry.is_signed() && *entry.person() == place.person, "evidence.entry")?;
+            require(entry.is_signed() && *entry.person() == place.person, "evidence.entry")?;
             // Pending entries are committed every few seconds. The skew allows for the difference
             // between two clocks.
             let late = committed.sth.ts > entry.ts().plus(CLOCK_SKEW_MS);
-            shows(late && is_left_out(entry, &place.committed), "evidence.committed")
+            require(late && is_left_out(entry, &place.committed), "evidence.committed")
         }
         DirectoryMisbehavior::Old { held, served } => {
             signed(signers, held)?;
             signed(signers, served)?;
-            shows(served.size < held.size, "evidence.served")
+            require(served.size < held.size, "evidence.served")
         }
         DirectoryMisbehavior::Clock { sth } => {
             signed(signers, sth)?;
-            shows(!is_of(sth, found_at), "evidence.sth")
+            require(!is_of(sth, found_at), "evidence.sth")
         }
-        DirectoryMisbehavior::Unsigned { sth } => shows(!signers.signed(sth), "evidence.sth"),
+        DirectoryMisbehavior::Unsigned { sth } => require(!signers.signed(sth), "evidence.sth"),
         DirectoryMisbehavior::Unproven { held, sth, head, consistency } => {
             signed(signers, sth)?;
             let mut proven = sth.verify_last(head).is_ok();
@@ -99,32 +99,32 @@ pub(super) fn lie(
                 let new = sth.root.to_bytes();
                 proven &= verify_consistency(held.size.get(), sth.size.get(), &old, &new, &path);
             }
-            shows(!proven, "evidence.consistency")
+            require(!proven, "evidence.consistency")
         }
     }
 }
 
-fn shows(good: bool, at: &'static str) -> Result<(), Failure> {
+fn require(good: bool, at: &'static str) -> Result<(), Failure> {
     if good { Ok(()) } else { Err(Failure::invalid(at)) }
 }
 
 fn signed(signers: &TreeHeadSigners, sth: &TreeHead) -> Result<(), Failure> {
-    shows(signers.signed(sth), "evidence.sth.sig")
+    require(signers.signed(sth), "evidence.sth.sig")
 }
 
 /// Checks that two heads show a fork. Two heads of one log would have the same root at the smaller
 /// size.
 fn fork(older: &TreeHead, newer: &TreeHead, epoch: Option<&EpochProof>) -> Result<(), Failure> {
     if older.size == newer.size {
-        return shows(older.root != newer.root, "evidence.newer");
+        return require(older.root != newer.root, "evidence.newer");
     }
     let epoch = epoch.ok_or(Failure::invalid("evidence.epoch"))?;
-    shows(older.size < newer.size && epoch.index == older.last_epoch(), "evidence.epoch")?;
-    shows(epoch.root_then(newer)? != older.root, "evidence.newer")
+    require(older.size < newer.size && epoch.index == older.last_epoch(), "evidence.epoch")?;
+    require(epoch.root_then(newer)? != older.root, "evidence.newer")
 }
 
 /// Whether one epoch of a log can come after another, or be the first.
-pub(crate) fn follows(earlier: &EpochProof, later: &EpochProof) -> bool {
+pub(crate) fn can_follow(earlier: &EpochProof, later: &EpochProof) -> bool {
     let before = &earlier.leaf;
     let after = &later.leaf;
     if earlier.index == 0 && before.prev_map_root != PersonMap::new().root() {
@@ -140,7 +140,10 @@ pub(crate) fn is_of(sth: &TreeHead, now: Ms) -> bool {
     sth.ts <= now.plus(CLOCK_SKEW_MS) && now.since(sth.ts) <= STALE_MS
 }
 
-fn genuine(signers: &TreeHeadSigners, committed: &PersonCommitment) -> Result<(), Failure> {
+fn verify_commitment(
+    signers: &TreeHeadSigners,
+    committed: &PersonCommitment,
+) -> Result<(), Failure> {
     let PersonCommitment { sth, head, person } = committed;
     signed(signers, sth)?;
     verify_person_head(person, At { sth, head, kept: &KeptHeads::new() })
@@ -151,10 +154,10 @@ fn pair(
     earlier: &PersonCommitment,
     later: &PersonCommitment,
 ) -> Result<(), Failure> {
-    genuine(signers, earlier)?;
-    genuine(signers, later)?;
-    shows(earlier.person.person == later.person.person, "evidence.later.person")?;
-    shows(earlier.sth.size < later.sth.size, "evidence.later.sth")
+    verify_commitment(signers, earlier)?;
+    verify_commitment(signers, later)?;
+    require(earlier.person.person == later.person.person, "evidence.later.person")?;
+    require(earlier.sth.size < later.sth.size, "evidence.later.sth")
 }
 
 /// Whether a person's later value contradicts an earlier one. `log` contains the entries after the

@@ -28,10 +28,10 @@ impl MisbehaviorEvidence {
         let kind =
             raw.get("kind").and_then(Value::as_str).ok_or(Failure::invalid("evidence.kind"))?;
         Ok(Self {
-            realm: part(raw, "realm")?,
+            realm: required_member(raw, "realm")?,
             rotations: some(raw, "rotations")?.unwrap_or_default(),
-            found_at: Ms(part(raw, "foundAt")?),
-            lie: lie(kind, raw)?,
+            found_at: Ms(required_member(raw, "foundAt")?),
+            lie: parse_misbehavior(kind, raw)?,
         })
     }
 
@@ -49,18 +49,21 @@ impl MisbehaviorEvidence {
     }
 }
 
-fn lie(kind: &str, raw: &Value) -> Result<DirectoryMisbehavior, Failure> {
+fn parse_misbehavior(kind: &str, raw: &Value) -> Result<DirectoryMisbehavior, Failure> {
     Ok(match kind {
         "fork" => DirectoryMisbehavior::Fork {
-            older: part(raw, "older")?,
-            newer: part(raw, "newer")?,
+            older: required_member(raw, "older")?,
+            newer: required_member(raw, "newer")?,
             epoch: some(raw, "epoch")?,
         },
         "epochs" => DirectoryMisbehavior::Epochs {
-            earlier: Box::new(part(raw, "earlier")?),
-            later: Box::new(part(raw, "later")?),
+            earlier: Box::new(required_member(raw, "earlier")?),
+            later: Box::new(required_member(raw, "later")?),
         },
-        "date" => DirectoryMisbehavior::Date { sth: part(raw, "sth")?, head: part(raw, "head")? },
+        "date" => DirectoryMisbehavior::Date {
+            sth: required_member(raw, "sth")?,
+            head: required_member(raw, "head")?,
+        },
         "person" => DirectoryMisbehavior::Person {
             earlier: Box::new(committed(raw, "earlier")?),
             later: Box::new(committed(raw, "later")?),
@@ -69,31 +72,33 @@ fn lie(kind: &str, raw: &Value) -> Result<DirectoryMisbehavior, Failure> {
         "keys" => DirectoryMisbehavior::Keys {
             earlier: Box::new(committed(raw, "earlier")?),
             later: Box::new(committed(raw, "later")?),
-            held: Box::new(part(raw, "held")?),
-            served: Box::new(part(raw, "served")?),
+            held: Box::new(required_member(raw, "held")?),
+            served: Box::new(required_member(raw, "served")?),
         },
-        "rotation" => {
-            DirectoryMisbehavior::Rotation { one: part(raw, "one")?, other: part(raw, "other")? }
-        }
+        "rotation" => DirectoryMisbehavior::Rotation {
+            one: required_member(raw, "one")?,
+            other: required_member(raw, "other")?,
+        },
         "uncommitted" => DirectoryMisbehavior::Uncommitted {
-            asked: part(raw, "asked")?,
-            sth: part(raw, "sth")?,
-            head: part(raw, "head")?,
-            served: served(raw)?,
+            asked: required_member(raw, "asked")?,
+            sth: required_member(raw, "sth")?,
+            head: required_member(raw, "head")?,
+            served: parse_served(raw)?,
         },
         "withheld" => DirectoryMisbehavior::Withheld {
             entry: Box::new(LogEntry::read(member(raw, "entry")?)?),
             committed: Box::new(committed(raw, "committed")?),
         },
-        "old" => {
-            DirectoryMisbehavior::Old { held: part(raw, "held")?, served: part(raw, "served")? }
-        }
-        "clock" => DirectoryMisbehavior::Clock { sth: part(raw, "sth")? },
-        "unsigned" => DirectoryMisbehavior::Unsigned { sth: part(raw, "sth")? },
+        "old" => DirectoryMisbehavior::Old {
+            held: required_member(raw, "held")?,
+            served: required_member(raw, "served")?,
+        },
+        "clock" => DirectoryMisbehavior::Clock { sth: required_member(raw, "sth")? },
+        "unsigned" => DirectoryMisbehavior::Unsigned { sth: required_member(raw, "sth")? },
         "unproven" => DirectoryMisbehavior::Unproven {
             held: some(raw, "held")?,
-            sth: part(raw, "sth")?,
-            head: part(raw, "head")?,
+            sth: required_member(raw, "sth")?,
+            head: required_member(raw, "head")?,
             consistency: some(raw, "consistency")?,
         },
         _ => return Err(Failure::invalid("evidence.kind")),
@@ -148,7 +153,7 @@ impl PersonCommitment {
     /// Errors: `invalid_request`.
     pub fn read(raw: &Value) -> Result<Self, Failure> {
         let person = PersonHead::read(member(raw, "person")?)?;
-        Ok(Self { sth: part(raw, "sth")?, head: part(raw, "head")?, person })
+        Ok(Self { sth: required_member(raw, "sth")?, head: required_member(raw, "head")?, person })
     }
 
     /// Serializes the committed value to JSON.
@@ -162,7 +167,7 @@ fn committed(raw: &Value, name: &'static str) -> Result<PersonCommitment, Failur
     PersonCommitment::read(member(raw, name)?)
 }
 
-fn served(raw: &Value) -> Result<ServedPersonData, Failure> {
+fn parse_served(raw: &Value) -> Result<ServedPersonData, Failure> {
     match raw.get("view") {
         Some(view) => Ok(ServedPersonData::View(Box::new(PersonView::read(view)?))),
         None => Ok(ServedPersonData::Head(Box::new(PersonHead::read(member(raw, "person")?)?))),
@@ -183,7 +188,10 @@ fn member<'a>(raw: &'a Value, name: &'static str) -> Result<&'a Value, Failure> 
 }
 
 /// Decodes a required member.
-pub(crate) fn part<T: DeserializeOwned>(raw: &Value, name: &'static str) -> Result<T, Failure> {
+pub(crate) fn required_member<T: DeserializeOwned>(
+    raw: &Value,
+    name: &'static str,
+) -> Result<T, Failure> {
     json::decode(member(raw, name)?).map_err(|_| Failure::invalid(name))
 }
 
@@ -192,5 +200,5 @@ pub(crate) fn some<T: DeserializeOwned>(
     raw: &Value,
     name: &'static str,
 ) -> Result<Option<T>, Failure> {
-    raw.get(name).map(|_| part(raw, name)).transpose()
+    raw.get(name).map(|_| required_member(raw, name)).transpose()
 }

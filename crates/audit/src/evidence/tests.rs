@@ -94,7 +94,7 @@ fn all() -> Vec<MisbehaviorEvidence> {
 fn each_kind_verifies_after_a_way_through_a_file() {
     for evidence in all() {
         let kind = evidence.lie.kind();
-        assert_eq!(evidence.verify(), Ok(evidence.lie.weight()), "{kind}");
+        assert_eq!(evidence.verify(), Ok(evidence.lie.strength()), "{kind}");
         let text = evidence.to_value().to_string();
         assert_eq!(MisbehaviorEvidence::read(text.as_bytes()), Ok(evidence), "{kind}");
     }
@@ -197,7 +197,7 @@ fn an_honest_directory_cannot_be_accused() {
 #[test]
 fn every_changed_byte_is_refused_or_says_the_same() {
     for good in
-        all().into_iter().filter(|evidence| evidence.lie.weight() == EvidenceStrength::Proven)
+        all().into_iter().filter(|evidence| evidence.lie.strength() == EvidenceStrength::Proven)
     {
         let text = good.to_value().to_string();
         let mut judged = 0;

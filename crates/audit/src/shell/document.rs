@@ -18,7 +18,7 @@ use url::Url;
 
 use super::dial;
 use super::error::AuditError;
-use crate::evidence::part;
+use crate::evidence::required_member;
 use crate::realm::AuditedRealmPin;
 
 const PATH: &str = "/.well-known/messaging.json";
@@ -41,10 +41,10 @@ fn read(text: &[u8], url: &RelayUrl) -> Result<AuditedRealmPin, Failure> {
     let document = json::parse(text, BYTES)?;
     let pin = AuditedRealmPin {
         url: url.clone(),
-        issuer: part(&document, "issuer")?,
-        key: part(&document, "key")?,
+        issuer: required_member(&document, "issuer")?,
+        key: required_member(&document, "key")?,
     };
-    if pin.realm()? == part::<Hash>(&document, "realm")? {
+    if pin.realm()? == required_member::<Hash>(&document, "realm")? {
         Ok(pin)
     } else {
         Err(Failure::invalid("realm"))

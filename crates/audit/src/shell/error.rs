@@ -31,7 +31,7 @@ pub(super) enum AuditError {
 
 impl AuditError {
     /// Whether another try later may help.
-    pub(super) fn passes(&self) -> bool {
+    pub(super) fn is_transient(&self) -> bool {
         matches!(self, Self::Unreachable(_) | Self::Refused(_))
     }
 

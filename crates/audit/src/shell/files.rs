@@ -29,7 +29,7 @@ pub(super) fn evidence(path: &Path) -> Result<MisbehaviorEvidence, AuditError> {
 
 /// Writes evidence to a new file. Never overwrites one, which may be the only evidence of another
 /// lie.
-pub(super) fn keep_evidence(
+pub(super) fn save_evidence(
     path: &Path,
     evidence: &MisbehaviorEvidence,
 ) -> Result<PathBuf, AuditError> {
@@ -66,7 +66,7 @@ pub(super) struct AuditFileWriter {
 
 impl AuditFileWriter {
     /// Opens an existing audit file for appending, and truncates an incomplete last line.
-    pub(super) fn go_on(path: &Path) -> Result<Self, AuditError> {
+    pub(super) fn open_append(path: &Path) -> Result<Self, AuditError> {
         let file = OpenOptions::new().append(true).open(path).map_err(at(path))?;
         let text = fs::read(path).map_err(at(path))?;
         let whole =

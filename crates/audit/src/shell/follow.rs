@@ -23,22 +23,22 @@ pub(super) fn run(follow: &AuditFollowArgs, voice: AuditPrinter) -> Result<u8, A
         let mut stop = StopSignal::listen()
             .map_err(|_| AuditError::Unreachable("cannot install signal handlers"))?;
         tokio::select! {
-            done = go(follow, voice) => done,
+            done = run_checks(follow, voice) => done,
             () = stop.requested() => Ok(GOOD),
         }
     })
 }
 
-async fn go(follow: &AuditFollowArgs, voice: AuditPrinter) -> Result<u8, AuditError> {
+async fn run_checks(follow: &AuditFollowArgs, voice: AuditPrinter) -> Result<u8, AuditError> {
     let (history, mut lines) = open(follow, voice).await?;
     let mut auditor = DirectoryAuditor::new(history, follow.persons.clone());
     let mut link = AuditRelayClient::new(&follow.url);
     loop {
-        match look(&mut auditor, &mut link, &mut lines).await {
-            Ok(None) => voice.looked(&auditor),
+        match run_check(&mut auditor, &mut link, &mut lines).await {
+            Ok(None) => voice.report_check(&auditor),
             Ok(found) => return report(found.as_ref(), &follow.evidence, voice),
             // A missing answer proves nothing, and the next check asks again.
-            Err(trouble) if trouble.passes() && !follow.once => voice.trouble(&trouble),
+            Err(trouble) if trouble.is_transient() && !follow.once => voice.report_error(&trouble),
             Err(trouble) => return Err(trouble),
         }
         if follow.once {
@@ -62,27 +62,27 @@ async fn open(
         if !pinned(&history) {
             return Err(AuditError::OtherKey);
         }
-        voice.began(&history.pin().key, true);
-        return Ok((history, AuditFileWriter::go_on(&follow.file)?));
+        voice.report_start(&history.pin().key, true);
+        return Ok((history, AuditFileWriter::open_append(&follow.file)?));
     }
     let pin = document::pin_of(&follow.url).await?;
     let history = AuditHistory::new(pin).map_err(|_| AuditError::NoDirectory)?;
     if !pinned(&history) {
         return Err(AuditError::OtherKey);
     }
-    voice.began(&history.pin().key, follow.key.is_some());
+    voice.report_start(&history.pin().key, follow.key.is_some());
     let lines = AuditFileWriter::begin(&follow.file, &history)?;
     Ok((history, lines))
 }
 
 /// Runs one check. Each answer's records are written before the next request.
-async fn look(
+async fn run_check(
     auditor: &mut DirectoryAuditor,
     link: &mut AuditRelayClient,
     lines: &mut AuditFileWriter,
 ) -> Result<Option<MisbehaviorEvidence>, AuditError> {
-    auditor.look();
-    while let Some(ask) = auditor.ask() {
+    auditor.start_check();
+    while let Some(ask) = auditor.next_request() {
         let answer = link.ask(&ask).await?;
         let heard = auditor.answer(answer, clock::wall());
         let heard = heard.map_err(|failure| AuditError::Refused(failure.code))?;

@@ -20,14 +20,14 @@ pub(super) struct AuditPrinter {
 }
 
 impl AuditPrinter {
-    fn say(self, words: &str, value: &Value) {
+    fn print(self, words: &str, value: &Value) {
         let line = if self.json { value.to_string() } else { words.to_owned() };
         // A closed stdout must not end the audit: the files are what matters.
         let _ = writeln!(io::stdout(), "{line}");
     }
 
     /// Reports the directory's key, and whether it was verified.
-    pub(super) fn began(self, key: &MachineId, trusted: bool) {
+    pub(super) fn report_start(self, key: &MachineId, trusted: bool) {
         let words = if trusted {
             format!("Following the directory with key {}.", key.as_str())
         } else {
@@ -37,19 +37,19 @@ impl AuditPrinter {
                 key.as_str()
             )
         };
-        self.say(&words, &json!({"event": "began", "key": key, "trusted": trusted}));
+        self.print(&words, &json!({"event": "began", "key": key, "trusted": trusted}));
     }
 
     /// Reports a completed check.
-    pub(super) fn looked(self, auditor: &DirectoryAuditor) {
+    pub(super) fn report_check(self, auditor: &DirectoryAuditor) {
         let history = auditor.history();
         let tally = auditor.tally();
         let latest = history.latest().map_or(0, |(sth, _)| sth.size.get());
         let mut words = format!(
             "No problems up to epoch {}. Recorded so far: {}, {}.",
             latest.saturating_sub(1),
-            counted(history.heads().len(), "tree head"),
-            counted(history.epochs(), "epoch"),
+            pluralize(history.heads().len(), "tree head"),
+            pluralize(history.epochs(), "epoch"),
         );
         if tally.derived > 0 || tally.others > 0 {
             let all = tally.derived.saturating_add(tally.others);
@@ -68,7 +68,7 @@ impl AuditPrinter {
             "event": "looked", "size": latest, "heads": history.heads().len(), "epochs": history.epochs(),
             "derived": tally.derived, "others": tally.others, "missed": tally.missed,
         });
-        self.say(&words, &value);
+        self.print(&words, &value);
     }
 
     /// Reports the result of comparing two files.
@@ -79,41 +79,41 @@ impl AuditPrinter {
             None if *compared == 0 => {
                 "The files cover no common period, so nothing was compared. Next: compare again when both have more data.".to_owned()
             }
-            None => format!("The files agree in {}.", counted(*compared, "tree head")),
+            None => format!("The files agree in {}.", pluralize(*compared, "tree head")),
         };
         if *apart > 0 && *compared > 0 {
             words.push_str(&format!(
                 " {} could not be compared: the other file does not cover that period.",
-                counted(*apart, "tree head")
+                pluralize(*apart, "tree head")
             ));
         }
         let value = json!({"event": "compared", "compared": compared, "apart": apart, "agree": evidence.is_none()});
-        self.say(&words, &value);
+        self.print(&words, &value);
     }
 
     /// Reports a lie and where its evidence was saved.
-    pub(super) fn found(self, evidence: &MisbehaviorEvidence, path: &Path) {
-        let weight = evidence.lie.weight();
+    pub(super) fn report_misbehavior(self, evidence: &MisbehaviorEvidence, path: &Path) {
+        let weight = evidence.lie.strength();
         let words = format!(
             "{}\n{}\nThe evidence is in {}.\nNext: keep a copy, and show it to the directory's users and \
              operator. Anyone can check it: messaging-audit verify {}",
-            evidence.lie.says(),
-            worth(weight),
+            evidence.lie.description(),
+            describe_strength(weight),
             path.display(),
             path.display(),
         );
         let value = json!({
             "event": "found", "kind": evidence.lie.kind(), "proven": weight == EvidenceStrength::Proven, "evidence": path,
         });
-        self.say(&words, &value);
+        self.print(&words, &value);
     }
 
     /// Reports that the evidence is valid.
     pub(super) fn verified(self, evidence: &MisbehaviorEvidence, weight: EvidenceStrength) {
         let words = format!(
             "{}\n{}\nThe evidence is about {}, whose first key is {}.",
-            evidence.lie.says(),
-            worth(weight),
+            evidence.lie.description(),
+            describe_strength(weight),
             evidence.realm.url.as_str(),
             evidence.realm.key.as_str()
         );
@@ -121,7 +121,7 @@ impl AuditPrinter {
             "event": "verified", "kind": evidence.lie.kind(), "holds": true, "proven": weight == EvidenceStrength::Proven,
             "url": evidence.realm.url, "key": evidence.realm.key,
         });
-        self.say(&words, &value);
+        self.print(&words, &value);
     }
 
     /// Reports that the evidence proves nothing.
@@ -131,11 +131,11 @@ impl AuditPrinter {
             failure.at
         );
         let value = json!({"event": "verified", "kind": evidence.lie.kind(), "holds": false, "at": failure.at});
-        self.say(&words, &value);
+        self.print(&words, &value);
     }
 
     /// Reports an error on stderr.
-    pub(super) fn trouble(self, trouble: &AuditError) {
+    pub(super) fn report_error(self, trouble: &AuditError) {
         let mut stderr = io::stderr();
         let _ = if self.json {
             let value =
@@ -147,7 +147,7 @@ impl AuditPrinter {
     }
 }
 
-fn worth(weight: EvidenceStrength) -> &'static str {
+fn describe_strength(weight: EvidenceStrength) -> &'static str {
     match weight {
         EvidenceStrength::Proven => {
             "This is proven: the directory's own signatures contradict each other."
@@ -158,6 +158,6 @@ fn worth(weight: EvidenceStrength) -> &'static str {
     }
 }
 
-fn counted(count: usize, what: &str) -> String {
+fn pluralize(count: usize, what: &str) -> String {
     if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }

@@ -72,7 +72,8 @@ fn salvaged(home: &DaemonHome, staged: &Path) -> Result<Value, DaemonStartError>
         StoreOpenError::Failed(messaging_store::StoreError::Corrupt) => DaemonStartError::Beyond,
         StoreOpenError::Failed(error) => DaemonStartError::Store(error),
     })?;
-    let entries = repair::mend(&store, machine.as_ref()).map_err(DaemonStartError::Store)?;
+    let entries =
+        repair::make_consistent(&store, machine.as_ref()).map_err(DaemonStartError::Store)?;
     store.checkpoint().map_err(DaemonStartError::Store)?;
     drop(store);
     let finish = || {
@@ -102,7 +103,7 @@ fn is_sound(home: &DaemonHome) -> Result<bool, DaemonStartError> {
         Err(StoreOpenError::Failed(messaging_store::StoreError::Corrupt)) => return Ok(false),
         Err(StoreOpenError::Failed(error)) => return Err(DaemonStartError::Store(error)),
     }
-    Ok(SqlStore::open(&home.store(), &LAYOUT, &[]).is_ok_and(|store| repair::is_whole(&store)))
+    Ok(SqlStore::open(&home.store(), &LAYOUT, &[]).is_ok_and(|store| repair::is_intact(&store)))
 }
 
 /// Moves the old store aside and the new one into its place. Returns the old store's new name.

@@ -288,7 +288,7 @@ impl DaemonEngine {
                 Ok(())
             }
             DaemonInput::Judged { call, output } => judging::answered(self, cx, call, output),
-            DaemonInput::KeeperLost { task } => workers::lost(self, cx, &task),
+            DaemonInput::KeeperLost { task } => workers::end_lost_worker(self, cx, &task),
             DaemonInput::UploadFailed { id, why } => {
                 let text = format!(
                     "A file that you or your agent sent could not be uploaded, so its recipient cannot save it: {why}."
@@ -307,11 +307,11 @@ impl DaemonEngine {
             }
             DaemonInput::Woke => {
                 cx.log(LogEvent::DaemonWoke {});
-                lifecycle::woke(self, cx);
+                lifecycle::on_system_resume(self, cx);
                 Ok(())
             }
             DaemonInput::Snapshotted { token, copied } => {
-                snapshot::taken(&mut self.snapshot, cx, token, copied);
+                snapshot::on_snapshot_taken(&mut self.snapshot, cx, token, copied);
                 Ok(())
             }
             DaemonInput::Stop => lifecycle::stop(self, cx),
@@ -465,14 +465,14 @@ impl StateMachine for DaemonEngine {
             out.push(DaemonEffect::LinkClose { link });
         }
         link::forget_link(self);
-        self.health_cache.doubt();
+        self.health_cache.invalidate();
         PARTS.iter().for_each(|part| (part.store_failed)(self));
         debug_assert!(
             !call.as_ref().is_some_and(|call| self.calls.is_held(call)),
             "a part kept the reply of a failed call"
         );
         let failed = call.filter(|call| self.calls.failed(call));
-        for (conn, id) in failed.into_iter().chain(self.calls.orphans()) {
+        for (conn, id) in failed.into_iter().chain(self.calls.take_orphaned()) {
             out.push(ipc::internal(conn, &id));
         }
     }
@@ -493,9 +493,9 @@ impl StateMachine for DaemonEngine {
                 }
             }
             BatchOutcome::Failed(_) => {
-                self.store_health.doubt();
+                self.store_health.mark_stale();
                 self.judging.store_failed();
-                for (conn, id) in self.calls.lost() {
+                for (conn, id) in self.calls.take_lost() {
                     out.push(ipc::internal(conn, &id));
                 }
             }
@@ -513,7 +513,7 @@ impl StateMachine for DaemonEngine {
                 + self.approvals.version()
                 + self.approvers.remote.version();
             let now = VolatileState { health, is_damaged, waiters: self.waiters.len(), activity };
-            self.changes.settle(wrote, now, out);
+            self.changes.notify_if_changed(wrote, now, out);
         }
 
         // If the reload fails, the next input tries again.
@@ -530,7 +530,7 @@ impl StateMachine for DaemonEngine {
     }
 
     fn deadline(&self) -> Option<Mono> {
-        let rest = self.store_health.rest_until();
+        let rest = self.store_health.backoff_until();
         if self.is_stopping() {
             // While stopping, no other work runs, even if it is overdue.
             return self.lifecycle.deadline().map(|at| at.max(rest));

@@ -67,8 +67,8 @@ use crate::store::sessions::SessionRow;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::ConnId;
 
-pub(crate) use dispatch::again;
 use dispatch::dispatch;
+pub(crate) use dispatch::retry_parked;
 pub(crate) use team::one as one_member;
 
 /// The context of a call, passed to its handler.

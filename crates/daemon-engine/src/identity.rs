@@ -222,7 +222,7 @@ impl IdentityFile {
 
     /// Whether this identity has the private key for `enc`.
     #[must_use]
-    pub fn holds(&self, enc: &EncKey) -> bool {
+    pub fn has_private_key(&self, enc: &EncKey) -> bool {
         self.secrets().any(|secret| secret.public() == enc)
     }
 
@@ -383,10 +383,10 @@ mod tests {
         assert_eq!(&keys(0)[1], file.retained[0].secret.public());
         assert_eq!(keys(100).len(), 3);
         assert_eq!(keys(1_000).len(), 2);
-        assert!(file.holds(file.retained[1].secret.public()));
-        assert!(
-            !file.holds(IdentityFile::generate(&mut SeededRandom::new(9)).identity.enc.public())
-        );
+        assert!(file.has_private_key(file.retained[1].secret.public()));
+        assert!(!file.has_private_key(
+            IdentityFile::generate(&mut SeededRandom::new(9)).identity.enc.public()
+        ));
     }
 
     #[test]

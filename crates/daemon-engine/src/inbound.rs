@@ -34,7 +34,7 @@ use crate::transport::link::RelayLink;
 use crate::turn::ctx::TurnContext;
 
 use deferred::{DeferredEnvelope, DeferredEnvelopeQueues};
-pub(crate) use judged::judged;
+pub(crate) use judged::apply_verdict;
 use lookups::RecentLookups;
 pub(crate) use release::{ApprovedRequest, release};
 use verify::{EnvelopeSource, EnvelopeVerifyOutcome};
@@ -72,7 +72,7 @@ pub(crate) fn arrived(
     };
     let waiting = DeferredEnvelope::new(deliver.env, glance);
     let room = &mut engine.inbound.room;
-    if room.holds(&waiting) {
+    if room.contains(&waiting) {
         // A duplicate of a delivery that is already waiting.
         return Ok(());
     }
@@ -81,7 +81,7 @@ pub(crate) fn arrived(
         return Ok(());
     }
     if let Some(waiting) = room.queue_behind_budget(waiting) {
-        take(engine, cx, waiting, RosterWaitPolicy::MayWait)?;
+        process_delivery(engine, cx, waiting, RosterWaitPolicy::MayWait)?;
     }
     Ok(())
 }
@@ -92,7 +92,7 @@ pub(crate) fn local(
     cx: &mut TurnContext<'_, '_>,
     checked: Checked,
 ) -> Result<(), StoreError> {
-    verify::judge(engine, cx, checked, EnvelopeSource::Local).map(drop)
+    verify::verify_envelope(engine, cx, checked, EnvelopeSource::Local).map(drop)
 }
 
 /// Verifies the deliveries that were waiting for new roster entries or for the relay connection.
@@ -107,7 +107,7 @@ pub(crate) fn resume(
 }
 
 /// Records the outcome of a directory lookup, and verifies the deliveries that were waiting for it.
-pub(crate) fn learned(
+pub(crate) fn on_lookup_done(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     need: RequiredLookup,
@@ -138,14 +138,14 @@ fn take_all(
     // The new roster entries may have removed one of the person's devices. Restrictions in the
     // grants that it signed must still apply to the waiting deliveries.
     consent::signers::run_due(engine, cx)?;
-    for waiting in engine.inbound.room.leave_roster() {
+    for waiting in engine.inbound.room.drain_roster_queue() {
         if !engine.link.is_ready() {
             break;
         }
         if engine.inbound.room.must_queue_behind_roster(&waiting) {
             engine.inbound.room.wait_for_roster(waiting);
         } else if let Some(waiting) = engine.inbound.room.queue_behind_budget(waiting) {
-            take(engine, cx, waiting, patience)?;
+            process_delivery(engine, cx, waiting, patience)?;
         }
     }
     Ok(())
@@ -162,13 +162,13 @@ pub(crate) fn run_due(
     // This input may have removed one of the person's devices. Restrictions in the grants that it
     // signed must still apply.
     consent::signers::run_due(engine, cx)?;
-    while let Some(waiting) = engine.inbound.room.leave_budget(cx.mono()) {
+    while let Some(waiting) = engine.inbound.room.pop_refilled(cx.mono()) {
         if engine.inbound.room.must_queue_behind_roster(&waiting) {
             // An earlier delivery from this sender is now waiting for the roster, so keep the
             // order.
             engine.inbound.room.wait_for_roster(waiting);
         } else {
-            take(engine, cx, waiting, RosterWaitPolicy::MayWait)?;
+            process_delivery(engine, cx, waiting, RosterWaitPolicy::MayWait)?;
         }
     }
     Ok(())
@@ -184,7 +184,7 @@ enum RosterWaitPolicy {
 }
 
 /// Processes one delivery, and acknowledges it once it is stored or dropped.
-fn take(
+fn process_delivery(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     waiting: DeferredEnvelope,
@@ -209,11 +209,11 @@ fn take(
         }
         EnvelopeVerifyOutcome::Lacks { env, need } => {
             engine.inbound.room.wait_for_roster(DeferredEnvelope::new(env, glance));
-            key_directory::learn(engine, cx, need)?;
+            key_directory::start_lookup(engine, cx, need)?;
         }
         EnvelopeVerifyOutcome::Behind { env, signer, seq } => match patience {
             RosterWaitPolicy::EndsAt(asked) if seq <= asked => {
-                withhold(engine, cx, &env, signer, seq)?
+                on_roster_withheld(engine, cx, &env, signer, seq)?
             }
             // The evidence is already stored. The relay will redeliver the envelope.
             _ if engine.realm.just_asked_for(&signer, cx.mono()) => {}
@@ -230,14 +230,14 @@ fn take(
 /// unacknowledged, and is stored as evidence.
 ///
 /// Spec: §5 "Roster head check" `ahead`
-fn withhold(
+fn on_roster_withheld(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     env: &Value,
     signer: MachineId,
     seq: u64,
 ) -> Result<(), StoreError> {
-    evidence::keep(cx.tx, evidence::RosterEvidenceKind::Ahead, cx.wall(), &env.to_string())?;
+    evidence::insert(cx.tx, evidence::RosterEvidenceKind::Ahead, cx.wall(), &env.to_string())?;
     engine.realm.pause_for(signer, seq, cx.mono());
     engine.link.report(cx, "the relay withholds roster entries that a member has seen");
     Ok(())
@@ -249,16 +249,16 @@ fn acknowledge(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, glance: &Glan
 
 fn log_deferred(cx: &mut TurnContext<'_, '_>, device: MachineId, env: &Value) {
     let kind = env.get("type").and_then(Value::as_str);
-    cx.log(LogEvent::InboundDeferred { device, r#type: type_word(kind) });
+    cx.log(LogEvent::InboundDeferred { device, r#type: type_name(kind) });
 }
 
 /// Returns a fixed name for a type, safe to log.
-fn type_word(kind: Option<&str>) -> &'static str {
+fn type_name(kind: Option<&str>) -> &'static str {
     kind.and_then(messaging_core::envelope::EnvelopeType::parse)
         .map_or("other", messaging_core::envelope::EnvelopeType::as_str)
 }
 
 /// Returns a fixed name for an envelope's type, safe to log.
-fn word_of(envelope: &Envelope) -> &'static str {
+fn envelope_type_name(envelope: &Envelope) -> &'static str {
     envelope.kind().as_str()
 }

@@ -104,7 +104,7 @@ pub(crate) fn has_room(
 
 /// Stores the question about a message, and returns whether the message waits for the verdict. In
 /// shadow mode, a message past the quota is not judged.
-pub(crate) fn ask(
+pub(crate) fn queue_question(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     letter: MailUnderReview<'_>,
@@ -235,9 +235,11 @@ fn apply(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), 
         rows::delete(cx.tx, case.seq)?;
         match case.side {
             _ if !case.waits => {}
-            JudgedMailDirection::In => inbound::judged(engine, cx, &case.id, verdict, reason)?,
+            JudgedMailDirection::In => {
+                inbound::apply_verdict(engine, cx, &case.id, verdict, reason)?
+            }
             JudgedMailDirection::Out => {
-                outbox::judged(engine, cx, &case.id, verdict == JudgeDecision::Pass)?;
+                outbox::apply_verdict(engine, cx, &case.id, verdict == JudgeDecision::Pass)?;
                 engine.judging.senders.answer(cx, Some(&case.id))?;
             }
         }

@@ -95,7 +95,7 @@ impl PairingFile {
         };
         if let (Value::Object(members), Value::Object(more)) = (&mut value, purpose) {
             members.extend(more);
-            let key = self.place().and_then(|place| place.relay_key);
+            let key = self.requested_membership().and_then(|place| place.relay_key);
             members.extend(key.map(|key| ("relayKey".to_owned(), json!(key))));
         }
         value
@@ -113,7 +113,7 @@ impl PairingFile {
     }
 
     /// Returns the requested membership, if the keys are for admission by an admin.
-    pub(crate) fn place(&self) -> Option<&RequestedMembership> {
+    pub(crate) fn requested_membership(&self) -> Option<&RequestedMembership> {
         match &self.purpose {
             PairingPurpose::Pair(place) => Some(place),
             PairingPurpose::Found => None,

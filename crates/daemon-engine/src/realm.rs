@@ -34,7 +34,7 @@ pub(crate) use history::{
     DeviceHistoryChange, DeviceHistoryEvent, DeviceMembershipSpan, last_changes,
 };
 pub(crate) use team::{
-    CUT_OFF, DivergenceAlarm, RosterEntryOutcome, adopt, enter, raise_divergence,
+    CUT_OFF, DivergenceAlarm, RosterEntryOutcome, adopt, handle_entry, raise_divergence,
 };
 
 pub(crate) use directory::{
@@ -235,7 +235,7 @@ impl RealmState {
 
     /// Whether a person named by a peer may belong to the realm. In a directory they are looked up
     /// later. Spec: §6.8
-    pub(crate) fn admits(&self, person: &PersonId) -> bool {
+    pub(crate) fn may_contain(&self, person: &PersonId) -> bool {
         match &self.authority {
             RealmAuthority::None | RealmAuthority::Team(_) => self.has(person),
             RealmAuthority::Directory(_) => HostedPerson::parse(person.as_str()).is_ok(),
@@ -243,7 +243,7 @@ impl RealmState {
     }
 
     /// Returns the error code for a device outside the realm. Spec: §15.9
-    pub(crate) fn stranger(&self) -> Code {
+    pub(crate) fn unknown_device_code(&self) -> Code {
         match &self.authority {
             RealmAuthority::None | RealmAuthority::Team(_) => Code::NotMember,
             RealmAuthority::Directory(_) => Code::UnknownDevice,
@@ -352,7 +352,7 @@ impl RealmState {
 
     /// Returns a person's verified name, email address or id, cleaned to one line for use in a
     /// sentence. Spec: §8.2
-    pub(crate) fn who(&self, person: &PersonId) -> String {
+    pub(crate) fn display_name(&self, person: &PersonId) -> String {
         let VerifiedProfile { name, email, .. } = self.profile(person);
         let mut shown = [name, email].into_iter().flatten().map(|name| name.one_line(WHO_UNITS));
         // A blank name counts as none.
@@ -377,14 +377,14 @@ impl RealmState {
     }
 
     /// Returns when a current device's encryption key was published. If that is the device's first
-    /// key, this costs as much as [`stays`](Self::stays).
+    /// key, this costs as much as [`device_spans`](Self::device_spans).
     pub(crate) fn key_since(&self, machine: &MachineId) -> Option<Ms> {
         if let RealmAuthority::Directory(directory) = &self.authority {
             return directory.key_since(self.device(machine)?);
         }
         match self.rekeyed(machine) {
             Some(rekeyed) => Some(rekeyed.at),
-            None => self.stays().get(machine).map(|stay| stay.since),
+            None => self.device_spans().get(machine).map(|stay| stay.since),
         }
     }
 
@@ -399,35 +399,35 @@ impl RealmState {
 
     /// Returns every known current or former device of the realm, by id. Cost: one scan of the
     /// history.
-    pub(crate) fn stays(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
+    pub(crate) fn device_spans(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
         match &self.authority {
             RealmAuthority::None => BTreeMap::new(),
-            RealmAuthority::Team(team) => team.stays(),
-            RealmAuthority::Directory(directory) => directory.stays(),
+            RealmAuthority::Team(team) => team.device_spans(),
+            RealmAuthority::Directory(directory) => directory.device_spans(),
         }
     }
 
     /// Returns a person's current and former devices, ordered by id. Cost: that of
-    /// [`stays`](Self::stays).
-    pub(crate) fn stays_of(&self, person: &PersonId) -> Vec<DeviceMembershipSpan> {
-        self.stays().into_values().filter(|stay| stay.person == *person).collect()
+    /// [`device_spans`](Self::device_spans).
+    pub(crate) fn device_spans_of(&self, person: &PersonId) -> Vec<DeviceMembershipSpan> {
+        self.device_spans().into_values().filter(|stay| stay.person == *person).collect()
     }
 
     /// Returns a device's label, or a former device's last label. For a former device, this costs
-    /// as much as [`stays`](Self::stays).
+    /// as much as [`device_spans`](Self::device_spans).
     pub(crate) fn label_of(&self, machine: &MachineId) -> Option<Label> {
         match self.device(machine) {
             Some(device) => Some(device.label.clone()),
-            None => self.stays().remove(machine).map(|stay| stay.label),
+            None => self.device_spans().remove(machine).map(|stay| stay.label),
         }
     }
 
     /// Returns the newest position in the device history of this home's person.
-    pub(crate) fn last_place(&self) -> Option<u64> {
+    pub(crate) fn last_history_position(&self) -> Option<u64> {
         match &self.authority {
             RealmAuthority::None => None,
             RealmAuthority::Team(team) => team.roster().head().map(|head| head.seq),
-            RealmAuthority::Directory(directory) => directory.last_place(),
+            RealmAuthority::Directory(directory) => directory.last_history_position(),
         }
     }
 
@@ -453,12 +453,12 @@ impl RealmState {
 
 /// Returns a hint for the error message if a person is given by name, as in a team, although this
 /// realm is a directory, where names are not unique.
-pub(crate) fn misnamed(realm: &RealmState, person: &PersonId) -> Option<Reason> {
+pub(crate) fn name_usage_hint(realm: &RealmState, person: &PersonId) -> Option<Reason> {
     (realm.directory().is_some() && !person.is_hosted()).then_some(Reason::NeedsPersonId)
 }
 
 /// Returns the refusal for an unknown person.
-pub(crate) fn nobody() -> CallError {
+pub(crate) fn unknown_person_error() -> CallError {
     CallError::refused(Code::NotFound, "unknown person")
 }
 

@@ -73,7 +73,7 @@ impl KnownSession<'_> {
         if own == *theirs {
             return Ok(true);
         }
-        let card = cards::says(&engine.realm, cx.tx, theirs, cx.wall())?;
+        let card = cards::card_permissions(&engine.realm, cx.tx, theirs, cx.wall())?;
         let trusts = card.and_then(|(can, _)| can.trusted_until).is_some_and(|end| cx.wall() < end);
         Ok(trusts && chain.iter().all(|person| *person == own || person == theirs))
     }
@@ -121,7 +121,7 @@ pub(crate) fn all<'e>(
 }
 
 /// Returns a person's sessions that have this name.
-fn named<'e>(
+fn sessions_named<'e>(
     engine: &'e DaemonEngine,
     view: &StoreReader<'_>,
     person: &PersonId,
@@ -193,7 +193,7 @@ pub(crate) fn resolve<'e>(
     view: &StoreReader<'_>,
     address: &Address,
 ) -> CallResult<ResolvedAddress<'e>> {
-    let mut matches = named(engine, view, &address.person, &address.session)?;
+    let mut matches = sessions_named(engine, view, &address.person, &address.session)?;
     matches.retain(|known| address.label.as_ref().is_none_or(|label| known.device.label == *label));
     // A name that a device lists twice counts as one session.
     matches.dedup_by_key(|known| known.device.machine);
@@ -232,11 +232,11 @@ pub(crate) fn resolve<'e>(
                     let target = EnvelopeRecipient::of(device, Some(address.session.clone()));
                     Ok(ResolvedAddress { target, known: None })
                 }
-                (None, _) => Err(nobody(&engine.realm, &address.person)),
+                (None, _) => Err(no_recipient_error(&engine.realm, &address.person)),
             }
         }
         None if engine.realm.has(&address.person) => Err(unknown),
-        None => Err(nobody(&engine.realm, &address.person)),
+        None => Err(no_recipient_error(&engine.realm, &address.person)),
     }
 }
 
@@ -247,7 +247,7 @@ pub(crate) fn listed_at<'e>(
     to: &EnvelopeRecipient,
 ) -> Result<Option<KnownSession<'e>>, StoreError> {
     let Some(name) = &to.agent else { return Ok(None) };
-    let mut known = named(engine, view, &to.person, name)?;
+    let mut known = sessions_named(engine, view, &to.person, name)?;
     known.retain(|known| known.device.machine == to.device);
     Ok(known.pop())
 }
@@ -269,8 +269,8 @@ pub(crate) fn remote(
 const ONE_LABEL: &str =
     "that person has several devices with this label, and the agent could be on any of them";
 
-fn nobody(realm: &RealmState, person: &PersonId) -> CallError {
-    match realm::misnamed(realm, person) {
+fn no_recipient_error(realm: &RealmState, person: &PersonId) -> CallError {
+    match realm::name_usage_hint(realm, person) {
         Some(reason) => CallError::because(Code::NoRecipients, reason),
         None => CallError::refused(Code::NoRecipients, "the address matches no active device"),
     }

@@ -109,7 +109,7 @@ pub(crate) fn page(
     let mut entries = Vec::new();
     let mut room = PAGE_BYTES;
     for place in places {
-        if let Some(entry) = held(view, &mut names, &place)? {
+        if let Some(entry) = load_entry(view, &mut names, &place)? {
             let bytes = messaging_ipc::line::print(&entry).len();
             if bytes > room && !entries.is_empty() {
                 full = true;
@@ -124,7 +124,7 @@ pub(crate) fn page(
 }
 
 /// Loads the whole entry at a cursor; `None` if retention has deleted it.
-fn held(
+fn load_entry(
     view: &StoreReader<'_>,
     names: &mut ChannelNameCache,
     place: &ArchiveCursor,
@@ -134,16 +134,19 @@ fn held(
         let room = names.room(view, &row.room)?;
         return Ok(room.map(|room| Held::Line(chats::line(row, room))));
     }
-    Ok(whole(view, place)?.map(Held::Mail))
+    Ok(load_with_message(view, place)?.map(Held::Mail))
 }
 
 /// Returns an agent's message with its content. Looks in received mail first, then in sent mail.
 pub(crate) fn message(view: &StoreReader<'_>, id: Ulid) -> Result<Option<HeldMail>, StoreError> {
-    let at = |table| whole(view, &ArchiveCursor { at: Ms(0), id, table });
+    let at = |table| load_with_message(view, &ArchiveCursor { at: Ms(0), id, table });
     at(ArchiveTable::Inbox)?.map_or_else(|| at(ArchiveTable::Sent), |mail| Ok(Some(mail)))
 }
 
-fn whole(view: &StoreReader<'_>, place: &ArchiveCursor) -> Result<Option<HeldMail>, StoreError> {
+fn load_with_message(
+    view: &StoreReader<'_>,
+    place: &ArchiveCursor,
+) -> Result<Option<HeldMail>, StoreError> {
     let Some((mut mail, message)) = load(view, place)? else { return Ok(None) };
     mail.message = message.as_ref().map(view::object).transpose()?;
     Ok(Some(mail))
@@ -235,7 +238,7 @@ fn cursor(place: Option<&ArchiveCursor>) -> Option<String> {
 }
 
 /// Decodes a caller's cursor string. Returns `None` if it is invalid.
-pub(crate) fn place(cursor: &str) -> Option<ArchiveCursor> {
+pub(crate) fn decode_cursor(cursor: &str) -> Option<ArchiveCursor> {
     json::decode(&json::parse(&b64::decode(cursor).ok()?, CURSOR_BYTES).ok()?).ok()
 }
 
@@ -282,11 +285,15 @@ mod tests {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         for table in [ArchiveTable::Inbox, ArchiveTable::Sent, ArchiveTable::Lines] {
             let at = ArchiveCursor { at: Ms(5), id, table };
-            assert_eq!(place(&cursor(Some(&at)).unwrap()), Some(at));
+            assert_eq!(decode_cursor(&cursor(Some(&at)).unwrap()), Some(at));
         }
         let twice = format!(r#"{{"at":5,"at":6,"id":"{id}","table":"s"}}"#);
-        assert_eq!(place(&b64::encode(twice.as_bytes())), None, "not what JSON is on the wire");
-        assert_eq!(place("x"), None);
-        assert_eq!(place(&b64::encode(b"{}")), None);
+        assert_eq!(
+            decode_cursor(&b64::encode(twice.as_bytes())),
+            None,
+            "not what JSON is on the wire"
+        );
+        assert_eq!(decode_cursor("x"), None);
+        assert_eq!(decode_cursor(&b64::encode(b"{}")), None);
     }
 }

@@ -53,7 +53,7 @@ pub(crate) fn task_changed(cx: &mut TurnContext<'_, '_>, row: &TaskRow) -> Resul
     if !row.state.is_terminal() && !is_unseen {
         awaited::add_question(cx.tx, row.session, &row.id)?;
     }
-    cx.stir(row.session);
+    cx.mark_session_changed(row.session);
     news::add(cx.tx, row.session, kind, row.id)
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn undelivered(cx: &mut TurnContext<'_, '_>, row: &SentRow) -> Result
         return Ok(());
     }
     let Some(session) = row.session.or(task.map(|task| task.session)) else { return Ok(()) };
-    cx.stir(session);
+    cx.mark_session_changed(session);
     news::add(cx.tx, session, NewsRowKind::Undelivered, row.id)
 }
 
@@ -264,7 +264,7 @@ pub(crate) fn class_of(
     person: &PersonId,
     now: Ms,
 ) -> Result<ConsentClass, StoreError> {
-    Ok(match consent::judge(engine, view, person, &Arrived::Answer { chain: &[] }, now)? {
+    Ok(match consent::decide_consent(engine, view, person, &Arrived::Answer { chain: &[] }, now)? {
         Decision::Deliver { class, .. } => class,
         Decision::Hold | Decision::Refuse(_) => ConsentClass::Guarded,
     })

@@ -110,7 +110,7 @@ pub(crate) fn screen(
             }
             continue;
         }
-        match judge(engine, cx.tx, &policy, &task, cx.wall())? {
+        match decide_task(engine, cx.tx, &policy, &task, cx.wall())? {
             OfferTaskDecision::Reject(why) => end(engine, cx, task, TaskState::Rejected, why)?,
             OfferTaskDecision::Accept if free > 0 && allowance > 0 => {
                 free -= 1;
@@ -120,7 +120,7 @@ pub(crate) fn screen(
             _ if found.queued >= QUEUE => end(engine, cx, task, TaskState::Rejected, FULL)?,
             OfferTaskDecision::Accept if free > 0 => {
                 found.queued += 1;
-                tell_limit(engine, cx, &offer.name)?;
+                alert_hourly_limit(engine, cx, &offer.name)?;
             }
             OfferTaskDecision::Accept | OfferTaskDecision::Wait => found.queued += 1,
         }
@@ -149,7 +149,7 @@ pub(crate) fn remove(
     Ok(())
 }
 
-fn judge(
+fn decide_task(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
     policy: &OfferAccessPolicy,
@@ -168,8 +168,13 @@ fn judge(
     // A guarded task stays refused after the person approves it, because its text would become a
     // prompt, outside any fence.
     let chain = Vec::from_iter(grants.iter().map(|grant| grant.from.person()));
-    let consent =
-        consent::judge(engine, view, &task.peer_person, &Arrived::Ask { chain: &chain }, now)?;
+    let consent = consent::decide_consent(
+        engine,
+        view,
+        &task.peer_person,
+        &Arrived::Ask { chain: &chain },
+        now,
+    )?;
     if !matches!(
         consent,
         Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. }
@@ -201,7 +206,7 @@ fn end(
 
 /// Tells the person that an offer has reached its hourly limit. The alert's id repeats within an
 /// hour, so it is shown once.
-fn tell_limit(
+fn alert_hourly_limit(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     name: &SessionName,

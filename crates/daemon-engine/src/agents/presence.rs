@@ -51,7 +51,7 @@ impl PresenceSchedule {
 
     /// Schedules a presence for a new relay connection, because the relay may have none for this
     /// device.
-    pub(crate) fn linked(&mut self) {
+    pub(crate) fn on_connected(&mut self) {
         self.linked = true;
         self.changed = true;
     }
@@ -77,17 +77,17 @@ pub(crate) fn run_due(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     if engine.presence.deadline().is_some_and(|at| at <= cx.mono()) {
-        return say(engine, cx);
+        return send_presence(engine, cx);
     }
     Ok(())
 }
 
 /// Sends a presence, if sending is allowed. Stores its sequence number first.
-pub(crate) fn say(
+pub(crate) fn send_presence(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    if !engine.link.takes_mail() || engine.realm.sends_paused() {
+    if !engine.link.accepts_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
 
@@ -163,7 +163,7 @@ pub(crate) fn published(
     row: SessionRow,
 ) -> PresenceSession {
     let kept = row.kept_at.is_some();
-    let reach = waiters.reach(row.id);
+    let reach = waiters.waking_senders(row.id);
     let wake = row.is_offer() || wake::can_wake(config, &row) || (reach.trusted && reach.guarded);
     let shared = |share: bool, text: Option<String>| {
         if share { text.and_then(|text| PresenceText::new(text).ok()) } else { None }
@@ -206,7 +206,7 @@ pub(crate) fn received(
         // sent before this home was restored.
         let last = kv::number(cx.tx, kv::PRESENCE_SEQ)?;
         if body.seq.0 > last && engine.was_up(envelope.ts) {
-            engine.link.heard_twin(cx);
+            engine.link.record_duplicate(cx);
         }
         return Ok(Ok(()));
     }

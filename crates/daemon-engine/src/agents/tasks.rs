@@ -74,7 +74,7 @@ fn next_change(row: &TaskRow, now: Ms) -> Ms {
 
 /// Returns the size of a new record. The request counts twice, because it is also the first history
 /// entry.
-pub(crate) fn weight(contents: &TaskContents, status: &Value) -> u64 {
+pub(crate) fn record_size(contents: &TaskContents, status: &Value) -> u64 {
     let request = length(&contents.request);
     let follow_ups: u64 = contents.follow_ups.iter().map(length).sum();
     request.saturating_mul(2).saturating_add(follow_ups).saturating_add(length(status))

@@ -72,14 +72,14 @@ impl WakeAttempt {
 impl WakeScheduler {
     /// Returns when the next call is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        if self.under_way() >= MAX_CALLS {
+        if self.calls_in_progress() >= MAX_CALLS {
             // No timer is needed: the end of a call arrives as an input.
             return None;
         }
         self.lines.values().filter_map(SessionWakeQueue::due).min()
     }
 
-    fn under_way(&self) -> usize {
+    fn calls_in_progress(&self) -> usize {
         let calls = self.lines.values().filter_map(|line| line.call.as_ref());
         calls.filter(|call| call.is_under_way()).count()
     }
@@ -152,7 +152,7 @@ pub(crate) fn arrived(
     // A command that the person configured runs for a session of any tier.
     let asks = row.wake || (row.wake_hint && has_command(&engine.config, session));
     if asks
-        && !engine.ipc.holds(session)
+        && !engine.ipc.is_session_bound(session)
         && host_of(&engine.config, session).is_some()
         && !is_muted(engine, cx, &row.from_person)?
     {
@@ -220,9 +220,9 @@ pub(crate) fn settle(
         // If the database cannot be read, the next turn handles the error.
         let Ok(row) = sessions::get(rows, session) else { return };
         let host = row
-            .filter(|row| row.closed_at.is_none() && !engine.ipc.holds(row))
+            .filter(|row| row.closed_at.is_none() && !engine.ipc.is_session_bound(row))
             .and_then(|row| host_of(&engine.config, &row));
-        let free = engine.wakes.under_way() < MAX_CALLS;
+        let free = engine.wakes.calls_in_progress() < MAX_CALLS;
         let Some(line) = engine.wakes.lines.get_mut(&session) else { continue };
         let Some(host) = host else {
             line.drop_pending();

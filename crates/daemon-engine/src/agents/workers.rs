@@ -132,21 +132,26 @@ fn check_keepers(
         state.absent_since = now;
         let gone = std::mem::replace(&mut state.absent, absent);
         for row in running.iter().filter(|row| gone.contains(&row.session)) {
-            lost(engine, cx, &row.task)?;
+            end_lost_worker(engine, cx, &row.task)?;
         }
     }
     Ok(())
 }
 
 /// Ends a worker whose keeper and processes are gone, with its last stored output.
-pub(crate) fn lost(
+pub(crate) fn end_lost_worker(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     task: &Ulid,
 ) -> Result<(), StoreError> {
     let Some(row) = workers::by_task(cx.tx, task)? else { return Ok(()) };
     let (output, cut) = workers::tail(cx.tx, row.session)?;
-    hand_back(engine, cx, row, WorkerFinalReport { output, cut, ..WorkerFinalReport::default() })
+    finish_with_result(
+        engine,
+        cx,
+        row,
+        WorkerFinalReport { output, cut, ..WorkerFinalReport::default() },
+    )
 }
 
 /// Tells the keepers of a session and of its descendants to stop their commands, and ends the
@@ -158,7 +163,7 @@ pub(crate) fn stop(
 ) -> Result<(), StoreError> {
     for row in workers::running(cx.tx)?.into_iter().filter(|row| !row.stopping) {
         if row.session == session || lineage::descends(cx.tx, row.session, session)? {
-            state.waits.tell_keeper(cx, row.session);
+            state.waits.request_keeper_stop(cx, row.session);
             workers::update(cx.tx, &WorkerRow { stopping: true, ..row })?;
         }
     }
@@ -173,7 +178,7 @@ pub(crate) fn stop(
 
 /// Stores the result, ends the task and closes the session, all in this turn. A second call changes
 /// nothing.
-pub(crate) fn hand_back(
+pub(crate) fn finish_with_result(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mut row: WorkerRow,
@@ -238,10 +243,10 @@ pub(crate) fn hand_back(
             &Receipt::rejected(waiting.id, Code::UnknownSession),
         )?;
     }
-    endings::orphans(engine, cx)?;
+    endings::fail_orphaned(engine, cx)?;
     stop(&mut engine.workers, cx, session.id)?;
 
-    engine.workers.waits.tell_keeper(cx, session.id);
+    engine.workers.waits.request_keeper_stop(cx, session.id);
     engine.workers.waits.changed();
     engine.presence.changed();
     cx.log(LogEvent::WorkerEnded { name: session.name });

@@ -76,7 +76,7 @@ impl ActivityTracker {
     }
 
     /// Records the start or the end of a turn.
-    pub(crate) fn turned(&mut self, session: SessionId, pane: Option<TmuxPane>) {
+    pub(crate) fn record_turn(&mut self, session: SessionId, pane: Option<TmuxPane>) {
         if let Some(entry) = self.sessions.get_mut(&session) {
             entry.call = None;
             entry.pane = pane.or(entry.pane.take());

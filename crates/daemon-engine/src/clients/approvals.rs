@@ -221,14 +221,16 @@ impl PermissionPrompts {
     }
 
     /// Releases the hooks that waited only because the person was away.
-    pub(crate) fn returned(&mut self, cx: &mut TurnContext<'_, '_>) {
-        self.give_up(cx, |prompt| !prompt.is_workers && prompt.dialog != Dialog::Meanwhile);
+    pub(crate) fn on_person_returned(&mut self, cx: &mut TurnContext<'_, '_>) {
+        self.stop_waiting(cx, |prompt| !prompt.is_workers && prompt.dialog != Dialog::Meanwhile);
     }
 
     /// Ends the waits that have timed out, and notifies the person once about each long wait.
     pub(crate) fn run_due(&mut self, cx: &mut TurnContext<'_, '_>, notify: &NotifyConfig) {
         let now = cx.mono();
-        self.give_up(cx, |prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now));
+        self.stop_waiting(cx, |prompt| {
+            prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now)
+        });
         for prompt in &mut self.open {
             if prompt.notify_at.take_if(|at| *at <= now).is_some() {
                 cx.emit(notification(&prompt.view, notify));
@@ -237,7 +239,11 @@ impl PermissionPrompts {
     }
 
     /// Stops waiting for the matching prompts. Prompts shown in a terminal stay listed.
-    fn give_up(&mut self, cx: &mut TurnContext<'_, '_>, is_late: impl Fn(&PendingPrompt) -> bool) {
+    fn stop_waiting(
+        &mut self,
+        cx: &mut TurnContext<'_, '_>,
+        is_late: impl Fn(&PendingPrompt) -> bool,
+    ) {
         for prompt in
             self.open.iter_mut().filter(|prompt| prompt.waiter.is_some() && is_late(prompt))
         {

@@ -51,7 +51,7 @@ pub(crate) struct CausalPosition {
 /// Finds a message's chain, and checks that the chain is within its limit.
 ///
 /// Errors: `loop_guard`, naming the root.
-pub(crate) fn place(
+pub(crate) fn chain_position(
     config: &DaemonConfig,
     cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
@@ -62,7 +62,7 @@ pub(crate) fn place(
         return Ok(CausalPosition { root: None, opens: None, counts: false });
     }
     let run = causal_budget::run(cx.tx, session.id)?;
-    let known = named(cx.tx, ties)?.filter(|trace| trace.at > run.since);
+    let known = referenced_chain(cx.tx, ties)?.filter(|trace| trace.at > run.since);
     let own = match &known {
         // A delegation carries its own chain, which has its own limit.
         Some(trace) if ties.task.is_none() => forwards(cx.tx, &trace.root, to)?,
@@ -115,7 +115,7 @@ impl CausalPosition {
     ) -> Result<(), StoreError> {
         let root = self.root.as_ref().unwrap_or(id);
         let at = cx.wall();
-        let context = daemon_named(context);
+        let context = generated_context_id(context);
         causal_budget::insert(
             cx.tx,
             &NewMessageChainRecord { id, root, context, counts: self.counts, at },
@@ -136,7 +136,7 @@ pub(crate) fn arrived(
     is_person: bool,
 ) -> Result<(), StoreError> {
     let since = causal_budget::run(cx.tx, item.session)?.since;
-    let known = if is_person { None } else { behind(cx.tx, item, grants)? };
+    let known = if is_person { None } else { chain_of_item(cx.tx, item, grants)? };
     // A person's action ends the earlier chain.
     let known = known.filter(|trace| trace.at > since);
     let root = known.map_or(item.id, |trace| trace.root);
@@ -145,19 +145,22 @@ pub(crate) fn arrived(
         &NewMessageChainRecord {
             id: &item.id,
             root: &root,
-            context: daemon_named(&item.context_id),
+            context: generated_context_id(&item.context_id),
             counts: false,
             at: item.arrived_at,
         },
     )?;
     if is_person {
-        acted(cx, item.session)?;
+        reset_for_session(cx, item.session)?;
     }
     Ok(())
 }
 
 /// Starts a new causal budget for a session, because a person acted on it.
-pub(crate) fn acted(cx: &mut TurnContext<'_, '_>, session: SessionId) -> Result<(), StoreError> {
+pub(crate) fn reset_for_session(
+    cx: &mut TurnContext<'_, '_>,
+    session: SessionId,
+) -> Result<(), StoreError> {
     let run = UnattendedRun { since: cx.wall(), root: None };
     causal_budget::set_run(cx.tx, session, &run)
 }
@@ -174,7 +177,7 @@ pub(crate) fn inherit(
 }
 
 /// Makes a session that runs under a worker share that worker's causal budget.
-pub(crate) fn share(
+pub(crate) fn share_worker_budget(
     cx: &mut TurnContext<'_, '_>,
     session: SessionId,
     worker: SessionId,
@@ -185,16 +188,16 @@ pub(crate) fn share(
 
 /// Starts a new causal budget for every local agent, because the person wrote in their own
 /// conversation.
-pub(crate) fn person_spoke(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn reset_for_all_agents(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     for row in sessions::open(cx.tx)?.into_iter().filter(|row| !row.is_cli()) {
-        acted(cx, row.id)?;
+        reset_for_session(cx, row.id)?;
     }
     Ok(())
 }
 
 /// Returns the chain record of the earlier message that an outgoing message refers to: by task,
 /// else by reply, else by context.
-fn named(
+fn referenced_chain(
     view: &StoreReader<'_>,
     ties: &CausalLinks<'_>,
 ) -> Result<Option<MessageChainRecord>, StoreError> {
@@ -208,7 +211,7 @@ fn named(
     {
         return Ok(Some(trace));
     }
-    match ties.context.and_then(daemon_named) {
+    match ties.context.and_then(generated_context_id) {
         Some(context) => causal_budget::in_context(view, context),
         None => Ok(None),
     }
@@ -228,7 +231,7 @@ fn forwards(
 
 /// Finds an inbox item's chain through the messages, tasks and context that it refers to. A reply
 /// counts only if it answers mail that was sent from here to the item's sender.
-fn behind(
+fn chain_of_item(
     view: &StoreReader<'_>,
     item: &InboxRow,
     grants: Option<&Value>,
@@ -255,7 +258,7 @@ fn behind(
             return Ok(Some(trace));
         }
     }
-    match daemon_named(&item.context_id) {
+    match generated_context_id(&item.context_id) {
         Some(context) => causal_budget::in_context(view, context),
         None => Ok(None),
     }
@@ -263,6 +266,6 @@ fn behind(
 
 /// Returns the context id only if a daemon generated it. A chosen name like `main` is ignored,
 /// because it covers many conversations.
-fn daemon_named(context: &str) -> Option<&str> {
+fn generated_context_id(context: &str) -> Option<&str> {
     Ulid::parse(context).ok().map(|_| context)
 }

@@ -48,7 +48,7 @@ impl ChangeWatchers {
     }
 
     /// Notifies every watcher if the turn wrote rows or `now` differs from the state they last saw.
-    pub(crate) fn settle(
+    pub(crate) fn notify_if_changed(
         &mut self,
         wrote: bool,
         now: VolatileState,

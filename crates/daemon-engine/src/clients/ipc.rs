@@ -170,7 +170,7 @@ impl IpcConnections {
     }
 
     /// Binds a session's key to this connection.
-    pub(crate) fn hold(&mut self, conn: ConnId, key: SessionKey, row: &SessionRow) {
+    pub(crate) fn bind_session(&mut self, conn: ConnId, key: SessionKey, row: &SessionRow) {
         // Record the client's parent as a harness only on the agent socket. On the admin socket,
         // the client may be the person's own program.
         let agent = self
@@ -194,18 +194,23 @@ impl IpcConnections {
     }
 
     /// Makes every connection that holds the key of `sibling_hash` hold this session too.
-    pub(crate) fn hold_beside(&mut self, sibling_hash: &str, key: &SessionKey, row: &SessionRow) {
+    pub(crate) fn bind_with_sibling(
+        &mut self,
+        sibling_hash: &str,
+        key: &SessionKey,
+        row: &SessionRow,
+    ) {
         let holders = self
             .connections
             .iter()
             .filter(|(_, connection)| connection.held.contains_key(sibling_hash));
         for conn in holders.map(|(conn, _)| *conn).collect::<Vec<_>>() {
-            self.hold(conn, key.clone(), row);
+            self.bind_session(conn, key.clone(), row);
         }
     }
 
     /// Releases a session whose tickets have expired, until it is registered again.
-    pub(crate) fn lapse(&mut self, row: &SessionRow) {
+    pub(crate) fn expire_session(&mut self, row: &SessionRow) {
         self.mark_lapsed(row, true);
     }
 
@@ -265,7 +270,7 @@ impl IpcConnections {
     }
 
     /// Whether any connection holds the session's key.
-    pub(crate) fn holds(&self, row: &SessionRow) -> bool {
+    pub(crate) fn is_session_bound(&self, row: &SessionRow) -> bool {
         self.connections.values().any(|connection| {
             let held = connection.held.get(&row.key_hash);
             held.is_some_and(|held| held.session == row.id && !held.has_lapsed)
@@ -386,7 +391,7 @@ pub(crate) fn opened(
 }
 
 /// Removes a closed connection. A session that no other connection holds stays addressable for a
-/// day; see [`sessions::keep`].
+/// day; see [`sessions::keep_addressable`].
 pub(crate) fn closed(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -404,7 +409,7 @@ pub(crate) fn closed(
     for (key_hash, held) in connection.held {
         let row = rows::get(cx.tx, held.session)?.filter(|row| row.key_hash == key_hash);
         if let Some(row) = row
-            && !engine.ipc.holds(&row)
+            && !engine.ipc.is_session_bound(&row)
         {
             // A worker runs until its keeper reports, whether or not a client is connected.
             if !row.tree.is_worker {
@@ -412,7 +417,7 @@ pub(crate) fn closed(
                 engine.warnings.forget(row.id);
                 engine.approvals.end(cx, row.id);
             }
-            if sessions::keep(cx, &row)? {
+            if sessions::keep_addressable(cx, &row)? {
                 engine.presence.changed();
             }
         }

@@ -142,7 +142,7 @@ pub(crate) fn register(
         }
         if row != *open {
             sessions::update(cx.tx, &row)?;
-            cx.stir(id);
+            cx.mark_session_changed(id);
         }
         // A change to the lifetime alone does not count, because presence does not include it.
         let changed = SessionRow { tenure: open.tenure.clone(), ..row.clone() } != *open;
@@ -172,19 +172,19 @@ pub(crate) fn register(
         None => row.id = sessions::insert(cx.tx, &row)?,
     }
     match row.tree.parent {
-        Some(worker) => causal_budget::share(cx, row.id, worker)?,
+        Some(worker) => causal_budget::share_worker_budget(cx, row.id, worker)?,
         // Starting a client is a person's action.
-        None => causal_budget::acted(cx, row.id)?,
+        None => causal_budget::reset_for_session(cx, row.id)?,
     }
 
     let name = row.name.clone();
     let agent = row.agent.clone();
     match &predecessor {
         Some(old) => {
-            sessions::hand_over(cx.tx, old.id, row.id, now.minus(KEPT_MS))?;
+            sessions::transfer_work(cx.tx, old.id, row.id, now.minus(KEPT_MS))?;
             inherit(cx, old.id, row.id)?;
             clear(cx, old.id)?;
-            sessions::forget_bare(cx.tx, old.id)?;
+            sessions::delete_if_unused(cx.tx, old.id)?;
             cx.log(LogEvent::SessionTakenOver { name, agent });
         }
         None => cx.log(LogEvent::SessionRegistered { name, agent }),
@@ -343,7 +343,10 @@ fn row_of(wish: NewSessionOptions, name: SessionName, now: Ms) -> SessionRow {
 /// Keeps a session addressable for a day after its last connection closes. A terminal's, a worker's,
 /// an offer's or a guest's session needs no connection and stays live. Returns whether this call
 /// marked the session as kept.
-pub(crate) fn keep(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
+pub(crate) fn keep_addressable(
+    cx: &mut TurnContext<'_, '_>,
+    row: &SessionRow,
+) -> Result<bool, StoreError> {
     if row.is_cli()
         || row.is_offer()
         || row.tree.is_worker
@@ -379,7 +382,7 @@ fn forget_conversation(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result
 /// ends.
 pub(crate) fn unregister(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     if !row.is_cli() && !row.is_guest {
-        return keep(cx, row).map(drop);
+        return keep_addressable(cx, row).map(drop);
     }
     end(cx, row)
 }
@@ -396,9 +399,9 @@ fn expire(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreErr
 /// Ends a session and drops its news.
 pub(crate) fn end(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     close(cx, row)?;
-    cx.stir(row.id);
+    cx.mark_session_changed(row.id);
     clear(cx, row.id)?;
-    sessions::forget_bare(cx.tx, row.id)
+    sessions::delete_if_unused(cx.tx, row.id)
 }
 
 /// Ends a session. Its name becomes free, the host that could wake it is forgotten, and its unread
@@ -409,8 +412,8 @@ fn close(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreErro
 }
 
 /// Marks every live session as kept at startup, because no connection holds a key yet.
-pub(crate) fn keep_all(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
-    sessions::keep_live(cx.tx, cx.now.wall)?;
+pub(crate) fn mark_all_kept(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+    sessions::mark_live_as_kept(cx.tx, cx.now.wall)?;
     Ok(())
 }
 
@@ -435,12 +438,12 @@ pub(crate) fn sweep(
                 changed = true;
             }
             None if row.has_lapsed(now) => {
-                engine.ipc.lapse(&row);
-                keep(cx, &row)?;
+                engine.ipc.expire_session(&row);
+                keep_addressable(cx, &row)?;
                 changed = true;
             }
-            None if !row.is_cli() && !engine.ipc.holds(&row) => {
-                changed |= keep(cx, &row)?;
+            None if !row.is_cli() && !engine.ipc.is_session_bound(&row) => {
+                changed |= keep_addressable(cx, &row)?;
             }
             _ => {}
         }

@@ -29,7 +29,7 @@ pub(crate) fn inbox(
 ) -> Result<(), StoreError> {
     agent(ipc, cx, &row.session_name);
     let item = views::item(row);
-    tell(ipc, cx, row.session, |key| Event::Inbox { key, item: item.clone() });
+    emit_to_subscribers(ipc, cx, row.session, |key| Event::Inbox { key, item: item.clone() });
     Ok(())
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn delivery(
 ) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     let at = row.history.last().map_or(Ms(0), |step| step.at);
-    tell(ipc, cx, session, |key| Event::Delivery {
+    emit_to_subscribers(ipc, cx, session, |key| Event::Delivery {
         key,
         envelope_id: row.id,
         stage: row.stage,
@@ -76,7 +76,7 @@ pub(crate) fn task(
         return Ok(());
     }
     let record = view::record(cx.tx, row)?;
-    tell(&engine.ipc, cx, row.session, |key| Event::Task {
+    emit_to_subscribers(&engine.ipc, cx, row.session, |key| Event::Task {
         key,
         origin,
         task: record.clone(),
@@ -100,7 +100,7 @@ pub(crate) fn conv(ipc: &IpcConnections, cx: &mut TurnContext<'_, '_>, event: &E
     }
 }
 
-fn tell(
+fn emit_to_subscribers(
     ipc: &IpcConnections,
     cx: &mut TurnContext<'_, '_>,
     session: SessionId,

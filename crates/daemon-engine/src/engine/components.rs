@@ -149,5 +149,5 @@ fn keeps_its_state(_: &mut DaemonEngine) {}
 
 /// Whether mail can be sent. No send is due otherwise.
 fn is_sending(engine: &DaemonEngine) -> bool {
-    engine.link.takes_mail() && !engine.realm.sends_paused()
+    engine.link.accepts_mail() && !engine.realm.sends_paused()
 }

@@ -51,7 +51,7 @@ pub(super) fn report(
     let mut reported = Reported::default();
     match params.event {
         ActivityEvent::Turn { pane } => {
-            engine.activities.turned(session, pane);
+            engine.activities.record_turn(session, pane);
             engine.approvals.withdraw(cx, |prompt| prompt.session == session);
         }
         ActivityEvent::ToolStart { tool, detail, digest, changes } => {

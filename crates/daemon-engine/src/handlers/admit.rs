@@ -10,7 +10,7 @@ use messaging_ipc::params::device::Wait;
 use messaging_ipc::params::team::{Add, OneMachine, Pair, WithKey};
 use messaging_ipc::results::team::{Claimed, OneMember, PairCancelled, Paired, Prepared};
 
-use super::team::{admin, admit_nobody_while_restored, member, roster};
+use super::team::{admin, member, refuse_if_restored, roster};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
@@ -84,7 +84,7 @@ pub(super) fn add(
     call: &IpcCallContext,
     params: Add,
 ) -> HandlerResult<OneMember> {
-    admit_nobody_while_restored(engine)?;
+    refuse_if_restored(engine)?;
     admin(engine)?;
     let Add { machine, enc, person, label } = params;
     let member = RosterMember { machine, enc, person, label, role: Role::Member };

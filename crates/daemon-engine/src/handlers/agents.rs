@@ -51,7 +51,7 @@ pub(super) fn list(
 }
 
 fn view(view: &StoreReader<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, StoreError> {
-    let figures = rows::figures(view, row.id)?;
+    let figures = rows::stats(view, row.id)?;
     let note = notes::get(view, row.id)?;
     let parent = row.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();
     // A worker that runs no harness never reports its folder.

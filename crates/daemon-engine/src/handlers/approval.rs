@@ -234,7 +234,7 @@ pub(super) fn away(
         kv::set(cx.tx, kv::AWAY, "true")?;
     } else {
         kv::delete(cx.tx, kv::AWAY)?;
-        engine.approvals.returned(cx);
+        engine.approvals.on_person_returned(cx);
     }
     cx.emit(DaemonEffect::StayAwake(params.away));
     Ok(HandlerResponse::Now(Done::OK))

@@ -8,7 +8,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::cards;
-use crate::realm::nobody;
+use crate::realm::unknown_person_error;
 use crate::turn::ctx::TurnContext;
 
 /// Asks a person's devices for their card, at most once a day.
@@ -22,10 +22,10 @@ pub(super) fn get(
     if own == params.person {
         return Err(field("person", "you cannot request your own card"));
     }
-    key_directory::meet(engine, &params.person)?;
+    key_directory::ensure_looked_up(engine, &params.person)?;
     if !engine.realm.has(&params.person) {
-        return Err(nobody());
+        return Err(unknown_person_error());
     }
-    let sent = cards::ask(engine, cx, &params.person)?;
+    let sent = cards::request_card(engine, cx, &params.person)?;
     Ok(HandlerResponse::Now(CardAsked { sent }))
 }

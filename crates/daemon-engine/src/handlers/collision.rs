@@ -27,7 +27,7 @@ fn unwarned(
     session: SessionId,
     change: &Change,
 ) -> Result<Vec<Edit>, StoreError> {
-    let mut found = edits::met_by(cx.tx, session, change)?;
+    let mut found = edits::colliding_with(cx.tx, session, change)?;
     found.retain(|edit| warnings.is_due(session, change, edit, cx.mono()));
     Ok(found)
 }

@@ -83,7 +83,7 @@ fn check(engine: &DaemonEngine, email: &Email) -> CallResult<()> {
 /// discoverable is treated as nonexistent.
 fn reachable(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
     let own = engine.ready()?.me.person.clone();
-    let mut found = key_directory::addressed(engine, email.as_core())?;
+    let mut found = key_directory::find_by_email(engine, email.as_core())?;
     if found.contains(&own) {
         return Err(own_address());
     }

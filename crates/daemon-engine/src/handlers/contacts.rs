@@ -52,11 +52,11 @@ pub(super) fn list(
     let others: BTreeSet<&PersonId> =
         shown.chain(with.filter(named)).filter(|person| **person != ready.me.person).collect();
 
-    let stays = ready.realm.stays();
+    let stays = ready.realm.device_spans();
     let changes = last_changes(stays.values());
     let reach = others
         .into_iter()
-        .map(|person| reach(engine, cx, person, &changes))
+        .map(|person| accepted_by(engine, cx, person, &changes))
         .collect::<CallResult<_>>()?;
 
     let mut entries = Vec::new();
@@ -67,13 +67,13 @@ pub(super) fn list(
     if engine.supervisor.is_none() || engine.ipc.tier(call.conn()) == Some(Socket::Admin) {
         add_folders(cx.tx, &mut entries)?;
     }
-    let entries = fitting(entries.into_iter());
+    let entries = truncate_to_fit(entries.into_iter());
     Ok(HandlerResponse::Now(Contacts { entries, conversations, reach }))
 }
 
 /// Returns as many leading entries as fit in one IPC line, so that data published by others cannot
 /// make the response too long.
-fn fitting(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry> {
+fn truncate_to_fit(entries: impl Iterator<Item = DirectoryEntry>) -> Vec<DirectoryEntry> {
     let mut room = ENTRY_BYTES;
     entries
         .take_while(|entry| {
@@ -137,7 +137,7 @@ fn entry(realm: &RealmState, known: &KnownSession<'_>, wakes: bool) -> Directory
 /// Returns what `person` accepts from this device's person: what their contact card says or,
 /// without a card, the default for the relation between the two. The grants that `person` has made
 /// are not known here, so everyone outside their organisation counts as a stranger.
-pub(super) fn reach(
+pub(super) fn accepted_by(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     person: &PersonId,
@@ -146,7 +146,7 @@ pub(super) fn reach(
     let own = engine.ready()?.me.person.clone();
     let now = cx.wall();
     let recent = |at: &Ms| now.since(*at) < CHANGE_SHOWN_MS;
-    let (can, source, at) = match cards::says(&engine.realm, cx.tx, person, now)? {
+    let (can, source, at) = match cards::card_permissions(&engine.realm, cx.tx, person, now)? {
         Some((can, at)) => (can, ReachSource::Card, Some(at)),
         None => {
             let relation = engine.realm.relation(&own, person, false);

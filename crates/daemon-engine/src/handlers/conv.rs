@@ -78,7 +78,7 @@ fn lines_of(
     room: &Room,
     params: &Read,
 ) -> HandlerResult<ConvPage> {
-    let key = chats::known(&engine.realm, cx.tx, room)?;
+    let key = chats::resolve_for_reading(&engine.realm, cx.tx, room)?;
     let thread = match &params.thread {
         Some(line) => Some(lines::thread_of(cx.tx, &key, line)?.ok_or_else(no_thread)?),
         None => None,
@@ -93,13 +93,13 @@ fn lines_of(
     let asked = u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1);
     let rows = lines::page(cx.tx, &key, thread.as_ref(), paging, asked)?;
     let mut shown: Vec<_> = rows.into_iter().map(|row| chats::line(row, room.clone())).collect();
-    shown.iter_mut().try_for_each(|line| chats::explain(cx, line))?;
+    shown.iter_mut().try_for_each(|line| chats::set_delivery_reason(cx, line))?;
     let mut shown = shown.into_iter();
     let (lines, more) = match paging {
-        ChatPageStart::After(_) => fitting(shown.by_ref(), limit),
+        ChatPageStart::After(_) => truncate_to_fit(shown.by_ref(), limit),
         // Keep the messages nearest to the cursor.
         ChatPageStart::Before(_) => {
-            let (mut lines, more) = fitting(shown.by_ref().rev(), limit);
+            let (mut lines, more) = truncate_to_fit(shown.by_ref().rev(), limit);
             lines.reverse();
             (lines, more)
         }
@@ -109,7 +109,7 @@ fn lines_of(
 
 /// Returns the first `limit` messages, or fewer if they do not fit one response, and whether any
 /// were omitted.
-pub(super) fn fitting(
+pub(super) fn truncate_to_fit(
     lines: impl Iterator<Item = ChatLine>,
     limit: usize,
 ) -> (Vec<ChatLine>, bool) {
@@ -169,7 +169,7 @@ pub(super) fn mark_read(
     _: &IpcCallContext,
     params: MarkRead,
 ) -> HandlerResult<ReadState> {
-    let key = chats::known(&engine.realm, cx.tx, &params.conversation)?;
+    let key = chats::resolve_for_reading(&engine.realm, cx.tx, &params.conversation)?;
     let newest = kv::number(cx.tx, kv::CHAT_SEQ)?;
     let up_to = params.up_to.min(newest);
     if up_to > rooms::read_up_to(cx.tx, &key)? {

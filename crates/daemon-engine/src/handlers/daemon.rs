@@ -25,7 +25,7 @@ pub(super) fn status(
     _: Nothing,
 ) -> HandlerResult<DaemonStatus> {
     let mut status = DaemonStatus::from(status::daemon(engine, cx.wall()));
-    status.twin_since = engine.link.twin_since(cx.mono());
+    status.twin_since = engine.link.duplicate_since(cx.mono());
     status.key_revoked = engine.is_cut_off().then_some(True);
     status.tls_group =
         if engine.link.is_ready() { engine.link.tls_group.map(String::from) } else { None };
@@ -103,7 +103,7 @@ pub(super) fn woke(
     _: &IpcCallContext,
     _: Nothing,
 ) -> HandlerResult<Done> {
-    lifecycle::woke(engine, cx);
+    lifecycle::on_system_resume(engine, cx);
     key_directory::disarm(engine, cx)?;
     Ok(HandlerResponse::Now(Done::OK))
 }

@@ -44,7 +44,7 @@ pub(super) fn bind(
 ) -> HandlerResult<Bound> {
     key_directory::keys::check(engine)?;
     let token = params.token.expose().to_owned();
-    let (label, kind) = engine.named(params.label, params.kind);
+    let (label, kind) = engine.label_and_kind(params.label, params.kind);
     let act = DirectoryOp::Bind { token, label, kind };
     key_directory::begin(engine, cx, act, DirectoryJobPurpose::Bind(call.reply.clone()))??;
     Ok(HandlerResponse::Later)
@@ -58,7 +58,7 @@ pub(super) fn list(
     _: Nothing,
 ) -> HandlerResult<Devices> {
     let ready = engine.ready()?;
-    let mut stays = ready.realm.stays_of(&ready.me.person);
+    let mut stays = ready.realm.device_spans_of(&ready.me.person);
     stays.sort_by_key(|stay| match &stay.removed {
         None => (0, stay.since.0),
         Some(removal) => (1, u64::MAX - removal.at.0),

@@ -20,7 +20,7 @@ pub(super) fn find(
     call: &IpcCallContext,
     params: Find,
 ) -> HandlerResult<Directory> {
-    key_directory::joining::ask(engine, cx, call.reply.clone(), params.url, None)?;
+    key_directory::joining::query_realm(engine, cx, call.reply.clone(), params.url, None)?;
     Ok(HandlerResponse::Later)
 }
 
@@ -31,6 +31,12 @@ pub(super) fn join(
     call: &IpcCallContext,
     params: Join,
 ) -> HandlerResult<Directory> {
-    key_directory::joining::ask(engine, cx, call.reply.clone(), params.url, Some(params.realm))?;
+    key_directory::joining::query_realm(
+        engine,
+        cx,
+        call.reply.clone(),
+        params.url,
+        Some(params.realm),
+    )?;
     Ok(HandlerResponse::Later)
 }

@@ -44,7 +44,7 @@ pub(crate) fn dispatch(
     let Request { id, method: name, params, grant } = request;
     let method = Method::parse(&name);
     let reply = ReplyHandle::new(&mut engine.calls, (conn, id), method.map_or("?", Method::name));
-    let method = match admit(engine, conn, tier, method) {
+    let method = match check_access(engine, conn, tier, method) {
         Ok(method) => method,
         Err(refusal) => {
             reply.refuse(cx, refusal);
@@ -53,7 +53,9 @@ pub(crate) fn dispatch(
     };
     let access = match &mut engine.supervisor {
         None => Ok(CallAuthorization::Whole),
-        Some(host) => split_refusal(host.admit(cx, conn, method, params.as_ref(), grant.as_ref()))?,
+        Some(host) => {
+            split_refusal(host.authorize(cx, conn, method, params.as_ref(), grant.as_ref()))?
+        }
     };
     match access {
         Ok(access) => route(engine, cx, method, reply, access, params.as_ref()),
@@ -65,7 +67,7 @@ pub(crate) fn dispatch(
 }
 
 /// Retries a call that was parked while a person was looked up in the directory.
-pub(crate) fn again(
+pub(crate) fn retry_parked(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
@@ -78,7 +80,7 @@ pub(crate) fn again(
 }
 
 /// Runs steps 2 to 4: the checks that precede parameter parsing.
-fn admit(
+fn check_access(
     engine: &DaemonEngine,
     conn: ConnId,
     tier: SocketTier,
@@ -211,7 +213,7 @@ fn prepare<C: Typed>(
     let session = match (row.key, params.key()) {
         (KeyScope::Free, _) | (KeyScope::KeyIfGiven, None) => None,
         (KeyScope::Key | KeyScope::KeyIfGiven, Some(key)) => {
-            Some(held(&engine.ipc, cx, conn, key)?)
+            Some(registered_session(&engine.ipc, cx, conn, key)?)
         }
         (KeyScope::Key, None) => return Err(no_session()),
     };
@@ -227,7 +229,7 @@ fn prepare<C: Typed>(
     }
     let must_be_member = match row.caller {
         Caller::Anyone => false,
-        Caller::Kept => engine.standing() == MemberStatus::Outside,
+        Caller::Kept => engine.member_status() == MemberStatus::Outside,
         Caller::Device => true,
     };
     if must_be_member {
@@ -237,7 +239,7 @@ fn prepare<C: Typed>(
 }
 
 /// Returns the open session whose key this connection registered.
-fn held(
+fn registered_session(
     ipc: &IpcConnections,
     cx: &TurnContext<'_, '_>,
     conn: ConnId,

@@ -44,9 +44,9 @@ pub(super) fn set(
     _: &IpcCallContext,
     params: SetGrant,
 ) -> HandlerResult<GrantSet> {
-    let (subject, levels) = said(engine, cx, params)?;
+    let (subject, levels) = parse_subject_and_levels(engine, cx, params)?;
     let grant = grants::prepare(engine, cx, &subject, levels)?;
-    grants::keep(engine, cx, &grant)?;
+    grants::store_and_announce(engine, cx, &grant)?;
     Ok(HandlerResponse::Now(GrantSet { grant: views::grant(cx.tx, &grant)? }))
 }
 
@@ -57,14 +57,14 @@ pub(super) fn set_preview(
     _: &IpcCallContext,
     params: SetGrant,
 ) -> HandlerResult<GrantPreview> {
-    let (subject, levels) = said(engine, cx, params)?;
+    let (subject, levels) = parse_subject_and_levels(engine, cx, params)?;
     let grant = grants::prepare(engine, cx, &subject, levels)?;
     let sentence = views::sentence(&engine.realm, cx.tx, &grant, cx.wall())?;
     Ok(HandlerResponse::Now(GrantPreview { sentence }))
 }
 
 /// Reads the subject and levels from a call, converting trust to its expiry time.
-fn said(
+fn parse_subject_and_levels(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     params: SetGrant,
@@ -78,16 +78,16 @@ fn said(
         discoverable: params.discoverable,
     };
     let subject = subject(cx.tx, params.subject)?;
-    fits(engine, &subject, &levels)?;
+    check_levels(engine, &subject, &levels)?;
     if let Subject::Person(person) = &subject {
-        key_directory::meet(engine, person)?;
+        key_directory::ensure_looked_up(engine, person)?;
     }
     Ok((subject, levels))
 }
 
 /// Checks that the levels are valid for the subject. This repeats the validation that a grant does
 /// itself, to give the caller a readable error.
-fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> CallResult<()> {
+fn check_levels(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> CallResult<()> {
     match subject {
         Subject::Channel(_) if levels.chat.is_some() => Err(field(
             "chat",

@@ -20,6 +20,6 @@ pub(super) fn rotate_enc(
     call: &IpcCallContext,
     _: Nothing,
 ) -> HandlerResult<Rotated> {
-    rotation::ask(engine, call.reply.clone(), cx.mono())?;
+    rotation::rotate_now(engine, call.reply.clone(), cx.mono())?;
     Ok(HandlerResponse::Later)
 }

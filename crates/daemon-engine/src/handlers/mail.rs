@@ -49,5 +49,5 @@ pub(super) fn export(
 
 fn from(cursor: Option<&str>) -> CallResult<Option<ArchiveCursor>> {
     let wrong = || field("cursor", "invalid cursor for a mail search");
-    cursor.map(|cursor| archive::place(cursor).ok_or_else(wrong)).transpose()
+    cursor.map(|cursor| archive::decode_cursor(cursor).ok_or_else(wrong)).transpose()
 }

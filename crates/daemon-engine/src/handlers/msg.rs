@@ -89,15 +89,19 @@ pub(super) fn send(
         return Err(field("request", "applies only to a chat message to your own person"));
     }
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
-    let about = about(cx, session, &params, kind)?;
+    let about = task_relation(cx, session, &params, kind)?;
     let answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     // A guest's mail never leaves this device, so it is not scanned for secrets.
     if !session.is_guest {
         call.refuse_secrets(cx)?;
     }
     let key = params.idempotency_key.as_ref();
-    let repeat =
-        IdempotentCall::new(&session.key_hash, key, "idempotencyKey", &asked(&params, kind))?;
+    let repeat = IdempotentCall::new(
+        &session.key_hash,
+        key,
+        "idempotencyKey",
+        &idempotency_params(&params, kind),
+    )?;
     if let Some(first) = repeat.first(cx)? {
         return Ok(HandlerResponse::Now(first));
     }
@@ -128,8 +132,8 @@ pub(super) fn send(
         check_scope(engine, cx, session, &to)?;
     }
     let answered = answered.map(|answered| answered.context);
-    let ties = ties(&params, &about);
-    let place = causal_budget::place(&engine.config, cx, session, &to, &ties)?;
+    let ties = causal_links(&params, &about);
+    let place = causal_budget::chain_position(&engine.config, cx, session, &to, &ties)?;
     let mut letter = MailDraft::new(cx, session, &to, &params, &about, answered, place);
     if is_typed && let Some(device) = approvers::sibling(engine, &to.device) {
         letter.marks_typed = approvers::is_supported(cx.tx, device)?;
@@ -265,7 +269,7 @@ fn ask_judge(
     let device = draft.to.device;
     let to = to.clone();
     let message = &draft.message();
-    Ok(judging::ask(
+    Ok(judging::queue_question(
         engine,
         cx,
         MailUnderReview { side: JudgedMailDirection::Out, id, device, from, to, message },
@@ -341,7 +345,7 @@ impl MessageTaskRelation {
 }
 
 /// Validates the combination of `kind`, `taskId` and `onBehalfOf`, and classifies the message.
-fn about(
+fn task_relation(
     cx: &TurnContext<'_, '_>,
     session: &SessionRow,
     params: &Send,
@@ -373,7 +377,7 @@ fn about(
 }
 
 /// Returns the message's links to earlier messages.
-fn ties<'a>(params: &'a Send, about: &'a MessageTaskRelation) -> CausalLinks<'a> {
+fn causal_links<'a>(params: &'a Send, about: &'a MessageTaskRelation) -> CausalLinks<'a> {
     CausalLinks {
         task: match about {
             MessageTaskRelation::Nothing => None,
@@ -448,7 +452,7 @@ fn chain_persons(task: &TaskRow) -> Vec<PersonId> {
 }
 
 /// Returns the parameters that a retry with the same idempotency key must match.
-fn asked(params: &Send, kind: TaskOrMessage) -> Value {
+fn idempotency_params(params: &Send, kind: TaskOrMessage) -> Value {
     let mut asked = Map::new();
     asked.insert("to".into(), params.to.to_string().into());
     asked.insert("kind".into(), json!(kind));

@@ -21,7 +21,7 @@ use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{counts, policy, views};
 use crate::realm::RealmState;
-use crate::realm::{DeviceMembershipSpan, VerifiedProfile, last_changes, nobody};
+use crate::realm::{DeviceMembershipSpan, VerifiedProfile, last_changes, unknown_person_error};
 use crate::store::{grants, presence};
 use crate::turn::ctx::{CallResult, DirectorySearchQuery, TurnContext};
 
@@ -54,11 +54,11 @@ pub(super) fn find_contacts(
     persons.retain(|one| one.relation != Relation::Stranger);
     let more = more || persons.len() > limit;
     persons.truncate(limit);
-    let stays = engine.realm.stays();
+    let stays = engine.realm.device_spans();
     let changes = last_changes(stays.values());
     let others = persons.iter().filter(|one| one.relation != Relation::Own);
     let reach = others
-        .map(|one| contacts::reach(engine, cx, &one.person, &changes))
+        .map(|one| contacts::accepted_by(engine, cx, &one.person, &changes))
         .collect::<CallResult<_>>()?;
     Ok(HandlerResponse::Now(FoundContacts { persons, reach, more }))
 }
@@ -73,9 +73,9 @@ fn matching(
 ) -> CallResult<People> {
     let own = engine.ready()?.me.person.clone();
     let (found, more) = if engine.realm.directory().is_some() {
-        found(engine, query, ask_for)?
+        find_in_directory(engine, query, ask_for)?
     } else {
-        (named(&engine.realm, query), false)
+        (find_in_team(&engine.realm, query), false)
     };
     let mut persons = Vec::new();
     for found in &found {
@@ -98,7 +98,7 @@ fn matching(
 
 /// Finds a team's persons by name prefix. Team names are lowercase, and team members have no email
 /// address.
-fn named(realm: &RealmState, query: &PeopleQuery) -> BTreeSet<PersonId> {
+fn find_in_team(realm: &RealmState, query: &PeopleQuery) -> BTreeSet<PersonId> {
     let PeopleQuery::Name(start) = query else { return BTreeSet::new() };
     let start = start.as_str().to_lowercase();
     let mut persons = realm.people();
@@ -108,7 +108,7 @@ fn named(realm: &RealmState, query: &PeopleQuery) -> BTreeSet<PersonId> {
 
 /// Finds persons in a directory realm: the directory's results plus cached matches. Also returns
 /// whether the directory may have more.
-fn found(
+fn find_in_directory(
     engine: &DaemonEngine,
     query: &PeopleQuery,
     ask_for: Option<usize>,
@@ -117,7 +117,7 @@ fn found(
         (PeopleQuery::Email(email), None) => (Vec::new(), email.as_str()),
         (PeopleQuery::Name(start), None) => (Vec::new(), start.as_str()),
         (PeopleQuery::Email(email), Some(_)) => {
-            (key_directory::addressed(engine, email.as_core())?, email.as_str())
+            (key_directory::find_by_email(engine, email.as_core())?, email.as_str())
         }
         (PeopleQuery::Name(start), Some(limit)) => {
             let most = limit.saturating_add(1).min(DIR_SEARCH_RESULTS);
@@ -141,7 +141,7 @@ fn found(
             PeopleQuery::Email(email) => {
                 profile.email.is_some_and(|address| address.as_untrusted() == email.as_str())
             }
-            PeopleQuery::Name(_) => begins(&profile, &start),
+            PeopleQuery::Name(_) => matches_prefix(&profile, &start),
         }
     });
     persons.extend(theirs);
@@ -150,7 +150,7 @@ fn found(
 
 /// Whether a person's handle, name, any word of the name, or email address starts with
 /// `start`. Spec: §15.10 "Resolution"
-fn begins(profile: &VerifiedProfile, start: &str) -> bool {
+fn matches_prefix(profile: &VerifiedProfile, start: &str) -> bool {
     let VerifiedProfile { name, handle, email, org: _ } = profile;
     let begins = |text: &PeerText| text.as_untrusted().to_lowercase().starts_with(start);
     let word = |text: &PeerText| {
@@ -169,11 +169,11 @@ pub(super) fn get(
 ) -> HandlerResult<PersonDetail> {
     let own = engine.ready()?.me.person.clone();
     let found = params.person;
-    key_directory::meet(engine, &found)?;
-    let mut stays = engine.realm.stays_of(&found);
+    key_directory::ensure_looked_up(engine, &found)?;
+    let mut stays = engine.realm.device_spans_of(&found);
     // A person with no devices left can still be shown, because their chat messages remain.
     if stays.is_empty() && !engine.realm.knows(&found) {
-        return Err(nobody());
+        return Err(unknown_person_error());
     }
     let is_own = found == own;
     stays.sort_by_key(|stay| (stay.since, stay.machine));
@@ -190,19 +190,19 @@ pub(super) fn get(
         devices.push(view);
     }
     let last = last_changes(&stays);
-    let reach = (!is_own).then(|| contacts::reach(engine, cx, &found, &last)).transpose()?;
+    let reach = (!is_own).then(|| contacts::accepted_by(engine, cx, &found, &last)).transpose()?;
     let detail = PersonDetail {
         person: person(engine, cx, &own, &found)?,
         devices,
         reach,
-        grant: granted(&engine.realm, cx, &own, &found)?,
+        grant: effective_grant(&engine.realm, cx, &own, &found)?,
         device_changes: (!is_own).then(|| changes(&stays, now)),
     };
     Ok(HandlerResponse::Now(detail))
 }
 
 /// Returns the grant in effect for a person.
-fn granted(
+fn effective_grant(
     realm: &RealmState,
     cx: &TurnContext<'_, '_>,
     own: &PersonId,

@@ -47,7 +47,7 @@ pub(super) fn send(
     let row = chats::write(engine, cx, &draft)?;
     let own = engine.own().map(|(_, person)| Room::Dm(person));
     if own.as_ref() == Some(&params.conversation) {
-        causal_budget::person_spoke(cx)?;
+        causal_budget::reset_for_all_agents(cx)?;
     }
     let conversation = params.conversation.clone();
     let result = LineSent { id: row.id, conversation, seq: row.seq, at: row.at };

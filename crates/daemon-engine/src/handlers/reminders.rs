@@ -80,7 +80,7 @@ pub(super) fn end_turn(
             _ => {}
         }
         if !params.dry_run {
-            take(engine, cx, step, &ending, row, &record)?;
+            apply_step(engine, cx, step, &ending, row, &record)?;
         }
     }
 
@@ -142,7 +142,7 @@ fn step(
     })
 }
 
-fn take(
+fn apply_step(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     step: ReminderAction,
@@ -154,7 +154,7 @@ fn take(
     let (said, so_far) =
         if is_own(row) { (ending.said.as_str(), all_said.as_str()) } else { ("", "") };
     let delay = if let ReminderAction::Late(delay) = step { Some(delay) } else { None };
-    reminders::set_told(cx.tx, &row.id, delay)?;
+    reminders::set_reported_delay(cx.tx, &row.id, delay)?;
     if let Some(task) = &row.task_id {
         let [had_failed, has_failed] =
             [record.told, delay].map(|delay| delay == Some(AnswerDelayReason::Failure));
@@ -191,7 +191,7 @@ fn take(
     if delay.is_none() {
         reminders::set_reported(cx.tx, &row.id)?;
     }
-    tell(engine, cx, ending, row, state, parts)
+    answer_for_agent(engine, cx, ending, row, state, parts)
 }
 
 /// Checks the consent class rather than the sender's person, because a guest's mail also counts as
@@ -202,7 +202,7 @@ fn is_own(row: &InboxRow) -> bool {
 
 /// Moves an item's task to `state`, or else replies to the item. A task is never completed, because
 /// nothing confirms that the work was done. A refusal is ignored: then there is nobody to tell.
-fn tell(
+fn answer_for_agent(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     ending: &AgentTurnEnd<'_>,

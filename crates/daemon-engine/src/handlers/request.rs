@@ -28,7 +28,7 @@ pub(super) fn list(
     let mut requests = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
         let device = row.device;
-        match views::held(&engine.realm, row) {
+        match views::held_request(&engine.realm, row) {
             Some(request) => requests.push(request),
             None => cx.log(LogEvent::HeldDamaged { device }),
         }

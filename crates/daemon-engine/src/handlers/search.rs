@@ -4,7 +4,7 @@
 use messaging_ipc::params::conv::Search;
 use messaging_ipc::results::conv::Hits;
 
-use super::conv::fitting;
+use super::conv::truncate_to_fit;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, ChannelNameCache};
@@ -19,7 +19,7 @@ pub(super) fn search(
     params: Search,
 ) -> HandlerResult<Hits> {
     let room = match &params.conversation {
-        Some(room) => Some(chats::known(&engine.realm, cx.tx, room)?),
+        Some(room) => Some(chats::resolve_for_reading(&engine.realm, cx.tx, room)?),
         None => None,
     };
     let Some(terms) = ChatSearchTerms::of(&chats::fold(params.query.as_str())) else {
@@ -35,6 +35,6 @@ pub(super) fn search(
             found.push(chats::line(row, conversation));
         }
     }
-    let (hits, more) = fitting(found.into_iter(), limit);
+    let (hits, more) = truncate_to_fit(found.into_iter(), limit);
     Ok(HandlerResponse::Now(Hits { hits, more: more || left }))
 }

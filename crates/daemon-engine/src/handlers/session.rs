@@ -55,7 +55,7 @@ pub(super) fn register(
     let scope = params.scope;
     let state = if hooks == Some(true) { params.state } else { None };
 
-    let mut wish = wish(params)?;
+    let mut wish = session_options(params)?;
     wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
     // A client that runs under a worker cannot choose another parent.
     if wish.tree.parent.is_none()
@@ -74,7 +74,7 @@ pub(super) fn register(
 
     let registered = sessions::register(cx, wish)?;
     let row = registered.row;
-    engine.ipc.hold(call.conn(), key.clone(), &row);
+    engine.ipc.bind_session(call.conn(), key.clone(), &row);
 
     // The conversation id is later passed to the harness as a command-line argument, so it must not
     // look like an option.
@@ -99,7 +99,7 @@ pub(super) fn register(
         engine.presence.changed();
     }
     if let Some(beside) = beside {
-        engine.ipc.hold_beside(&beside, &key, &row);
+        engine.ipc.bind_with_sibling(&beside, &key, &row);
     }
     if registered.changed {
         engine.presence.changed();
@@ -175,7 +175,7 @@ pub(super) fn register_guest(
 ) -> HandlerResult<Registered> {
     super::worker::refuse_under_host(engine)?;
     let row = sessions::register_guest(cx, sessions::key_hash(&params.key)?, params.name)?;
-    engine.ipc.hold(call.conn(), params.key.clone(), &row);
+    engine.ipc.bind_session(call.conn(), params.key.clone(), &row);
     let address = address(engine, &row.name);
     let unread = inbox::unread(cx.tx, row.id)?;
     Ok(HandlerResponse::Now(Registered {
@@ -221,18 +221,18 @@ pub(super) fn update(
         row.since = cx.wall();
     }
     if let Some(tier) = params.tier {
-        row.tier = reach(tier);
+        row.tier = wire_tier(tier);
     }
     row.repo = changed(params.repo, row.repo);
     row.branch = changed(params.branch, row.branch);
     row.doing = changed(params.doing, row.doing);
     if row != *before {
         rows::update(cx.tx, &row)?;
-        cx.stir(row.id);
+        cx.mark_session_changed(row.id);
         engine.presence.changed();
     }
     if row.tree.parent.is_none() {
-        causal_budget::acted(cx, row.id)?;
+        causal_budget::reset_for_session(cx, row.id)?;
     }
     engine.workers.waits.prompted(cx, row.id);
     Ok(HandlerResponse::Now(Done::OK))
@@ -267,7 +267,7 @@ fn check_host(host: &Host) -> CallResult<()> {
     Ok(())
 }
 
-fn wish(params: Register) -> CallResult<NewSessionOptions> {
+fn session_options(params: Register) -> CallResult<NewSessionOptions> {
     let is_cli = params.agent.as_str() == CLI;
     let name = match params.name {
         Some(name) => name,
@@ -283,11 +283,11 @@ fn wish(params: Register) -> CallResult<NewSessionOptions> {
         key_hash: sessions::key_hash(&params.key)?,
         agent: params.agent,
         name,
-        tier: params.tier.map_or(Tier::Pull, reach),
+        tier: params.tier.map_or(Tier::Pull, wire_tier),
         state: params.state.map_or(Activity::Idle, activity),
-        repo: shown(params.repo),
-        branch: shown(params.branch),
-        doing: shown(params.doing),
+        repo: non_empty(params.repo),
+        branch: non_empty(params.branch),
+        doing: non_empty(params.doing),
         features,
         host: match params.host {
             Some(host) => Some(stored_host(&host)?),
@@ -306,7 +306,7 @@ fn stored_host(host: &Host) -> CallResult<Value> {
 }
 
 /// Treats an empty text as absent, because presence cannot carry one.
-fn shown<const MAX: usize>(text: Option<Str<0, MAX>>) -> Option<String> {
+fn non_empty<const MAX: usize>(text: Option<Str<0, MAX>>) -> Option<String> {
     text.map(Str::into_string).filter(|text| !text.is_empty())
 }
 
@@ -317,7 +317,7 @@ fn changed<const MAX: usize>(
     match change {
         Nullable::Absent => stored,
         Nullable::Clear => None,
-        Nullable::Set(text) => shown(Some(text)),
+        Nullable::Set(text) => non_empty(Some(text)),
     }
 }
 
@@ -333,7 +333,7 @@ fn activity(state: SessionState) -> Activity {
     }
 }
 
-fn reach(tier: SessionTier) -> Tier {
+fn wire_tier(tier: SessionTier) -> Tier {
     match tier {
         SessionTier::Push => Tier::Push,
         SessionTier::Pull => Tier::Pull,

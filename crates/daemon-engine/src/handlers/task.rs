@@ -123,7 +123,7 @@ fn page(
     after: Option<&str>,
     limit: usize,
 ) -> HandlerResult<TaskPage> {
-    let after = after.map(place).transpose()?;
+    let after = after.map(decode_cursor).transpose()?;
     // One extra row shows whether there is another page.
     let mut rows = tasks::page(cx.tx, filter, after.as_ref(), limit + 1)?;
     let more = rows.len() > limit;
@@ -236,7 +236,7 @@ fn cursor(last: &TaskRow) -> Result<String, StoreError> {
     Ok(b64::encode(&text))
 }
 
-fn place(cursor: &str) -> CallResult<TaskListCursor> {
+fn decode_cursor(cursor: &str) -> CallResult<TaskListCursor> {
     let bytes = b64::decode(cursor).ok();
     bytes
         .and_then(|bytes| serde_json::from_slice(&bytes).ok())

@@ -37,7 +37,7 @@ pub(super) fn create(
     call: &IpcCallContext,
     params: Create,
 ) -> HandlerResult<Created> {
-    flows::found(engine, cx, call.reply.clone(), &params, None)?;
+    flows::create_team(engine, cx, call.reply.clone(), &params, None)?;
     Ok(HandlerResponse::Later)
 }
 
@@ -48,7 +48,7 @@ pub(super) fn create_pinned(
     call: &IpcCallContext,
     WithKey { relay_key, params }: WithKey<Create>,
 ) -> HandlerResult<Created> {
-    flows::found(engine, cx, call.reply.clone(), &params, Some(relay_key))?;
+    flows::create_team(engine, cx, call.reply.clone(), &params, Some(relay_key))?;
     Ok(HandlerResponse::Later)
 }
 
@@ -118,7 +118,7 @@ pub(super) fn invite(
     call: &IpcCallContext,
     params: Invite,
 ) -> HandlerResult<Invited> {
-    admit_nobody_while_restored(engine)?;
+    refuse_if_restored(engine)?;
     admin(engine)?;
     let relay = relay(&engine.config)?;
     let new = invite::create(&params.person, params.ttl_ms.value(), cx.wall(), cx.rng)?;
@@ -173,7 +173,7 @@ pub(super) fn list(
         .map(|relay| Pinned::new(card(relay), engine.config.relay_key).encode())
         .transpose()?;
 
-    let stays = engine.realm.stays();
+    let stays = engine.realm.device_spans();
     let since = |machine: &MachineId| stays.get(machine).map_or(Ms(0), |stay| stay.since);
     let now = cx.wall();
     let team = TeamView {
@@ -212,14 +212,14 @@ pub(super) fn role(
     call: &IpcCallContext,
     params: SetRole,
 ) -> HandlerResult<OneMember> {
-    admit_nobody_while_restored(engine)?;
+    refuse_if_restored(engine)?;
     admin(engine)?;
     let member = member(&engine.realm, &params.machine)?;
     if member.role == params.role {
         return Ok(HandlerResponse::Now(OneMember { member: one(engine, &params.machine)? }));
     }
     if params.role == Role::Member {
-        spare_last_admin(&engine.realm, &member)?;
+        refuse_if_last_admin(&engine.realm, &member)?;
     }
     let op = Op::MemberRole { machine: params.machine, role: params.role };
     let errand = AppendPurpose::Role { reply: call.reply.clone(), machine: params.machine };
@@ -239,7 +239,7 @@ pub(super) fn remove(
         admin(engine)?;
     }
     let member = member(&engine.realm, &params.machine)?;
-    spare_last_admin(&engine.realm, &member)?;
+    refuse_if_last_admin(&engine.realm, &member)?;
     let result = MachineRemoved { machine: params.machine, own };
     let op = Op::MemberRemove { machine: params.machine };
     flows::append(engine, cx, op, AppendPurpose::Remove { reply: call.reply.clone(), result });
@@ -249,7 +249,7 @@ pub(super) fn remove(
 /// Returns the current IPC view of a member.
 pub(crate) fn one(engine: &DaemonEngine, machine: &MachineId) -> CallResult<Member> {
     let member = member(&engine.realm, machine)?;
-    let stays = engine.realm.stays();
+    let stays = engine.realm.device_spans();
     let since = stays.get(machine).map_or(Ms(0), |stay| stay.since);
     Ok(view(engine, &member, since))
 }
@@ -284,7 +284,7 @@ pub(super) fn admin(engine: &DaemonEngine) -> CallResult<()> {
     }
 }
 
-fn spare_last_admin(realm: &RealmState, member: &RosterMember) -> CallResult<()> {
+fn refuse_if_last_admin(realm: &RealmState, member: &RosterMember) -> CallResult<()> {
     let admins = realm.devices().filter(|device| device.role == Role::Admin);
     if member.role == Role::Admin && admins.count() == 1 {
         return Err(CallError::because(Code::Forbidden, Reason::LastAdmin));
@@ -294,7 +294,7 @@ fn spare_last_admin(realm: &RealmState, member: &RosterMember) -> CallResult<()>
 
 /// Refuses if this home was restored from an older backup. Such a home must not admit anyone, but
 /// may still remove members.
-pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> CallResult<()> {
+pub(super) fn refuse_if_restored(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_restored() {
         let words = "this device was restored from an older backup; replace its keys first";
         return Err(CallError::refused(Code::InvalidState, words));

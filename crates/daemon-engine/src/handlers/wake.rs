@@ -27,7 +27,7 @@ pub(super) fn arm(
     params: ArmWake,
 ) -> HandlerResult<WakeArmed> {
     under_a_host(engine)?;
-    if engine.standing() != MemberStatus::Member {
+    if engine.member_status() != MemberStatus::Member {
         return Err(CallError::refused(
             Code::InvalidState,
             "this device is not bound to an account",

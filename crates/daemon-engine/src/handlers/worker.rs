@@ -97,7 +97,11 @@ impl WorkerControlScope {
         Ok(found)
     }
 
-    fn named(self, view: &StoreReader<'_>, names: &[SessionName]) -> CallResult<Vec<SessionId>> {
+    fn resolve_names(
+        self,
+        view: &StoreReader<'_>,
+        names: &[SessionName],
+    ) -> CallResult<Vec<SessionId>> {
         let mut found = Vec::new();
         for name in names {
             let session = self.worker(view, name)?;
@@ -190,7 +194,7 @@ pub(super) fn report(
             end: params.end,
             ..WorkerFinalReport::default()
         };
-        workers::hand_back(engine, cx, row, ending)?;
+        workers::finish_with_result(engine, cx, row, ending)?;
     } else if row.result.is_none() {
         rows::set_tail(cx.tx, row.session, &output, params.cut)?;
     }
@@ -212,7 +216,7 @@ pub(super) fn finish(
         end: Some(end),
         observed: Some(observed),
     };
-    workers::hand_back(engine, cx, row, ending)?;
+    workers::finish_with_result(engine, cx, row, ending)?;
     Ok(HandlerResponse::Now(Done::OK))
 }
 
@@ -258,7 +262,7 @@ pub(super) fn list(
     listed.workers = views(engine, cx.tx, &found)?;
     let allowed = allowed_calls::all(cx.tx)?;
     for worker in &listed.workers {
-        let calls = Vec::from_iter(allowed.iter().filter_map(|call| call.shown_for(worker)));
+        let calls = Vec::from_iter(allowed.iter().filter_map(|call| call.describe_for(worker)));
         if !calls.is_empty() {
             listed.allowed_calls.insert(worker.name.clone(), calls);
         }
@@ -275,7 +279,7 @@ pub(super) fn wait(
 ) -> HandlerResult<WaitedWorkers> {
     let reach = WorkerControlScope::of(engine, call)?;
     let caller = call.session()?.id;
-    let mut workers = reach.named(cx.tx, &params.names)?;
+    let mut workers = reach.resolve_names(cx.tx, &params.names)?;
     for session in if params.names.is_empty() { reach.running(cx.tx)? } else { Vec::new() } {
         if session_rows::parent(cx.tx, session)? == Some(caller) {
             workers.push(session);
@@ -298,8 +302,11 @@ pub(super) fn stop(
     params: StopWorkers,
 ) -> HandlerResult<Workers> {
     let reach = WorkerControlScope::of(engine, call)?;
-    let found =
-        if params.all { reach.running(cx.tx)? } else { reach.named(cx.tx, &params.names)? };
+    let found = if params.all {
+        reach.running(cx.tx)?
+    } else {
+        reach.resolve_names(cx.tx, &params.names)?
+    };
     if !params.all {
         for session in &found {
             if rows::get(cx.tx, *session)?

@@ -17,7 +17,7 @@ impl IdentityFile {
     #[must_use]
     pub fn for_team(mut self, rng: &mut (impl Random + ?Sized)) -> Self {
         self.add_xwing(*self.identity.enc.public(), rng);
-        self.tidy(rng);
+        self.prune_xwing_keys(rng);
         self
     }
 
@@ -27,7 +27,7 @@ impl IdentityFile {
     }
 
     /// Drops the X-Wing keys of erased keys, and creates or drops the spare key.
-    pub(crate) fn tidy(&mut self, rng: &mut (impl Random + ?Sized)) {
+    pub(crate) fn prune_xwing_keys(&mut self, rng: &mut (impl Random + ?Sized)) {
         let held = Vec::from_iter(self.secrets().map(|secret| *secret.public()));
         self.xwing.retain(|enc, _| held.contains(enc));
 

@@ -65,7 +65,7 @@ struct RateLimitedQueue {
 
 impl DeferredEnvelopeQueues {
     /// Whether this envelope is already queued.
-    pub(super) fn holds(&self, waiting: &DeferredEnvelope) -> bool {
+    pub(super) fn contains(&self, waiting: &DeferredEnvelope) -> bool {
         self.keys.contains(&waiting.key())
     }
 
@@ -83,7 +83,7 @@ impl DeferredEnvelopeQueues {
     }
 
     /// Removes and returns all deliveries that waited for the roster, in order.
-    pub(super) fn leave_roster(&mut self) -> VecDeque<DeferredEnvelope> {
+    pub(super) fn drain_roster_queue(&mut self) -> VecDeque<DeferredEnvelope> {
         let list = std::mem::take(&mut self.roster);
         list.iter().for_each(|waiting| self.forget(waiting));
         list
@@ -127,7 +127,7 @@ impl DeferredEnvelopeQueues {
     }
 
     /// Removes and returns the first delivery whose budget may have refilled.
-    pub(super) fn leave_budget(&mut self, now: Mono) -> Option<DeferredEnvelope> {
+    pub(super) fn pop_refilled(&mut self, now: Mono) -> Option<DeferredEnvelope> {
         let key = self.budgets.iter().find(|(_, line)| line.until <= now).map(|(key, _)| *key)?;
         let line = self.budgets.get_mut(&key)?;
         let waiting = line.list.pop_front();
@@ -215,7 +215,7 @@ mod tests {
             assert_eq!(waits(&room), most);
             assert!(room.bytes <= MOST_BYTES);
             // Removing deliveries frees room for new ones.
-            drop(room.leave_roster());
+            drop(room.drain_roster_queue());
             assert_eq!(room.bytes, 0);
             room.wait_for_roster(delivery(2_000, json!("x")));
             assert_eq!(waits(&room), 1);

@@ -26,7 +26,7 @@ use crate::judging;
 use crate::people::approvers;
 use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
-use crate::people::consent::{cards, chain_persons, judge, sync};
+use crate::people::consent::{cards, chain_persons, decide_consent, sync};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice};
 use crate::store::awaited;
 use crate::store::inbox::{self, InboxRow, ItemKind};
@@ -39,13 +39,13 @@ use crate::turn::ctx::{TurnContext, split_refusal};
 pub(super) type StorePayloadResult = Result<(), Code>;
 
 /// Stores one decrypted envelope. A rejection writes nothing.
-pub(super) fn file(
+pub(super) fn store_envelope(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     verified: &Verified<'_>,
     opened: &Opened,
 ) -> Result<StorePayloadResult, StoreError> {
-    let filed = file_kind(engine, cx, verified, opened)?;
+    let filed = store_by_kind(engine, cx, verified, opened)?;
     if let (Ok(()), Payload::Message(payload)) = (filed, &opened.payload)
         && approvers::is_typed(engine, cx.tx, verified.envelope(), payload)?
         && let Some(item) = inbox::by_id(cx.tx, &verified.envelope().id)?
@@ -66,13 +66,13 @@ pub(super) fn file(
     // The relay counts this envelope as an answer even if it is refused here.
     crate::transport::outbox::answered(&mut engine.outbox, cx, person)?;
     if filed.is_ok() {
-        contacts::wrote(cx.tx, person, cx.now.wall)?;
+        contacts::record_reply(cx.tx, person, cx.now.wall)?;
         realm::note_contact(&mut engine.realm, cx, person);
     }
     Ok(filed)
 }
 
-fn file_kind(
+fn store_by_kind(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     verified: &Verified<'_>,
@@ -127,20 +127,24 @@ fn file_kind(
             Some(Meaning::Line) if approvers::mark(payload).is_some() => {
                 approvers::receive(engine, cx, envelope, &opened.raw).map(Ok)
             }
-            Some(Meaning::Line) => line::take(engine, cx, envelope, payload, None),
-            Some(Meaning::Channel(conv)) => line::take(engine, cx, envelope, payload, Some(conv)),
+            Some(Meaning::Line) => line::receive(engine, cx, envelope, payload, None),
+            Some(Meaning::Channel(conv)) => {
+                line::receive(engine, cx, envelope, payload, Some(conv))
+            }
             Some(Meaning::Sync { grants, .. }) => {
                 sync::receive(engine, cx, envelope, grants)?;
                 Ok(Ok(()))
             }
             // Cards never get a receipt.
             Some(Meaning::Card(card)) => cards::receive(engine, cx, envelope, card).map(Ok),
-            Some(Meaning::CardWanted) => cards::wanted(engine, cx, envelope).map(Ok),
+            Some(Meaning::CardWanted) => cards::on_card_request(engine, cx, envelope).map(Ok),
             Some(Meaning::Request { .. }) => {
                 let wire = verified.checked().raw();
                 match requests::receive(engine, cx, envelope, wire, &opened.raw)? {
                     ContactRequestDecision::Held => Ok(Ok(())),
-                    ContactRequestDecision::Line => line::take(engine, cx, envelope, payload, None),
+                    ContactRequestDecision::Line => {
+                        line::receive(engine, cx, envelope, payload, None)
+                    }
                     ContactRequestDecision::Refused(code) => Ok(Err(code)),
                 }
             }
@@ -178,7 +182,7 @@ pub(super) struct IncomingMail<'a> {
 
 impl IncomingMail<'_> {
     /// Builds the approval request for this message to `session`.
-    pub(super) fn asked(&self, session: &SessionRow) -> RequestToApprove<'_> {
+    pub(super) fn approval_request(&self, session: &SessionRow) -> RequestToApprove<'_> {
         RequestToApprove {
             envelope: self.envelope,
             wire: self.wire,
@@ -232,7 +236,7 @@ fn mail(
     match admit(engine, cx, letter, EarlierMessageLink::ByReply)? {
         MailConsentDecision::In(admitted) => {
             let worker = is_prompt.then(|| admitted.session.clone());
-            keep(engine, cx, letter, admitted, None, true)?;
+            store_in_inbox(engine, cx, letter, admitted, None, true)?;
             // The worker gets the text as its prompt, so its hooks must not show it again.
             if let Some(worker) = worker
                 && let Some(item) = inbox::by_id(cx.tx, id)?
@@ -258,7 +262,7 @@ pub(super) fn hold(
 ) -> Result<StorePayloadResult, StoreError> {
     match class {
         Some(class) => judged::wait(engine, cx, letter, session, class, None),
-        None => holds::keep(engine, cx, &letter.asked(session)),
+        None => holds::hold_for_approval(engine, cx, &letter.approval_request(session)),
     }
 }
 
@@ -281,7 +285,7 @@ pub(super) fn admit(
 ) -> Result<MailConsentDecision, StoreError> {
     let envelope = letter.envelope;
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
-        return Ok(MailConsentDecision::Refuse(engine.realm.stranger()));
+        return Ok(MailConsentDecision::Refuse(engine.realm.unknown_device_code()));
     };
     // Check consent first, so that no rejection can reveal which sessions exist.
     let chain = chain_persons(letter.payload);
@@ -290,7 +294,7 @@ pub(super) fn admit(
     } else {
         consent::Arrived::Ask { chain: &chain }
     };
-    let class = match judge(engine, cx.tx, &envelope.from.person, &what, cx.wall())? {
+    let class = match decide_consent(engine, cx.tx, &envelope.from.person, &what, cx.wall())? {
         Decision::Deliver { class, .. } => Some(class),
         Decision::Refuse(code) => return Ok(MailConsentDecision::Refuse(code)),
         Decision::Hold => None,
@@ -304,7 +308,7 @@ pub(super) fn admit(
             Err(code) => MailConsentDecision::Refuse(code),
         });
     };
-    Ok(match enter(engine, cx, letter, sender, class)? {
+    Ok(match apply_inbound_policy(engine, cx, letter, sender, class)? {
         Ok(admitted) => MailConsentDecision::In(admitted),
         Err(code) => MailConsentDecision::Refuse(code),
     })
@@ -376,7 +380,7 @@ pub(super) fn session_for(
 
 /// Applies the inbound policy of §8.3 to a message that passed consent. Changes nothing except the
 /// loop guard's count.
-pub(super) fn enter(
+pub(super) fn apply_inbound_policy(
     engine: &mut DaemonEngine,
     cx: &TurnContext<'_, '_>,
     letter: &IncomingMail<'_>,
@@ -399,7 +403,7 @@ pub(super) fn enter(
         // Count local mail per sending session. Counted per device, all of a person's agents
         // together would use up the quota within minutes.
         (_, true) => inbox::unread_from(cx.tx, session.id, &sender.machine, letter.from)?,
-        (_, false) => inbox::held_from(cx.tx, &sender.machine)?,
+        (_, false) => inbox::usage_by_device(cx.tx, &sender.machine)?,
     };
     if quota.is_exceeded(held, text.len() as u64) {
         return Ok(Err(Code::RateLimited));
@@ -437,7 +441,7 @@ fn is_terminal(
 
 /// Stores an admitted message as an inbox item, sends the receipt if one is due, and notifies the
 /// session. A task request includes its chain summary.
-pub(super) fn keep(
+pub(super) fn store_in_inbox(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     letter: &IncomingMail<'_>,
@@ -516,7 +520,7 @@ pub(super) fn keep(
         awaited::mark(cx.tx, &row.id)?;
     }
     if judging::of(engine, &row.from_person).is_some_and(|judge| !judge.enforces) {
-        judged::ask(engine, cx, letter)?;
+        judged::queue_for_judge(engine, cx, letter)?;
     }
 
     causal_budget::arrived(cx, &row, letter.raw.get("delegation"), is_person)?;
@@ -533,7 +537,7 @@ pub(super) fn keep(
     if session.is_cli() {
         crate::people::notices::mail(engine, cx, &row)?;
     }
-    cx.stir(session.id);
+    cx.mark_session_changed(session.id);
     wake::arrived(engine, cx, &row, &session)
 }
 

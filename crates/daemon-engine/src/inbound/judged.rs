@@ -36,7 +36,7 @@ pub(super) fn wait(
     if !judging::has_room(&engine.config, cx.tx, &letter.envelope.from.device)? {
         return Ok(Err(Code::RateLimited));
     }
-    let row = holds::row(&letter.asked(session), cx.wall());
+    let row = holds::row(&letter.approval_request(session), cx.wall());
     let acts = approved == Some(Approved::Act);
     let shown = row.shown.map(|shown| held::HeldRequestSummary {
         approved: approved.is_some(),
@@ -45,11 +45,11 @@ pub(super) fn wait(
     });
     let row = HeldRequestRow { judged_in: Some(class), shown, ..row };
     held::insert(cx.tx, &row, letter.wire, letter.raw)?;
-    ask(engine, cx, letter).map(Ok)
+    queue_for_judge(engine, cx, letter).map(Ok)
 }
 
 /// Queues an incoming message for the judge.
-pub(super) fn ask(
+pub(super) fn queue_for_judge(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     letter: &IncomingMail<'_>,
@@ -65,7 +65,7 @@ pub(super) fn ask(
     let from = address(Some(&device), letter.from)?;
     let to = address(engine.home.machine.as_ref(), letter.to)?;
     let message = &letter.raw["message"];
-    judging::ask(
+    judging::queue_question(
         engine,
         cx,
         MailUnderReview { side: JudgedMailDirection::In, id, device, from, to, message },
@@ -83,7 +83,7 @@ pub(super) fn request_of(
 }
 
 /// Delivers, holds or refuses the message `id`, unless it was canceled or has expired.
-pub(crate) fn judged(
+pub(crate) fn apply_verdict(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     id: &Ulid,

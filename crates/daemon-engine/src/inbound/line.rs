@@ -26,7 +26,7 @@ use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
 /// Stores a direct chat message (`conv` is `None`), or applies a channel operation.
-pub(super) fn take(
+pub(super) fn receive(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
@@ -36,7 +36,7 @@ pub(super) fn take(
     let (Some((_, own)), Some(sender)) =
         (engine.own(), engine.realm.device(&envelope.from.device).cloned())
     else {
-        return Ok(Err(engine.realm.stranger()));
+        return Ok(Err(engine.realm.unknown_device_code()));
     };
     let Ok(id) = Ulid::parse(payload.message.message_id.as_str()) else {
         return Ok(Err(Code::InvalidRequest));
@@ -46,7 +46,7 @@ pub(super) fn take(
     let from = &envelope.from.person;
     let is_change = conv.is_some_and(|conv| conv.op != ChannelOp::Post);
     let what = if is_change { Arrived::Change } else { Arrived::Line { agent: agent.is_some() } };
-    let silent = match consent::judge(engine, cx.tx, from, &what, cx.wall())? {
+    let silent = match consent::decide_consent(engine, cx.tx, from, &what, cx.wall())? {
         Decision::Deliver { silent, .. } => silent,
         Decision::Refuse(code) => return Ok(Err(code)),
         // Only requests can be held for approval, not chat messages.
@@ -83,7 +83,7 @@ pub(super) fn take(
     }
 
     let line = line_of(cx, &own, envelope, &sender, payload, (id, room, silent));
-    chats::file(engine, cx, line)?;
+    chats::append_message(engine, cx, line)?;
     delivered(engine, cx, envelope)
 }
 

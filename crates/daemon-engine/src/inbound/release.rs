@@ -9,7 +9,9 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{IncomingMail, StorePayloadResult, enter, keep, session_for};
+use super::deliver::{
+    IncomingMail, StorePayloadResult, apply_inbound_policy, session_for, store_in_inbox,
+};
 use super::{judged, task};
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
@@ -51,7 +53,7 @@ pub(crate) fn release(
         IncomingMail { envelope, wire: checked.raw(), raw: &payload, payload: &message, from, to };
 
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
-        return Ok(Err(engine.realm.stranger()));
+        return Ok(Err(engine.realm.unknown_device_code()));
     };
     let task = match (message.kind, message.message.task_id) {
         (MessageKind::Task, Some(id)) => Some(id),
@@ -69,14 +71,14 @@ pub(crate) fn release(
         };
     }
 
-    let admitted = match enter(engine, cx, &letter, sender, class)? {
+    let admitted = match apply_inbound_policy(engine, cx, &letter, sender, class)? {
         Ok(admitted) => admitted,
         Err(code) => return Ok(Err(code)),
     };
     let filed = match (task, &message.message.task_id) {
         (Some(id), _) => task::begin(engine, cx, &letter, admitted, &id, was_judged),
-        (None, Some(id)) => task::go_on(engine, cx, &letter, admitted, id),
-        (None, None) => keep(engine, cx, &letter, admitted, None, was_judged).map(Ok),
+        (None, Some(id)) => task::store_follow_up(engine, cx, &letter, admitted, id),
+        (None, None) => store_in_inbox(engine, cx, &letter, admitted, None, was_judged).map(Ok),
     }?;
     if filed.is_ok()
         && let Some(approved) = approved

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::deliver::{
     AdmittedMail, EarlierMessageLink, IncomingMail, MailConsentDecision, StorePayloadResult, admit,
-    hold, keep,
+    hold, store_in_inbox,
 };
 use super::judged;
 use crate::agents::tasks::{self, executor, follow_ups, requester};
@@ -66,7 +66,7 @@ pub(super) fn begin(
     let (row, contents) = record(cx, letter, &admitted, *id, &chain);
     let grants = letter.raw.get("delegation").cloned().unwrap_or_default();
     // The item comes first, so that a subscriber to the task can read it.
-    keep(engine, cx, letter, admitted, Some(chain), tells)?;
+    store_in_inbox(engine, cx, letter, admitted, Some(chain), tells)?;
     executor::begin(engine, cx, &row, &contents, &grants)?;
     Ok(Ok(()))
 }
@@ -80,7 +80,7 @@ fn verified_chain(
     id: &Ulid,
 ) -> Result<Value, Code> {
     let chain = letter.raw.get("delegation").ok_or(Code::InvalidRequest)?;
-    let view = engine.realm.view().ok_or(engine.realm.stranger())?;
+    let view = engine.realm.view().ok_or(engine.realm.unknown_device_code())?;
     let me = engine.ready().map_err(|refusal| refusal.as_code())?.me;
     let from = SessionAddress::new(&sender.person, letter.from, &sender.label);
     let to = SessionAddress::new(&me.person, letter.to, &me.label);
@@ -118,7 +118,7 @@ fn record(
         request_id: letter.envelope.id,
         title: tasks::title(message.texts()),
         state: TaskState::Submitted,
-        bytes: tasks::weight(&contents, &status),
+        bytes: tasks::record_size(&contents, &status),
         status,
         delivery: None,
         chain: Some(chain.clone()),
@@ -146,7 +146,7 @@ pub(super) fn follow_up(
         return Ok(Err(Code::NotFound));
     }
     match admit(engine, cx, letter, EarlierMessageLink::FollowUp)? {
-        MailConsentDecision::In(admitted) => go_on(engine, cx, letter, admitted, id),
+        MailConsentDecision::In(admitted) => store_follow_up(engine, cx, letter, admitted, id),
         // Consent never holds a follow-up for approval.
         MailConsentDecision::Hold { class: None, .. } => Ok(Err(Code::Refused)),
         MailConsentDecision::Hold { session, class, .. } => {
@@ -157,7 +157,7 @@ pub(super) fn follow_up(
 }
 
 /// Stores an admitted follow-up with its task.
-pub(super) fn go_on(
+pub(super) fn store_follow_up(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     letter: &IncomingMail<'_>,
@@ -172,7 +172,7 @@ pub(super) fn go_on(
         Ok(taken) => taken,
         Err(refusal) => return Ok(Err(refusal.as_code())),
     };
-    keep(engine, cx, letter, admitted, None, true)?;
+    store_in_inbox(engine, cx, letter, admitted, None, true)?;
     follow_ups::arrived(engine, cx, taken)?;
     Ok(Ok(()))
 }
@@ -185,7 +185,7 @@ pub(super) fn status(
     update: &TaskStatusUpdate,
     raw: &Value,
 ) -> Result<StorePayloadResult, StoreError> {
-    let row = match bound(cx, envelope, &update.task_id)? {
+    let row = match task_for_update(cx, envelope, &update.task_id)? {
         Ok(row) => row,
         Err(code) => return Ok(Err(code)),
     };
@@ -205,7 +205,7 @@ pub(super) fn artifact(
     update: &TaskArtifactUpdate,
     raw: &Value,
 ) -> Result<StorePayloadResult, StoreError> {
-    let row = match bound(cx, envelope, &update.task_id)? {
+    let row = match task_for_update(cx, envelope, &update.task_id)? {
         Ok(row) => row,
         Err(code) => return Ok(Err(code)),
     };
@@ -219,7 +219,7 @@ pub(super) fn artifact(
 
 /// Returns the task record for an update. The update must come from the executor's device and reply
 /// to the request.
-fn bound(
+fn task_for_update(
     cx: &TurnContext<'_, '_>,
     envelope: &Envelope,
     task: &Ulid,

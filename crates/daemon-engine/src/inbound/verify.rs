@@ -17,7 +17,7 @@ use messaging_core::verify::{Verified, verify};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{RequiredLookup, deliver, lookups, type_word, word_of};
+use super::{RequiredLookup, deliver, envelope_type_name, lookups, type_name};
 use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -62,11 +62,11 @@ pub(super) fn arrived(
     glance: &Glance,
 ) -> Result<EnvelopeVerifyOutcome, StoreError> {
     if glance.is_foreign {
-        return foreign(engine, cx, env, glance);
+        return handle_unknown_type(engine, cx, env, glance);
     }
-    let kind = type_word(env.get("type").and_then(Value::as_str));
+    let kind = type_name(env.get("type").and_then(Value::as_str));
     match Checked::read(env) {
-        Ok(checked) => judge(engine, cx, checked, EnvelopeSource::Relay),
+        Ok(checked) => verify_envelope(engine, cx, checked, EnvelopeSource::Relay),
         Err(failure) => {
             drop_silently(cx, glance.device, kind, failure.code);
             Ok(dropped(kind == EnvelopeType::Presence.as_str()))
@@ -82,7 +82,7 @@ fn dropped(is_presence: bool) -> EnvelopeVerifyOutcome {
 
 /// Handles an envelope type or protocol version that is newer than this program (step 0). Only an
 /// authenticated sender gets an answer (§5).
-fn foreign(
+fn handle_unknown_type(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     env: Value,
@@ -116,7 +116,7 @@ fn foreign(
 }
 
 /// Verifies a well-formed envelope, from step 2 on.
-pub(super) fn judge(
+pub(super) fn verify_envelope(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     checked: Checked,
@@ -177,7 +177,7 @@ pub(super) fn judge(
         Ok(verified) => verified,
         Err(failure) => {
             let device = Some(checked.envelope().from.device);
-            drop_silently(cx, device, word_of(checked.envelope()), failure.code);
+            drop_silently(cx, device, envelope_type_name(checked.envelope()), failure.code);
             return Ok(dropped(is_presence));
         }
     };
@@ -185,7 +185,7 @@ pub(super) fn judge(
         return Ok(EnvelopeVerifyOutcome::Done);
     }
     if via == EnvelopeSource::Relay && !is_presence {
-        note_twin(engine, cx, &checked, &own)?;
+        detect_duplicate_instance(engine, cx, &checked, &own)?;
     }
     if let Err(code) = addressee(&checked, &own, &person) {
         return refuse(engine, cx, &checked, code, RejectionCharge::Charge);
@@ -225,7 +225,7 @@ pub(super) fn judge(
             return refuse(engine, cx, &checked, code, RejectionCharge::Charged);
         }
     };
-    match deliver::file(engine, cx, &verified, &opened)? {
+    match deliver::store_envelope(engine, cx, &verified, &opened)? {
         Ok(()) => {
             mark(cx, &checked)?;
             Ok(EnvelopeVerifyOutcome::Done)
@@ -298,7 +298,7 @@ fn catch_up(
 /// Detects a second running copy of this device, from a relayed envelope that has this device's
 /// signature but that this home never sent. Local mail cannot be the cause, because it never leaves
 /// the device.
-fn note_twin(
+fn detect_duplicate_instance(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     checked: &Checked,
@@ -309,7 +309,7 @@ fn note_twin(
         && engine.was_up(envelope.ts)
         && sent::get(cx.tx, &envelope.id)?.is_none()
     {
-        engine.link.heard_twin(cx);
+        engine.link.record_duplicate(cx);
     }
     Ok(())
 }
@@ -401,7 +401,7 @@ fn refuse(
     let envelope = checked.envelope();
     let device = envelope.from.device;
     let Some(sealed) = envelope.sealed() else {
-        drop_silently(cx, Some(device), word_of(envelope), code);
+        drop_silently(cx, Some(device), envelope_type_name(envelope), code);
         return Ok(EnvelopeVerifyOutcome::Unacked);
     };
     let paid = match count {
@@ -416,9 +416,9 @@ fn refuse(
         mark(cx, checked)?;
     }
     if sealed.kind == SealedType::Receipt || !paid {
-        drop_silently(cx, Some(device), word_of(envelope), code);
+        drop_silently(cx, Some(device), envelope_type_name(envelope), code);
     } else {
-        cx.log(LogEvent::InboundRejected { device, r#type: word_of(envelope), code });
+        cx.log(LogEvent::InboundRejected { device, r#type: envelope_type_name(envelope), code });
         receipts::reject(engine, cx, &device, envelope.id, code)?;
     }
     Ok(EnvelopeVerifyOutcome::Done)

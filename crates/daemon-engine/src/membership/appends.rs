@@ -76,13 +76,13 @@ impl RosterAppendQueue {
     }
 
     /// Drops unwanted entries, except one that may have reached the relay.
-    pub(crate) fn keep(&mut self, wanted: impl Fn(RosterAppendId) -> bool) {
+    pub(crate) fn retain(&mut self, wanted: impl Fn(RosterAppendId) -> bool) {
         self.queue.retain(|append| {
             !matches!(append.state, RosterAppendState::Waiting) || wanted(append.ticket)
         });
     }
 
-    fn take(&mut self) -> Option<PendingRosterAppend> {
+    fn pop_front(&mut self) -> Option<PendingRosterAppend> {
         self.queue.pop_front()
     }
 }
@@ -121,7 +121,7 @@ pub(crate) fn run_due(
             flows::appended(engine, cx, append.ticket, Err(failure))?;
         }
     }
-    while engine.link.takes_mail()
+    while engine.link.accepts_mail()
         && matches!(
             engine.appends.queue.front(),
             Some(PendingRosterAppend { state: RosterAppendState::Waiting, .. })
@@ -197,7 +197,7 @@ pub(crate) fn accepted(
     if *hash == ok.head.hash {
         let entry = entry.clone();
         // `applied` below completes the append.
-        if realm::enter(engine, cx, &entry, None)? == RosterEntryOutcome::Applied {
+        if realm::handle_entry(engine, cx, &entry, None)? == RosterEntryOutcome::Applied {
             return Ok(());
         }
     } else {
@@ -254,7 +254,7 @@ pub(crate) fn applied(
 /// Retries an entry whose outcome is unknown, once the roster has caught up with the head in the
 /// relay's welcome. If the entry had arrived on the last connection, it would be in the roster by
 /// now.
-pub(crate) fn linked(appends: &mut RosterAppendQueue) {
+pub(crate) fn on_connected(appends: &mut RosterAppendQueue) {
     retry(appends);
 }
 
@@ -280,7 +280,7 @@ fn end(
     cx: &mut TurnContext<'_, '_>,
     outcome: Result<RosterHead, Failure>,
 ) -> Result<(), StoreError> {
-    match engine.appends.take() {
+    match engine.appends.pop_front() {
         Some(append) => flows::appended(engine, cx, append.ticket, outcome),
         None => Ok(()),
     }

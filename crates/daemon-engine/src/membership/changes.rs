@@ -20,8 +20,8 @@ pub(crate) fn on_device_added(
 ) -> Result<(), StoreError> {
     match engine.realm.device(machine).cloned() {
         Some(device) => {
-            crate::people::consent::names::came(engine, cx, &device)?;
-            chats::introduce(engine, cx, &device)
+            crate::people::consent::names::on_device_added(engine, cx, &device)?;
+            chats::send_channels_to_device(engine, cx, &device)
         }
         None => Ok(()),
     }
@@ -34,13 +34,13 @@ pub(crate) fn on_device_removed(
     device: &RealmDevice,
 ) -> Result<(), StoreError> {
     if engine.own().is_some_and(|(_, own)| device.person == own) {
-        engine.consent.parted();
+        engine.consent.on_own_device_left();
     }
     presence::delete(cx.tx, &device.machine)?;
-    chats::gone(engine, cx, &device.machine)?;
-    chats::drop_gone(&engine.realm, cx, &device.person)?;
+    chats::on_device_removed(engine, cx, &device.machine)?;
+    chats::remove_departed_person(&engine.realm, cx, &device.person)?;
     crate::agents::tasks::endings::removed(engine, cx, &device.machine)?;
-    crate::people::consent::names::left(engine, cx, device)?;
+    crate::people::consent::names::on_device_left(engine, cx, device)?;
     stop_if_removed(engine, cx)
 }
 
@@ -49,9 +49,9 @@ pub(crate) fn stop_if_removed(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    if engine.standing() == MemberStatus::Removed {
+    if engine.member_status() == MemberStatus::Removed {
         outbox::abandon(engine, cx)?;
-        link::close_for_good(engine, cx);
+        link::close_permanently(engine, cx);
     }
     Ok(())
 }

@@ -29,8 +29,8 @@ use crate::turn::input::SaveToken;
 
 pub(crate) use admin_appends::{AppendPurpose, append, appended, roster_changed};
 pub(crate) use guest::claim;
-pub(crate) use joining::{check_free, found, join};
-pub(crate) use pairing::{cancel, outgrown, pair, prepare};
+pub(crate) use joining::{check_free, create_team, join};
+pub(crate) use pairing::{cancel, erase_if_member, pair, prepare};
 pub(crate) use personal::create_personal;
 pub(crate) use recovery::record_team;
 pub(crate) use relocation::set_relay;
@@ -94,7 +94,7 @@ pub(crate) fn run_due(
     }
     guest::run_due(engine, cx)?;
     relocation::run_due(engine, cx);
-    admin_appends::tidy(engine, cx);
+    admin_appends::revoke_orphaned_invites(engine, cx);
     Ok(())
 }
 
@@ -121,10 +121,10 @@ pub(crate) fn frame(
 ) -> Result<(), StoreError> {
     match engine.flows.relocation.take() {
         Some(relocation) => {
-            relocation.heard(engine, cx, frame);
+            relocation.on_frame(engine, cx, frame);
             Ok(())
         }
-        None => guest::heard(engine, cx, frame),
+        None => guest::on_frame(engine, cx, frame),
     }
 }
 
@@ -158,8 +158,8 @@ pub(crate) fn store_failed(engine: &mut DaemonEngine) {
     engine.flows.guest = None;
     engine.flows.creation = None;
     engine.flows.relocation = None;
-    engine.flows.errands.keep(|ticket| engine.appends.has(ticket));
-    engine.appends.keep(|ticket| engine.flows.errands.has(ticket));
+    engine.flows.errands.retain(|ticket| engine.appends.has(ticket));
+    engine.appends.retain(|ticket| engine.flows.errands.has(ticket));
     engine.flows.look = true;
 }
 

@@ -48,9 +48,11 @@ use crate::turn::ctx::{CallResult, TurnContext};
 use crate::turn::input::{DaemonEffect, SaveToken};
 
 pub(crate) use error_text::NOT_VOUCHED;
-pub(crate) use lookup::{addressed, find, look_up, meet, park_to_find, say_discoverable};
+pub(crate) use lookup::{
+    ensure_looked_up, find, find_by_email, look_up, park_to_find, sync_discoverable,
+};
 pub(crate) use operations::{DirectoryJobPurpose, begin, rotates};
-pub(crate) use parked::{ParkedCall, check, is_late, may_go_out, park};
+pub(crate) use parked::{ParkedCall, check, is_late, may_send_to, park};
 pub(crate) use waking::{arm, disarm};
 
 /// Calls that wait for the directory, and keys that are being created.
@@ -116,7 +118,7 @@ pub(crate) fn drive<R>(
     cx: &mut TurnContext<'_, '_>,
     act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
 ) -> Result<Option<R>, StoreError> {
-    introduce(engine, cx)?;
+    init_client(engine, cx)?;
     let mut out = Vec::new();
     let result = step(engine, cx, &mut out, act);
     carry_out(engine, cx, out)?;
@@ -124,10 +126,10 @@ pub(crate) fn drive<R>(
 }
 
 /// Gives a newly opened client the state that it does not store itself.
-fn introduce(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+fn init_client(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
     let has_begun = std::mem::replace(&mut directory.begun, true);
-    if has_begun { Ok(()) } else { say_discoverable(engine, cx) }
+    if has_begun { Ok(()) } else { sync_discoverable(engine, cx) }
 }
 
 fn step<R>(
@@ -175,22 +177,24 @@ fn carry_out_one(
             let text = ClientFrame::Directory(Box::new(request)).print();
             engine.link.send(cx, text);
         }
-        DirectoryClientEffect::Hello(hello) => link::greet(&mut engine.link, cx, hello),
-        DirectoryClientEffect::Redial => link::dial_anew(engine, cx),
+        DirectoryClientEffect::Hello(hello) => {
+            link::send_directory_hello(&mut engine.link, cx, hello)
+        }
+        DirectoryClientEffect::Redial => link::reconnect(engine, cx),
         DirectoryClientEffect::Web { id, ask } => cx.emit(DaemonEffect::Web { id, ask }),
         DirectoryClientEffect::Keep(record) => {
             if let Some(directory) = engine.realm.directory_mut() {
                 directory.unsaved = true;
             }
-            stored::keep(cx.tx, &record)?;
+            stored::save(cx.tx, &record)?;
         }
-        DirectoryClientEffect::Told(event) => told(engine, cx, event)?,
+        DirectoryClientEffect::Told(event) => on_client_event(engine, cx, event)?,
     }
     Ok(())
 }
 
 /// Handles an event from the client.
-fn told(
+fn on_client_event(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     event: DirectoryClientEvent,
@@ -199,7 +203,7 @@ fn told(
         DirectoryClientEvent::Ready => {
             lookup::look_up_members(engine, cx)?;
             link::ready(engine, cx)?;
-            waking::linked(engine, cx)
+            waking::on_connected(engine, cx)
         }
         DirectoryClientEvent::Adopted { size } => {
             cx.log(LogEvent::DirAdopted { size });
@@ -208,21 +212,21 @@ fn told(
         DirectoryClientEvent::Person(person) => changed(engine, cx, &person),
         DirectoryClientEvent::Read { person, outcome } => read(engine, cx, &person, outcome),
         DirectoryClientEvent::Ended { job, outcome } => operations::ended(engine, cx, job, outcome),
-        DirectoryClientEvent::Bound(_) => bound(engine, cx),
+        DirectoryClientEvent::Bound(_) => on_bound(engine, cx),
         DirectoryClientEvent::Login(state) => {
-            login::told(engine, cx, &state);
+            login::on_state_changed(engine, cx, &state);
             Ok(())
         }
         DirectoryClientEvent::Settled { size, root, outcome } => {
             let outcome = outcome.map(drop).map_err(|failure| failure.code);
-            inbound::learned(engine, cx, RequiredLookup::Anchor(size, root), outcome)
+            inbound::on_lookup_done(engine, cx, RequiredLookup::Anchor(size, root), outcome)
         }
         DirectoryClientEvent::Removed => {
             cx.log(LogEvent::DirUnbound {});
             removed(engine, cx)
         }
         DirectoryClientEvent::Alarm(kind) => {
-            cx.log(LogEvent::DirAlarm { kind: operations::alarm_word(kind) });
+            cx.log(LogEvent::DirAlarm { kind: operations::alarm_name(kind) });
             notices::watch(engine, cx)
         }
     }
@@ -230,7 +234,7 @@ fn told(
 
 /// Handles the binding of this device to an account. If it replaces an older device, it re-signs
 /// that device's grants now, because that device is removed next.
-fn bound(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+fn on_bound(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     match standing {
         Some(BindingState::Replacing { predecessor, .. }) => {
@@ -246,29 +250,29 @@ fn changed(
     cx: &mut TurnContext<'_, '_>,
     person: &HostedPerson,
 ) -> Result<(), StoreError> {
-    let (new, old) = engine.realm.see(person);
+    let (new, old) = engine.realm.apply_person(person);
     engine.consent.mark_due();
     engine.rotation.changed();
     for device in &old {
         // The old device's tasks and grants pass to its successor.
         if let Some(new) = engine.realm.successor(&device.machine) {
             let label = engine.realm.label_of(&new);
-            references::follow(cx.tx, &device.machine, &new, label.as_ref())?;
+            references::move_to_successor(cx.tx, &device.machine, &new, label.as_ref())?;
         }
         on_device_removed(engine, cx, device)?;
     }
     if !old.is_empty() {
         // The removed device may be this device's predecessor, and queued mail may have been
         // waiting for that removal.
-        outbox::looked_up(&mut engine.outbox, cx)?;
+        outbox::on_lookup_done(&mut engine.outbox, cx)?;
     }
     chats::name(engine, cx, &person.into())?;
     // Do this even if no device was removed, because an erased person may already have had none.
-    chats::drop_gone(&engine.realm, cx, &person.into())?;
+    chats::remove_departed_person(&engine.realm, cx, &person.into())?;
     for machine in &new {
         on_device_added(engine, cx, machine)?;
     }
-    notices::tell(engine, cx)?;
+    notices::notify_changes(engine, cx)?;
     notices::watch(engine, cx)
 }
 
@@ -284,15 +288,15 @@ fn read(
     }
     parked::read(engine, cx, person, outcome)?;
     let outcome = outcome.map_err(|failure| failure.code);
-    inbound::learned(engine, cx, RequiredLookup::Person(person.clone()), outcome)?;
-    if outcome.is_ok() { outbox::looked_up(&mut engine.outbox, cx) } else { Ok(()) }
+    inbound::on_lookup_done(engine, cx, RequiredLookup::Person(person.clone()), outcome)?;
+    if outcome.is_ok() { outbox::on_lookup_done(&mut engine.outbox, cx) } else { Ok(()) }
 }
 
 /// Describes a device that asks to be linked.
 ///
 /// Errors: the same as for approving the device, except that the verification digits are not
 /// checked.
-pub(crate) fn newcomer(
+pub(crate) fn preview_link(
     realm: &RealmState,
     link: &LinkRequest,
     now: Ms,
@@ -303,7 +307,7 @@ pub(crate) fn newcomer(
 }
 
 /// Starts the directory lookup that an envelope needs.
-pub(crate) fn learn(
+pub(crate) fn start_lookup(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     need: RequiredLookup,
@@ -328,7 +332,7 @@ pub(crate) fn report_divergence(
 
 /// Handles this device's removal.
 fn removed(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
-    if engine.standing() == MemberStatus::Removed {
+    if engine.member_status() == MemberStatus::Removed {
         waking::forget(cx.tx)?;
     }
     stop_if_removed(engine, cx)

@@ -125,7 +125,7 @@ impl KeyRotationState {
 /// Abandons the rotation of the old keys, because this home's keys were replaced.
 pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let words = "this device's keys were replaced concurrently";
-    tell(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
+    refuse_waiters(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
     engine.rotation = KeyRotationState::default();
 }
 
@@ -133,7 +133,11 @@ pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) 
 ///
 /// Errors: `invalid_state` while an alarm is active or when no more old keys can be kept;
 /// `no_identity`; `not_member`; `relay_unavailable` while offline.
-pub(crate) fn ask(engine: &mut DaemonEngine, reply: ReplyHandle, now: Mono) -> CallResult<()> {
+pub(crate) fn rotate_now(
+    engine: &mut DaemonEngine,
+    reply: ReplyHandle,
+    now: Mono,
+) -> CallResult<()> {
     refuse_alarmed(engine)?;
     let keys = engine.ready()?.keys;
     if keys.pending.is_none() && keys.retained.len() >= RETAINED_KEYS {
@@ -173,14 +177,14 @@ pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
     let ready = if rotates { engine.ready().ok() } else { None };
     Some(RotationView {
         days: u64::from(days),
-        next_at: ready.and_then(|ready| due(&ready, days)),
+        next_at: ready.and_then(|ready| due_at(&ready, days)),
         retained: keys.retained.len() as u64,
     })
 }
 
 /// Returns when the current key is due for rotation. `None` if the realm lists another key or the
 /// schedule is off.
-fn due(ready: &ActiveMember<'_>, days: u16) -> Option<Ms> {
+fn due_at(ready: &ActiveMember<'_>, days: u16) -> Option<Ms> {
     if days == 0 || ready.keys.identity.enc.public() != &ready.me.enc {
         return None;
     }
@@ -257,7 +261,7 @@ fn refuse_late(rotation: &mut KeyRotationState, cx: &mut TurnContext<'_, '_>) {
 
 /// Derives the next step from the keys and the roster.
 fn next(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Option<KeyRotationStep> {
-    if key_directory::keys::are_due(engine) {
+    if key_directory::keys::needs_new_keys(engine) {
         return None;
     }
     let ready = engine.ready().ok()?;
@@ -270,7 +274,7 @@ fn next(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Option<KeyRotati
             .then(|| KeyRotationStep::Write(Box::new(keys.clone()), KeyFileWritePurpose::Repeat));
     }
 
-    let connected = engine.link.takes_mail();
+    let connected = engine.link.accepts_mail();
     if named != keys.identity.enc.public() {
         // Only an up-to-date roster can show that a retired key is current after all.
         let is_pending = keys.pending.as_ref().is_some_and(|key| key.secret.public() == named);
@@ -290,7 +294,7 @@ fn next(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Option<KeyRotati
     }
 
     if let Some(pending) = &keys.pending {
-        if was_cut_off(&ready, pending.at) {
+        if was_rekeyed_by_admin(&ready, pending.at) {
             let keys = keys::undone(keys, engine.rotation.unsure, now);
             return Some(KeyRotationStep::Write(Box::new(keys), KeyFileWritePurpose::Undo));
         }
@@ -305,7 +309,7 @@ fn next(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Option<KeyRotati
     }
 
     let days = engine.config.rotate_enc_days.unwrap_or(0);
-    let is_due = due(&ready, days).is_some_and(|due| due <= now);
+    let is_due = due_at(&ready, days).is_some_and(|due| due <= now);
     let asked = !engine.rotation.waiting.is_empty();
     let is_wanted = (is_due && !rests || asked) && keys.retained.len() < RETAINED_KEYS;
     // Without its seed the device opens no new mail, which outweighs keeping the oldest key.
@@ -344,7 +348,7 @@ fn alert_lost_seed(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Resul
 
 /// Whether an admin replaced this device's key after the rotation began. Finishing the rotation
 /// must not undo that.
-fn was_cut_off(ready: &ActiveMember<'_>, began: Ms) -> bool {
+fn was_rekeyed_by_admin(ready: &ActiveMember<'_>, began: Ms) -> bool {
     let me = &ready.me.machine;
     ready.realm.rekeyed(me).is_some_and(|rekeyed| rekeyed.by != *me && rekeyed.at > began)
 }
@@ -355,7 +359,7 @@ fn write(
     mut keys: Box<IdentityFile>,
     act: KeyFileWritePurpose,
 ) {
-    keys.tidy(cx.rng);
+    keys.prune_xwing_keys(cx.rng);
     let token = engine.save_tokens.next();
     cx.emit(DaemonEffect::SaveIdentity { token, identity: keys.clone() });
     engine.rotation.writing = Some(PendingKeyFileWrite { token, keys, act });
@@ -382,7 +386,7 @@ pub(crate) fn saved(
         cx.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
         if act != KeyFileWritePurpose::Erase {
             let words = "the keys could not be saved; a keychain may have no room until an old key is erased";
-            tell(&mut engine.rotation, cx, &Refusal::new(Code::Internal, words));
+            refuse_waiters(&mut engine.rotation, cx, &Refusal::new(Code::Internal, words));
         }
         return;
     }
@@ -405,7 +409,7 @@ pub(crate) fn saved(
         KeyFileWritePurpose::Undo => {
             engine.rotation.unsure = false;
             let words = "an admin replaced this device's key during the rotation; rotate again";
-            tell(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
+            refuse_waiters(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
         }
         KeyFileWritePurpose::Erase | KeyFileWritePurpose::Repeat => {}
     }
@@ -427,7 +431,7 @@ pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, f
     };
     engine.rotation.rest_until = now.plus(rest);
     cx.log(LogEvent::RotateFailed { reason: failure.at });
-    tell(&mut engine.rotation, cx, &failure.into());
+    refuse_waiters(&mut engine.rotation, cx, &failure.into());
     if is_unknown {
         engine.rotation.unsure = true;
     } else if let (None, Some(keys)) = (&engine.rotation.writing, &engine.home.keys) {
@@ -436,7 +440,11 @@ pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, f
     }
 }
 
-fn tell(rotation: &mut KeyRotationState, cx: &mut TurnContext<'_, '_>, refusal: &Refusal) {
+fn refuse_waiters(
+    rotation: &mut KeyRotationState,
+    cx: &mut TurnContext<'_, '_>,
+    refusal: &Refusal,
+) {
     for (reply, _) in std::mem::take(&mut rotation.waiting) {
         reply.refuse(cx, refusal.clone());
     }

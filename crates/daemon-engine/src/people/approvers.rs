@@ -118,7 +118,7 @@ pub(crate) fn receive(
         Some(ApproverMessage::Prompt { prompt }) => answering::add(engine, cx, &sender, *prompt),
         Some(ApproverMessage::Answer(answer)) => asking::answered(engine, cx, &sender, answer)?,
         Some(ApproverMessage::Outcome { id, outcome }) => {
-            engine.approvers.remote.settle(cx, &device, id, outcome);
+            engine.approvers.remote.end_with_outcome(cx, &device, id, outcome);
         }
         None => cx.log(LogEvent::ApproverRefused { device, code: Code::InvalidRequest }),
     }

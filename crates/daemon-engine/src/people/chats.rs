@@ -31,15 +31,19 @@ use crate::turn::ctx::TurnContext;
 
 pub(crate) use changes::resend_changes;
 pub(crate) use channels::{
-    ChannelOpOutcome, apply, create, drop_gone, forget_rest, introduce, invite, leave, remove,
+    ChannelOpOutcome, apply, create, invite, leave, purge_deleted_messages, remove,
+    remove_departed_person, send_channels_to_device,
 };
-pub(crate) use delivery::{advance, expire, explain, gone, put_off, receipt};
+pub(crate) use delivery::{
+    advance, expire, on_device_removed, put_off, receipt, set_delivery_reason,
+};
 pub(crate) use fold::fold;
 pub(crate) use naming::name;
 pub(crate) use post::{ChatMessageDraft, machines, write};
 pub(crate) use rate_limit::ChatRateLimits;
 pub(crate) use view::{
-    ChannelNameCache, addressees, conversation, conversations, find, known, line, unread,
+    ChannelNameCache, addressees, conversation, conversations, find, line, resolve_for_reading,
+    unread_count,
 };
 
 /// A chat message that has no sequence number yet.
@@ -64,7 +68,7 @@ pub(crate) struct NewChatMessage {
 }
 
 /// Appends a chat message to its conversation, and notifies subscribers.
-pub(crate) fn file(
+pub(crate) fn append_message(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     new: NewChatMessage,
@@ -95,7 +99,7 @@ pub(crate) fn file(
 
     lines::insert(cx.tx, &row, &fold(&row.text))?;
     if row.seq.is_multiple_of(BOUND_EVERY) {
-        lines::bound(cx.tx, &row.person, PERSON_LINES, PERSON_BYTES)?;
+        lines::trim_to_limits(cx.tx, &row.person, PERSON_LINES, PERSON_BYTES)?;
     }
 
     changed(&engine.ipc, cx, &row)?;

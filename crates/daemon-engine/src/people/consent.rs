@@ -2,7 +2,7 @@
 //! grants.
 //! Spec: §6.9
 //!
-//! [`judge`] decides for one envelope. [`holds`] and [`requests`] store what waits for approval,
+//! [`decide_consent`] decides for one envelope. [`holds`] and [`requests`] store what waits for approval,
 //! and [`answers`] applies the person's answer. [`grants`] sets permissions, [`signers`] re-signs
 //! those of a removed device, [`sync`] sends them to the person's other devices, and [`cards`] to
 //! contacts. [`previews`] writes the previews.
@@ -54,7 +54,7 @@ impl ConsentState {
     }
 
     /// Records that one of this person's own devices left the team.
-    pub(crate) fn parted(&mut self) {
+    pub(crate) fn on_own_device_left(&mut self) {
         self.parted = true;
         self.due = true;
     }
@@ -65,7 +65,7 @@ impl ConsentState {
 ///
 /// The caller says in `what` which kind of message arrived. Cost: two reads, plus one for each
 /// channel with a grant; none for this device's own person.
-pub(crate) fn judge(
+pub(crate) fn decide_consent(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
     from: &PersonId,

@@ -33,7 +33,7 @@ use crate::turn::ctx::TurnContext;
 use crate::turn::input::DaemonEffect;
 
 pub(crate) use alarms::watch;
-pub(crate) use devices::{begin, tell};
+pub(crate) use devices::{begin, notify_changes};
 pub(crate) use notify::of_task_end;
 pub(crate) use undecrypted::{rejected, unopened};
 
@@ -55,7 +55,7 @@ pub(crate) fn line(
         text: None,
         at: cx.wall(),
     };
-    file(engine, cx, row)
+    record_notice(engine, cx, row)
 }
 
 /// Records a notification for a message in one of the person's mailboxes.
@@ -75,7 +75,7 @@ pub(crate) fn mail(
         text: None,
         at: cx.wall(),
     };
-    file(engine, cx, row)
+    record_notice(engine, cx, row)
 }
 
 /// Acknowledges the notification of a message that the person has read.
@@ -99,7 +99,7 @@ pub(crate) fn question(
         text: Some(format!("A task is waiting for your input: `messaging task show {}`.", task.id)),
         at: cx.wall(),
     };
-    file(engine, cx, row)
+    record_notice(engine, cx, row)
 }
 
 /// Records a notification for a request that awaits the person's answer: a request or suggestion
@@ -125,7 +125,7 @@ pub(crate) fn request(
         text: None,
         at: cx.wall(),
     };
-    file(engine, cx, row)
+    record_notice(engine, cx, row)
 }
 
 /// Marks a request's notification as seen, because the person answered it.
@@ -176,15 +176,15 @@ pub(crate) fn alert(
         text: Some(alert.text),
         at: alert.at,
     };
-    file(engine, cx, row)
+    record_notice(engine, cx, row)
 }
 
-fn file(
+fn record_notice(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     row: NoticeRow,
 ) -> Result<(), StoreError> {
-    if !notices::file(cx.tx, &row)? {
+    if !notices::insert(cx.tx, &row)? {
         return Ok(());
     }
     for (conn, with_lines) in engine.ipc.notice_followers(cx.now) {
@@ -278,7 +278,7 @@ fn remove_by(engine: &DaemonEngine) -> Option<RemoveBy> {
 /// Returns the counts of the person's unread messages, requests, questions and alerts.
 pub(crate) fn counts(view: &StoreReader<'_>, now: Ms) -> Result<Counts, StoreError> {
     let [mail, questions, alerts] = notices::mail_questions_alerts(view)?;
-    let unread = chats::unread(view)?;
+    let unread = chats::unread_count(view)?;
     let requests = notices::requests(view, now)?;
     Ok(Counts { unread, requests, mail, questions, alerts })
 }

@@ -98,7 +98,7 @@ pub(crate) fn start_once(
         kv::delete(cx.tx, kv::REALM_ID)?;
     }
     key_directory::resume(engine, cx)?;
-    sessions::keep_all(cx)?;
+    sessions::mark_all_kept(cx)?;
     let offers = engine.lifecycle.offers.clone();
     restore::run(engine, cx, offers.as_ref())?;
     restore_config(engine, cx)?;
@@ -107,16 +107,16 @@ pub(crate) fn start_once(
     }
 
     flows::record_team(engine, cx);
-    notices::tell(engine, cx)?;
-    flows::outgrown(engine, cx);
+    notices::notify_changes(engine, cx)?;
+    flows::erase_if_member(engine, cx);
     if engine.is_cut_off() {
         engine.link.report(cx, realm::CUT_OFF);
     }
 
     engine.lifecycle.stage = DaemonLifecycleStage::Running;
-    link::settle(engine, cx);
+    link::connect_if_member(engine, cx);
     if engine.link.is_off() {
-        engine.clock.unheard();
+        engine.clock.on_relay_unreachable();
     }
     let ms = cx.mono().since(facts.started.mono);
     cx.log(LogEvent::DaemonRunning { ms });
@@ -129,7 +129,7 @@ fn restore_config(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    if engine.config.relay.is_some() || engine.standing() != MemberStatus::Member {
+    if engine.config.relay.is_some() || engine.member_status() != MemberStatus::Member {
         return Ok(());
     }
     if let Some(kv::IdentityConfig { relay: Some(relay), relay_key, person, label }) =
@@ -144,9 +144,9 @@ fn restore_config(
 }
 
 /// Handles a resume from sleep: reconnects, and runs the work that was waiting on timers.
-pub(crate) fn woke(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+pub(crate) fn on_system_resume(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     link::redial_now(engine, cx);
-    engine.timers.woke(cx.mono());
+    engine.timers.on_system_resume(cx.mono());
     engine.presence.changed();
 }
 
@@ -163,8 +163,8 @@ pub(crate) fn stop(
             key_directory::login::cancel(engine, cx)?;
             // In a directory realm, peers are not told when a device disconnects, so send a last
             // presence that marks every session as disconnected.
-            sessions::keep_all(cx)?;
-            presence::say(engine, cx)?;
+            sessions::mark_all_kept(cx)?;
+            presence::send_presence(engine, cx)?;
         }
         engine.lifecycle.stage =
             DaemonLifecycleStage::Stopping { until: cx.mono().plus(RELAY_GRACE_MS) };
@@ -174,7 +174,7 @@ pub(crate) fn stop(
 
 /// Emits the final effect of the process.
 pub(crate) fn finish(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    link::hang_up(engine, cx);
+    link::close_quietly(engine, cx);
     engine.lifecycle.stage = DaemonLifecycleStage::Stopped;
     let ms = cx.mono().since(engine.facts.started.mono);
     cx.log(LogEvent::DaemonStopped { ms });

@@ -91,7 +91,7 @@ pub(crate) fn done(
 }
 
 /// Handles the result of taking a snapshot.
-pub(crate) fn taken(
+pub(crate) fn on_snapshot_taken(
     snapshot: &mut HomeSnapshotState,
     cx: &mut TurnContext<'_, '_>,
     token: SaveToken,

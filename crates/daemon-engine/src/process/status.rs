@@ -39,7 +39,7 @@ pub(crate) struct HealthCache {
 
 impl HealthCache {
     /// Invalidates the cache after a rollback, which the change count does not reflect.
-    pub(crate) fn doubt(&mut self) {
+    pub(crate) fn invalidate(&mut self) {
         self.read_at = None;
     }
 }
@@ -64,7 +64,7 @@ pub(crate) fn refresh(
 /// Builds the full status report.
 pub(crate) fn daemon(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
     let me = engine.me();
-    let standing = engine.standing();
+    let standing = engine.member_status();
     let kind = match engine.realm.kind() {
         None => RealmKind::None,
         Some(Kind::Roster) => RealmKind::Roster,
@@ -148,7 +148,7 @@ pub(crate) fn device(engine: &DaemonEngine, now: Ms) -> DeviceStatus {
         realm: engine.realm.id().copied(),
         device: device.copied(),
         fingerprint: device.map(fingerprint),
-        binding: match engine.standing() {
+        binding: match engine.member_status() {
             MemberStatus::Outside => Binding::None,
             MemberStatus::Member | MemberStatus::KeysMissing => Binding::Bound,
             MemberStatus::Removed => Binding::Removed,

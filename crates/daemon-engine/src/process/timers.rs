@@ -53,7 +53,7 @@ impl SweepTimers {
     }
 
     /// Makes the per-minute sweep due at once, after a resume from sleep.
-    pub(crate) fn woke(&mut self, now: Mono) {
+    pub(crate) fn on_system_resume(&mut self, now: Mono) {
         self.minute = now;
     }
 
@@ -79,11 +79,11 @@ pub(crate) fn run_due(
         engine.timers.minute = now.plus(MINUTE_MS);
         engine.timers.leavings = Some(now);
         engine.timers.postponed |= !may_expire;
-        outbox::unstick(&mut engine.outbox, cx)?;
+        outbox::release_future_retries(&mut engine.outbox, cx)?;
         sessions::sweep(engine, cx)?;
         suggestions::forget_gone(cx.tx)?;
-        grants::tell_again(engine, cx)?;
-        endings::orphans(engine, cx)?;
+        grants::resend_future_dated(engine, cx)?;
+        endings::fail_orphaned(engine, cx)?;
         if may_expire {
             expire(engine, cx)?;
         }
@@ -94,7 +94,8 @@ pub(crate) fn run_due(
     }
 
     if engine.timers.leavings.is_some_and(|due| due <= now) {
-        let more = chats::forget_rest(cx)? | (may_expire && seen::forget(cx.tx, cx.wall())?);
+        let more =
+            chats::purge_deleted_messages(cx)? | (may_expire && seen::forget(cx.tx, cx.wall())?);
         let more = more | crate::agents::archive::index(cx.tx)?;
         engine.timers.leavings = more.then_some(now.plus(STEP_MS));
     }

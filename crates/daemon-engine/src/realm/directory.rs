@@ -41,7 +41,7 @@ impl RealmState {
         pins: DirectoryPins,
         now: Ms,
     ) -> Result<Self, StoreError> {
-        let client = DirectoryClient::open(pins, stored::kept(view)?, now)
+        let client = DirectoryClient::open(pins, stored::load(view)?, now)
             .map_err(|_| StoreError::Corrupt)?;
         let directory =
             DirectoryRealmState { client, heard: BTreeMap::new(), begun: false, unsaved: false };
@@ -77,7 +77,10 @@ impl RealmState {
     }
 
     /// Applies a person's current record. Returns the added and the removed devices.
-    pub(crate) fn see(&mut self, person: &HostedPerson) -> (Vec<MachineId>, Vec<RealmDevice>) {
+    pub(crate) fn apply_person(
+        &mut self,
+        person: &HostedPerson,
+    ) -> (Vec<MachineId>, Vec<RealmDevice>) {
         let RealmAuthority::Directory(directory) = &self.authority else {
             return (Vec::new(), Vec::new());
         };
@@ -106,7 +109,7 @@ impl RealmState {
 /// The queries that every kind of realm supports.
 impl DirectoryRealmState {
     /// Records that a device's presence arrived.
-    pub(crate) fn hear(&mut self, device: MachineId, now: Mono) {
+    pub(crate) fn mark_online(&mut self, device: MachineId, now: Mono) {
         self.heard.retain(|_, at| now.since(*at) <= ONLINE_MS);
         self.heard.insert(device, now);
     }
@@ -148,7 +151,7 @@ impl DirectoryRealmState {
 
     /// Whether a person has ever had a device and was not erased.
     pub(super) fn knows(&self, person: &PersonId) -> bool {
-        self.held(person).is_some_and(|held| held.log.head().is_some())
+        self.cached_person(person).is_some_and(|held| held.log.head().is_some())
     }
 
     /// Lists the known persons.
@@ -199,13 +202,13 @@ impl DirectoryRealmState {
 
     /// Returns a person's organisation, as verified by the directory.
     pub(super) fn org(&self, person: &PersonId) -> Option<String> {
-        let email = self.held(person)?.log.profile()?.email.as_ref()?;
+        let email = self.cached_person(person)?.log.profile()?.email.as_ref()?;
         email_org(email, self.client.pins().org_domains.iter().map(String::as_str))
     }
 
     /// Returns a person's names from the newest token in their log.
     pub(super) fn profile(&self, person: &PersonId) -> VerifiedProfile {
-        let Some(told) = self.held(person).and_then(|held| held.log.profile()) else {
+        let Some(told) = self.cached_person(person).and_then(|held| held.log.profile()) else {
             return VerifiedProfile::default();
         };
         VerifiedProfile {
@@ -218,10 +221,10 @@ impl DirectoryRealmState {
 
     /// Returns when a device's current key was published.
     pub(super) fn key_since(&self, device: &RealmDevice) -> Option<Ms> {
-        self.held(&device.person)?.keys.get(&device.machine).map(|statement| statement.ts)
+        self.cached_person(&device.person)?.keys.get(&device.machine).map(|statement| statement.ts)
     }
 
-    fn held(&self, person: &PersonId) -> Option<&VerifiedPerson> {
+    fn cached_person(&self, person: &PersonId) -> Option<&VerifiedPerson> {
         self.verified(&HostedPerson::parse(person.as_str()).ok()?)
     }
 
@@ -275,6 +278,6 @@ pub(crate) fn note_contact(realm: &mut RealmState, cx: &TurnContext<'_, '_>, per
 pub(crate) fn note_presence(realm: &mut RealmState, cx: &TurnContext<'_, '_>, device: MachineId) {
     let now = cx.mono();
     if let Some(directory) = realm.directory_mut() {
-        directory.hear(device, now);
+        directory.mark_online(device, now);
     }
 }

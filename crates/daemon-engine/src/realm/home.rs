@@ -58,7 +58,7 @@ pub(crate) struct ActiveMember<'e> {
 /// Queries that need both the home and the realm.
 impl DaemonEngine {
     /// Returns this home's membership status.
-    pub(crate) fn standing(&self) -> MemberStatus {
+    pub(crate) fn member_status(&self) -> MemberStatus {
         let Some(machine) = &self.home.machine else { return MemberStatus::Outside };
         if !self.realm.names(machine) {
             MemberStatus::Outside
@@ -85,7 +85,7 @@ impl DaemonEngine {
         let in_directory = self.realm.directory().is_some();
         let words = if in_directory { NOT_BOUND } else { "this device is not in a team" };
         let missing = || Refusal::new(Code::NoIdentity, words);
-        match self.standing() {
+        match self.member_status() {
             MemberStatus::Outside => Err(missing()),
             MemberStatus::KeysMissing => Err(Reason::KeysMissing.refusal(Code::NoIdentity)),
             MemberStatus::Removed if in_directory => {
@@ -112,9 +112,9 @@ impl DaemonEngine {
 
     /// Returns a current or former device of this home's person in the directory. Cost: one scan of
     /// the cached logs.
-    pub(crate) fn own_stay(&self, device: &MachineId) -> Option<DeviceMembershipSpan> {
+    pub(crate) fn own_device_span(&self, device: &MachineId) -> Option<DeviceMembershipSpan> {
         let own = PersonId::from(&self.realm.directory()?.own()?);
-        self.realm.stays().remove(device).filter(|stay| stay.person == own)
+        self.realm.device_spans().remove(device).filter(|stay| stay.person == own)
     }
 
     /// Returns the realm's relay: pinned for a directory, from the settings for a team. `None`
@@ -140,7 +140,7 @@ impl DaemonEngine {
     /// Returns the label and kind with which to bind this device: those from the supervising host
     /// if there is one, else the caller's.
     /// Spec: §8.11 `--label`
-    pub(crate) fn named(
+    pub(crate) fn label_and_kind(
         &self,
         label: Option<Label>,
         kind: Option<DeviceKind>,
@@ -183,13 +183,13 @@ impl DaemonEngine {
         let me = self.me()?;
         let keys = self.home.keys.as_ref()?;
         let rekeyed = self.realm.rekeyed(&me.machine)?;
-        (!keys.holds(&me.enc)).then_some((rekeyed.at, rekeyed.by))
+        (!keys.has_private_key(&me.enc)).then_some((rekeyed.at, rekeyed.by))
     }
 }
 
 /// Returns the most severe alarm about this home's keys. Spec: §8.9
 pub(crate) fn alarm(engine: &DaemonEngine) -> Option<DaemonAlarm> {
-    if engine.standing() == MemberStatus::KeysMissing {
+    if engine.member_status() == MemberStatus::KeysMissing {
         Some(DaemonAlarm::KeysMissing)
     } else if engine.is_restored() {
         Some(DaemonAlarm::Restored)

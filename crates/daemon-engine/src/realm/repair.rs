@@ -18,7 +18,7 @@ pub const DERIVED: &[&str] = &["lines_found", "lines_terms", "inbox_found", "sen
 
 /// Whether the data needed at startup is readable, and the search index matches the chat messages.
 #[must_use]
-pub fn is_whole(store: &SqlStore) -> bool {
+pub fn is_intact(store: &SqlStore) -> bool {
     let check = "INSERT INTO lines_found (lines_found, rank) VALUES ('integrity-check', 1)";
     kv::machine(&store.view()).is_ok()
         && RealmState::load(&store.view()).is_ok()
@@ -29,7 +29,7 @@ pub fn is_whole(store: &SqlStore) -> bool {
 /// number of roster entries kept; the relay has the later ones.
 ///
 /// Errors: those of the database, in which case nothing was changed.
-pub fn mend(store: &SqlStore, machine: Option<&MachineId>) -> Result<u64, StoreError> {
+pub fn make_consistent(store: &SqlStore, machine: Option<&MachineId>) -> Result<u64, StoreError> {
     let (roster, entries) = longest(store)?;
     store.write(|tx| {
         tx.execute("DELETE FROM roster WHERE seq >= ?1", params![as_i64(entries)])?;
@@ -101,8 +101,8 @@ mod tests {
         ] {
             let store = home(&roster, &keys[0]);
             store.write(|tx| tx.execute(damage, ()).map(drop)).unwrap();
-            assert_eq!(mend(&store, Some(&machine)).unwrap(), left, "{damage}");
-            assert!(is_whole(&store));
+            assert_eq!(make_consistent(&store, Some(&machine)).unwrap(), left, "{damage}");
+            assert!(is_intact(&store));
         }
     }
 
@@ -111,10 +111,10 @@ mod tests {
         let (roster, keys) = team(&THREE);
         let store = home(&roster, &keys[1]);
         store.write(|tx| kv::delete(tx, kv::IDENTITY_MACHINE)).unwrap();
-        mend(&store, Some(keys[1].machine())).unwrap();
+        make_consistent(&store, Some(keys[1].machine())).unwrap();
         assert_eq!(kv::machine(&store.view()).unwrap(), Some(*keys[1].machine()));
         let store = home(&roster, &keys[1]);
-        mend(&store, Some(keys[0].machine())).unwrap();
+        make_consistent(&store, Some(keys[0].machine())).unwrap();
         assert_eq!(kv::machine(&store.view()).unwrap(), Some(*keys[1].machine()), "it was there");
     }
 
@@ -130,9 +130,9 @@ mod tests {
                 )
             })
             .unwrap();
-        assert!(!is_whole(&store), "the index knows no such line");
-        mend(&store, None).unwrap();
-        assert!(is_whole(&store));
+        assert!(!is_intact(&store), "the index knows no such line");
+        make_consistent(&store, None).unwrap();
+        assert!(is_intact(&store));
         let found = "SELECT rowid FROM lines_found WHERE lines_found MATCH 'hello'";
         assert_eq!(store.view().row(found, (), |row| row.get::<_, i64>(0)).unwrap(), Some(7));
         assert_eq!(kv::number(&store.view(), kv::CHAT_SEQ).unwrap(), 9);

@@ -19,7 +19,7 @@ use super::{DeviceRekeyInfo, RealmAuthority, RealmDevice, RealmState};
 use crate::store::roster;
 
 pub(crate) use divergence::{DivergenceAlarm, raise as raise_divergence};
-pub(crate) use entries::{CUT_OFF, RosterEntryOutcome, adopt, enter};
+pub(crate) use entries::{CUT_OFF, RosterEntryOutcome, adopt, handle_entry};
 
 /// A team.
 #[derive(Debug, Default)]

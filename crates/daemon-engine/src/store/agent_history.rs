@@ -128,7 +128,7 @@ pub(crate) fn entries(
         |row| {
             let mut c = ColumnReader::of(row);
             Ok(AgentHistoryRow {
-                source: c.word(source_of)?,
+                source: c.variant(source_of)?,
                 id: c.value()?,
                 task: c.value_or_none()?,
                 at: c.ms()?,
@@ -162,7 +162,7 @@ pub(crate) fn peers(
 }
 
 /// Returns a session's number of peers and the time of its last exchange.
-pub(crate) fn figures(
+pub(crate) fn stats(
     view: &StoreReader<'_>,
     session: SessionId,
 ) -> Result<AgentHistoryStats, StoreError> {

@@ -56,7 +56,7 @@ impl AllowedCall {
     }
 
     /// Describes it, if it is a call of this worker.
-    pub(crate) fn shown_for(&self, worker: &Worker) -> Option<PeerText> {
+    pub(crate) fn describe_for(&self, worker: &Worker) -> Option<PeerText> {
         let shown = if self.shown.is_empty() {
             "a call that an earlier version recorded"
         } else {

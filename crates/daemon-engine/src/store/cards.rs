@@ -21,7 +21,7 @@ pub(crate) enum CardRequestDirection {
 }
 
 impl CardRequestDirection {
-    const fn word(self) -> &'static str {
+    const fn as_str(self) -> &'static str {
         match self {
             Self::Out => "out",
             Self::In => "in",
@@ -30,7 +30,7 @@ impl CardRequestDirection {
 }
 
 fn read(row: &Row<'_>) -> ColumnResult<VerifiedCard> {
-    ColumnReader::of(row).held(VerifiedCard::held)
+    ColumnReader::of(row).verified_json(VerifiedCard::held)
 }
 
 /// Returns a person's card.
@@ -70,13 +70,13 @@ pub(crate) fn asked_at(
 ) -> Result<Option<Ms>, StoreError> {
     view.row(
         "SELECT at FROM card_asks WHERE person = ?1 AND direction = ?2",
-        params![person.as_str(), asks.word()],
+        params![person.as_str(), asks.as_str()],
         |row| ColumnReader::of(row).ms(),
     )
 }
 
 /// Records a card request.
-pub(crate) fn asked(
+pub(crate) fn record_request(
     tx: &mut StoreTx<'_>,
     person: &PersonId,
     asks: CardRequestDirection,
@@ -85,7 +85,7 @@ pub(crate) fn asked(
     tx.execute(
         "INSERT INTO card_asks (person, direction, at) VALUES (?1, ?2, ?3)
          ON CONFLICT (person, direction) DO UPDATE SET at = excluded.at",
-        params![person.as_str(), asks.word(), at.as_i64()],
+        params![person.as_str(), asks.as_str(), at.as_i64()],
     )?;
     Ok(())
 }

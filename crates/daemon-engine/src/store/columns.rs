@@ -61,13 +61,13 @@ impl<'r, 's> ColumnReader<'r, 's> {
     }
 
     /// Reads an enum value stored by name.
-    pub(super) fn word<T>(&mut self, read: impl FnOnce(&str) -> Option<T>) -> ColumnResult<T> {
+    pub(super) fn variant<T>(&mut self, read: impl FnOnce(&str) -> Option<T>) -> ColumnResult<T> {
         let text = self.take::<String>()?;
         read(&text).ok_or_else(|| self.damaged())
     }
 
     /// Reads a nullable enum value stored by name.
-    pub(super) fn word_or_none<T>(
+    pub(super) fn variant_or_none<T>(
         &mut self,
         read: impl FnOnce(&str) -> Option<T>,
     ) -> ColumnResult<Option<T>> {
@@ -99,7 +99,7 @@ impl<'r, 's> ColumnReader<'r, 's> {
     }
 
     /// Deserializes a JSON column. Returns `None` if the JSON is damaged or `null`.
-    pub(super) fn json_if_whole<T: DeserializeOwned>(&mut self) -> ColumnResult<Option<T>> {
+    pub(super) fn json_if_valid<T: DeserializeOwned>(&mut self) -> ColumnResult<Option<T>> {
         let text = self.take::<String>()?;
         Ok(serde_json::from_str(&text).ok().flatten())
     }
@@ -110,7 +110,7 @@ impl<'r, 's> ColumnReader<'r, 's> {
     }
 
     /// Reads JSON that was verified before it was stored.
-    pub(super) fn held<T>(
+    pub(super) fn verified_json<T>(
         &mut self,
         read: impl FnOnce(Value) -> Result<T, Failure>,
     ) -> ColumnResult<T> {

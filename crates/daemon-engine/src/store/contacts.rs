@@ -100,7 +100,7 @@ pub(crate) fn contents(
         params![row.device.as_str(), row.id.as_str()],
         |row| {
             let mut c = ColumnReader::of(row);
-            Ok((c.json_if_whole()?, c.json_if_whole()?))
+            Ok((c.json_if_valid()?, c.json_if_valid()?))
         },
     )?;
     Ok(read.and_then(|(envelope, payload)| Some((envelope?, payload?))))
@@ -116,7 +116,7 @@ pub(crate) fn delete(tx: &mut StoreTx<'_>, row: &ContactRow) -> Result<(), Store
 }
 
 /// Records a request sent to a person, with its chat message.
-pub(crate) fn asked(
+pub(crate) fn record_request(
     tx: &mut StoreTx<'_>,
     person: &PersonId,
     line: &Ulid,
@@ -139,7 +139,7 @@ pub(crate) fn unanswered(
 }
 
 /// Counts the persons other than `except` who were sent a request between `since` and `now`.
-pub(crate) fn asked_since(
+pub(crate) fn count_requested_since(
     view: &StoreReader<'_>,
     except: &PersonId,
     since: Ms,
@@ -154,7 +154,11 @@ pub(crate) fn asked_since(
 }
 
 /// Records that a person replied.
-pub(crate) fn wrote(tx: &mut StoreTx<'_>, person: &PersonId, at: Ms) -> Result<(), StoreError> {
+pub(crate) fn record_reply(
+    tx: &mut StoreTx<'_>,
+    person: &PersonId,
+    at: Ms,
+) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE contact_sent SET answered_at = ?2 WHERE person = ?1 AND answered_at IS NULL",
         params![person.as_str(), at.as_i64()],

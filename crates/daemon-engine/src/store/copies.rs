@@ -27,7 +27,7 @@ pub(crate) enum ChatCopyState {
 impl ChatCopyState {
     const ALL: [Self; 5] = [Self::Sent, Self::Held, Self::Delivered, Self::Rejected, Self::Expired];
 
-    const fn word(self) -> &'static str {
+    const fn as_str(self) -> &'static str {
         match self {
             Self::Sent => "sent",
             Self::Held => "held",
@@ -38,7 +38,7 @@ impl ChatCopyState {
     }
 
     fn of(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|state| state.word() == word)
+        Self::ALL.into_iter().find(|state| state.as_str() == word)
     }
 
     /// Whether the state is final.
@@ -73,8 +73,8 @@ fn read(row: &Row<'_>) -> ColumnResult<ChatCopyRow> {
         line: c.value()?,
         person: c.value()?,
         device: c.value()?,
-        state: c.word(ChatCopyState::of)?,
-        code: c.word_or_none(Code::parse)?,
+        state: c.variant(ChatCopyState::of)?,
+        code: c.variant_or_none(Code::parse)?,
         exp: c.ms()?,
     })
 }
@@ -89,7 +89,7 @@ pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChatCopyRow) -> Result<(), Stor
             row.line.as_str(),
             row.person.as_str(),
             row.device.as_str(),
-            row.state.word(),
+            row.state.as_str(),
             row.code.map(Code::as_str),
             row.exp.as_i64()
         ],
@@ -113,7 +113,7 @@ pub(crate) fn get(
 pub(crate) fn set_state(tx: &mut StoreTx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE line_copies SET state = ?2, code = ?3 WHERE envelope_id = ?1",
-        params![row.envelope.as_str(), row.state.word(), row.code.map(Code::as_str)],
+        params![row.envelope.as_str(), row.state.as_str(), row.code.map(Code::as_str)],
     )?;
     Ok(())
 }

@@ -25,10 +25,10 @@ fn read(row: &Row<'_>) -> rusqlite::Result<Edit> {
         id: columns.count()?,
         agent: columns.value()?,
         file: EditedFile {
-            repository: columns.word(|text| Str::new(text).ok())?,
-            worktree: columns.word(|text| Str::new(text).ok())?,
-            path: columns.word(|text| Str::new(text).ok())?,
-            head: columns.word_or_none(|text| Printable::parse(text).ok())?,
+            repository: columns.variant(|text| Str::new(text).ok())?,
+            worktree: columns.variant(|text| Str::new(text).ok())?,
+            path: columns.variant(|text| Str::new(text).ok())?,
+            head: columns.variant_or_none(|text| Printable::parse(text).ok())?,
         },
         at: columns.ms()?,
     })
@@ -66,7 +66,7 @@ pub(crate) fn sweep(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
 
 /// Lists other agents' edits that a change may collide with, newest first: edits of its file in any
 /// worktree, or edits in its git command's worktree.
-pub(crate) fn met_by(
+pub(crate) fn colliding_with(
     view: &StoreReader<'_>,
     session: SessionId,
     change: &Change,

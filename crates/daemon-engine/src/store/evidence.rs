@@ -32,7 +32,7 @@ impl RosterEvidenceKind {
 
 /// Stores a proof unless it is already stored, and returns its row id. Deletes the oldest proofs to
 /// keep at most a hundred.
-pub(crate) fn keep(
+pub(crate) fn insert(
     tx: &mut StoreTx<'_>,
     kind: RosterEvidenceKind,
     at: Ms,

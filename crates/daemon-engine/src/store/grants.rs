@@ -31,7 +31,7 @@ pub(crate) struct LapsedLevels {
 }
 
 fn read(row: &Row<'_>) -> ColumnResult<VerifiedGrant> {
-    ColumnReader::of(row).held(VerifiedGrant::held)
+    ColumnReader::of(row).verified_json(VerifiedGrant::held)
 }
 
 /// Returns the grant for a subject.
@@ -58,14 +58,14 @@ pub(crate) fn trusting(view: &StoreReader<'_>) -> Result<Vec<VerifiedGrant>, Sto
 }
 
 /// Records that the person was warned that a grant's trust expires.
-pub(crate) fn warned(tx: &mut StoreTx<'_>, subject: &Subject) -> Result<(), StoreError> {
+pub(crate) fn mark_warned(tx: &mut StoreTx<'_>, subject: &Subject) -> Result<(), StoreError> {
     tx.execute("UPDATE grants SET warned = gid WHERE subject = ?1", params![key(subject)])?;
     Ok(())
 }
 
 /// Flags a device's future-dated grants. Returns the flagged grants whose timestamp has now passed,
 /// and clears their flag.
-pub(crate) fn come(
+pub(crate) fn take_matured(
     tx: &mut StoreTx<'_>,
     by: &MachineId,
     now: Ms,
@@ -93,7 +93,7 @@ pub(crate) fn of_channels(
         (),
         |row| {
             let mut c = ColumnReader::of(row);
-            Ok((c.json::<Vec<PersonId>>()?, c.held(VerifiedGrant::held)?))
+            Ok((c.json::<Vec<PersonId>>()?, c.verified_json(VerifiedGrant::held)?))
         },
     )?;
     let members = rows.into_iter().filter(|(persons, _)| persons.contains(person));
@@ -159,7 +159,7 @@ pub(crate) fn last_lapsed(
 pub(crate) fn lapsed(view: &StoreReader<'_>) -> Result<Vec<(Subject, LapsedLevels)>, StoreError> {
     view.rows("SELECT subject, levels FROM grant_review ORDER BY subject", (), |row| {
         let mut c = ColumnReader::of(row);
-        Ok((c.word(subject)?, c.json()?))
+        Ok((c.variant(subject)?, c.json()?))
     })
 }
 
@@ -170,7 +170,7 @@ pub(crate) fn reviews(view: &StoreReader<'_>) -> Result<Vec<LapsedGrantRow>, Sto
         (),
         |row| {
             let mut c = ColumnReader::of(row);
-            Ok(LapsedGrantRow { subject: c.word(subject)?, said: c.json()?, at: c.ms()? })
+            Ok(LapsedGrantRow { subject: c.variant(subject)?, said: c.json()?, at: c.ms()? })
         },
     )?;
     Ok(lapsed.into_iter().filter(|lapsed| !lapsed.said.levels.is_empty()).collect())
@@ -194,7 +194,11 @@ pub(crate) fn peers(view: &StoreReader<'_>) -> Result<Vec<(MachineId, Ms)>, Stor
 }
 
 /// Records that a device was sent all grants.
-pub(crate) fn told(tx: &mut StoreTx<'_>, device: &MachineId, at: Ms) -> Result<(), StoreError> {
+pub(crate) fn mark_synced(
+    tx: &mut StoreTx<'_>,
+    device: &MachineId,
+    at: Ms,
+) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO grant_peers (device, snapshot_at) VALUES (?1, ?2)
          ON CONFLICT (device) DO UPDATE SET snapshot_at = excluded.snapshot_at",
@@ -204,12 +208,12 @@ pub(crate) fn told(tx: &mut StoreTx<'_>, device: &MachineId, at: Ms) -> Result<(
 }
 
 /// Clears a device's snapshot record, so that it is sent all grants again.
-pub(crate) fn tell_again(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
+pub(crate) fn mark_unsynced(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grant_peers WHERE device = ?1", params![device.as_str()]).map(drop)
 }
 
 /// Clears the snapshot records, so that every device is sent all grants again.
-pub(crate) fn tell_all_again(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
+pub(crate) fn mark_all_unsynced(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM grant_peers", ())?;
     Ok(())
 }

@@ -76,12 +76,12 @@ fn read(row: &Row<'_>) -> ColumnResult<HeldRequestRow> {
         id: c.value()?,
         session: c.row_id_or_none()?.map(SessionId),
         person: c.value()?,
-        kind: c.word(ItemKind::parse)?,
+        kind: c.variant(ItemKind::parse)?,
         task: c.value_or_none()?,
-        shown: c.json_if_whole()?,
+        shown: c.json_if_valid()?,
         at: c.ms()?,
         exp: c.ms()?,
-        judged_in: c.word_or_none(ConsentClass::parse)?,
+        judged_in: c.variant_or_none(ConsentClass::parse)?,
     })
 }
 

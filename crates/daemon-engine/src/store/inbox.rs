@@ -102,7 +102,7 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
         from_agent: c.value_or_none()?,
         session: SessionId(c.row_id()?),
         session_name: c.value()?,
-        kind: c.word(ItemKind::parse)?,
+        kind: c.variant(ItemKind::parse)?,
         message_id: c.text()?,
         context_id: c.text()?,
         task_id: c.value_or_none()?,
@@ -112,17 +112,17 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
         consent: c.text_or_none()?,
         wake: c.flag()?,
         chain: c.json_or_none()?,
-        stage: c.word(Stage::parse)?,
+        stage: c.variant(Stage::parse)?,
         bytes: c.count()?,
         ts: c.ms()?,
         arrived_at: c.ms()?,
         exp: c.ms()?,
         wake_hint: c.flag()?,
-        relation: c.word_or_none(Kinship::parse)?,
+        relation: c.variant_or_none(Kinship::parse)?,
         steer_key: c.text_or_none()?,
         require_reply: c.row_id_or_none()?.map(|flag| flag != 0),
         flags: c.json_or_none()?.unwrap_or_default(),
-        task_ended: c.word_or_none(TaskState::parse)?.filter(|state| state.is_terminal()),
+        task_ended: c.variant_or_none(TaskState::parse)?.filter(|state| state.is_terminal()),
     })
 }
 
@@ -228,7 +228,7 @@ pub(crate) fn set_stage(
 }
 
 /// Returns the number and total size of the items stored from one device.
-pub(crate) fn held_from(
+pub(crate) fn usage_by_device(
     view: &StoreReader<'_>,
     device: &MachineId,
 ) -> Result<(u64, u64), StoreError> {
@@ -381,7 +381,7 @@ pub(crate) fn count_unseen(
 /// Returns the senders of unseen items that have a wake hint, earliest first. If `peer_turn` is
 /// `Some(true)`, these are the guarded senders. Otherwise they are the senders of own, trusted and
 /// approved mail, and of awaited answers. Pass `None` for a session without peer turns. Items of ended tasks are skipped.
-pub(crate) fn wakers(
+pub(crate) fn waking_senders(
     view: &StoreReader<'_>,
     session: SessionId,
     peer_turn: Option<bool>,

@@ -72,7 +72,7 @@ fn read(row: &Row<'_>) -> ColumnResult<JudgeCaseRow> {
         side: if c.flag()? { JudgedMailDirection::In } else { JudgedMailDirection::Out },
         device: c.value()?,
         waits: c.flag()?,
-        verdict: c.word_or_none(JudgeDecision::parse)?.zip(c.text_or_none()?),
+        verdict: c.variant_or_none(JudgeDecision::parse)?.zip(c.text_or_none()?),
     })
 }
 

@@ -18,7 +18,7 @@ const OWN: &str = "dir.own";
 const ALARM: &str = "dir.alarm";
 
 /// Loads all stored directory state.
-pub(crate) fn kept(view: &StoreReader<'_>) -> Result<StoredDirectoryState, StoreError> {
+pub(crate) fn load(view: &StoreReader<'_>) -> Result<StoredDirectoryState, StoreError> {
     let columns = "person, log, keys, size, verified_at, tombstone";
     let persons =
         view.rows(&format!("SELECT {columns} FROM dir_persons ORDER BY person"), (), |row| {
@@ -42,7 +42,7 @@ pub(crate) fn kept(view: &StoreReader<'_>) -> Result<StoredDirectoryState, Store
 }
 
 /// Stores a record, replacing the previous one.
-pub(crate) fn keep(tx: &mut StoreTx<'_>, record: &DirectoryStoreRecord) -> Result<(), StoreError> {
+pub(crate) fn save(tx: &mut StoreTx<'_>, record: &DirectoryStoreRecord) -> Result<(), StoreError> {
     match record {
         DirectoryStoreRecord::Head(text) => kv::set(tx, HEAD, text),
         DirectoryStoreRecord::Archive(text) => kv::set(tx, ARCHIVE, text),

@@ -19,7 +19,7 @@ use super::columns::{ColumnReader, ColumnResult, stored};
 use super::kv;
 use super::rooms::RoomKey;
 
-pub(crate) use deletion::{bound, forget_left, forget_old, forget_room};
+pub(crate) use deletion::{forget_left, forget_old, forget_room, trim_to_limits};
 pub(crate) use pages::{ChatPageStart, changed_after, page, thread_of};
 pub(crate) use search::{ChatScanBudget, ChatSearchTerms, find};
 
@@ -64,12 +64,12 @@ fn read(row: &Row<'_>) -> ColumnResult<ChatMessageRow> {
         device: c.value()?,
         label: c.value_or_none()?,
         agent: c.value_or_none()?,
-        direction: c.word(direction_of)?,
+        direction: c.variant(direction_of)?,
         text: c.text()?,
         thread: c.value_or_none()?,
         notice: c.flag()?,
         truncated: c.flag()?,
-        state: c.word_or_none(state_of)?,
+        state: c.variant_or_none(state_of)?,
         refused: c.json_or_none()?.unwrap_or_default(),
         at: c.ms()?,
         filed_at: c.ms()?,
@@ -106,12 +106,12 @@ pub(crate) fn insert(
             row.device.as_str(),
             row.label.as_ref().map(Label::as_str),
             row.agent.as_ref().map(SessionName::as_str),
-            direction_word(row.direction),
+            direction_name(row.direction),
             row.text,
             row.thread.as_ref().map(Ulid::as_str),
             row.notice,
             row.truncated,
-            row.state.map(state_word),
+            row.state.map(state_name),
             list_text(&row.refused)?,
             row.at.as_i64(),
             row.filed_at.as_i64(),
@@ -138,7 +138,7 @@ pub(crate) fn set_state(tx: &mut StoreTx<'_>, row: &ChatMessageRow) -> Result<()
         "UPDATE lines SET state = ?2, refused = ?3, change_seq = ?4 WHERE id = ?1",
         params![
             row.id.as_str(),
-            row.state.map(state_word),
+            row.state.map(state_name),
             list_text(&row.refused)?,
             stored(row.change_seq)
         ],
@@ -187,7 +187,7 @@ fn list_text(list: &[impl serde::Serialize]) -> Result<Option<String>, StoreErro
         .transpose()
 }
 
-fn direction_word(direction: Direction) -> &'static str {
+fn direction_name(direction: Direction) -> &'static str {
     match direction {
         Direction::In => "in",
         Direction::Out => "out",
@@ -195,11 +195,11 @@ fn direction_word(direction: Direction) -> &'static str {
 }
 
 fn direction_of(word: &str) -> Option<Direction> {
-    [Direction::In, Direction::Out].into_iter().find(|direction| direction_word(*direction) == word)
+    [Direction::In, Direction::Out].into_iter().find(|direction| direction_name(*direction) == word)
 }
 
 /// Returns the stored name of a chat message's delivery state, which a copy's state shares.
-pub(super) fn state_word(state: LineState) -> &'static str {
+pub(super) fn state_name(state: LineState) -> &'static str {
     match state {
         LineState::Sent => "sent",
         LineState::Held => "held",
@@ -211,5 +211,5 @@ pub(super) fn state_word(state: LineState) -> &'static str {
 fn state_of(word: &str) -> Option<LineState> {
     [LineState::Sent, LineState::Held, LineState::Delivered, LineState::Refused]
         .into_iter()
-        .find(|state| state_word(*state) == word)
+        .find(|state| state_name(*state) == word)
 }

@@ -67,9 +67,9 @@ fn read(row: &Row<'_>) -> ColumnResult<NewsRow> {
     let mut c = ColumnReader::of(row);
     Ok(NewsRow {
         seq: c.count()?,
-        kind: c.word(NewsRowKind::parse)?,
+        kind: c.variant(NewsRowKind::parse)?,
         id: c.value()?,
-        stages: c.word_or_none(Stage::parse)?.zip(c.word_or_none(Stage::parse)?),
+        stages: c.variant_or_none(Stage::parse)?.zip(c.variant_or_none(Stage::parse)?),
         guarded_from: c.value_or_none()?,
     })
 }

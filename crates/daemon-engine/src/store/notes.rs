@@ -16,7 +16,7 @@ pub(crate) fn get(view: &StoreReader<'_>, id: SessionId) -> Result<Note, StoreEr
         let mut c = ColumnReader::of(row);
         Ok(Note {
             title: c.text_or_none()?.map(PeerText::new),
-            state: c.word_or_none(WorkState::parse)?,
+            state: c.variant_or_none(WorkState::parse)?,
             now: c.text_or_none()?.map(PeerText::new),
         })
     })?;

@@ -34,7 +34,7 @@ fn read(row: &Row<'_>) -> ColumnResult<NoticeRow> {
     let mut c = ColumnReader::of(row);
     Ok(NoticeRow {
         id: c.text()?,
-        category: c.word(category_of)?,
+        category: c.variant(category_of)?,
         place: c.value_or_none()?,
         person: c.value_or_none()?,
         line: c.value_or_none()?,
@@ -45,7 +45,7 @@ fn read(row: &Row<'_>) -> ColumnResult<NoticeRow> {
 }
 
 /// Inserts a notification unless its id exists. Returns whether it is new.
-pub(crate) fn file(tx: &mut StoreTx<'_>, row: &NoticeRow) -> Result<bool, StoreError> {
+pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &NoticeRow) -> Result<bool, StoreError> {
     let device = match &row.device {
         Some(device) => Some(serde_json::to_string(device).map_err(|_| StoreError::Other)?),
         None => None,
@@ -55,7 +55,7 @@ pub(crate) fn file(tx: &mut StoreTx<'_>, row: &NoticeRow) -> Result<bool, StoreE
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT (id) DO NOTHING",
         params![
             row.id,
-            category_word(row.category),
+            category_name(row.category),
             row.place.as_ref().map(NoticeOrigin::to_string),
             row.person.as_ref().map(PersonId::as_str),
             row.line.as_ref().map(Ulid::as_str),
@@ -150,7 +150,7 @@ pub(crate) fn mail_questions_alerts(view: &StoreReader<'_>) -> Result<[u64; 3], 
     Ok(counts.unwrap_or_default())
 }
 
-fn category_word(category: NoticeCategory) -> &'static str {
+fn category_name(category: NoticeCategory) -> &'static str {
     match category {
         NoticeCategory::Message => "message",
         NoticeCategory::Request => "request",

@@ -86,7 +86,7 @@ fn read(row: &Row<'_>) -> ColumnResult<OutboxRow> {
         asks: c.flag()?,
         bytes: c.count()?,
         attempts: c.count()?,
-        code: c.word_or_none(Code::parse)?,
+        code: c.variant_or_none(Code::parse)?,
         exp: c.ms()?,
         fresh_needed: c.flag()?,
         misdated: c.flag()?,
@@ -133,7 +133,7 @@ pub(crate) fn since_misdated(
 pub(crate) fn seal_keys(view: &StoreReader<'_>, seq: i64) -> Result<Option<SealKeys>, StoreError> {
     let sql = "SELECT seal_keys FROM outbox WHERE seq = ?1";
     Ok(view
-        .row(sql, params![seq], |row| ColumnReader::of(row).word_or_none(SealKeys::parse))?
+        .row(sql, params![seq], |row| ColumnReader::of(row).variant_or_none(SealKeys::parse))?
         .flatten())
 }
 
@@ -330,7 +330,7 @@ pub(crate) fn release_to(
 /// For each queued envelope of a mail or chat message, returns the rejection code and retry time
 /// that hold it back, if any. They may belong to the envelope itself or to an older one for the
 /// same device.
-pub(crate) fn holds(
+pub(crate) fn deferrals(
     view: &StoreReader<'_>,
     id: &Ulid,
     now: Ms,
@@ -340,7 +340,7 @@ pub(crate) fn holds(
                WHERE o.id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1)";
     view.rows(sql, params![id.as_str(), now.as_i64()], |row| {
         let mut c = ColumnReader::of(row);
-        Ok(c.word_or_none(Code::parse)?.zip(c.ms_or_none()?))
+        Ok(c.variant_or_none(Code::parse)?.zip(c.ms_or_none()?))
     })
 }
 

@@ -8,7 +8,7 @@ use messaging_store::{StoreError, StoreTx, params};
 ///
 /// `label` is the new device's label, if known. Cost: one scan of the sent messages and one of the
 /// tasks.
-pub(crate) fn follow(
+pub(crate) fn move_to_successor(
     tx: &mut StoreTx<'_>,
     old: &MachineId,
     new: &MachineId,

@@ -115,14 +115,14 @@ pub(crate) fn record(view: &StoreReader<'_>, id: &Ulid) -> Result<ReminderRecord
             reminders: c.count()?,
             said: c.text()?,
             is_typed: c.flag()?,
-            told: c.word_or_none(AnswerDelayReason::parse)?,
+            told: c.variant_or_none(AnswerDelayReason::parse)?,
         })
     })?;
     Ok(row.unwrap_or_default())
 }
 
 /// Records the delay that an item's sender was told of, or that it is over.
-pub(crate) fn set_told(
+pub(crate) fn set_reported_delay(
     tx: &mut StoreTx<'_>,
     id: &Ulid,
     delay: Option<AnswerDelayReason>,

@@ -61,13 +61,13 @@ fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
         to_device: c.value()?,
         to_label: c.value()?,
         to_agent: c.value_or_none()?,
-        r#type: c.word(SealedType::parse)?,
+        r#type: c.variant(SealedType::parse)?,
         message_id: c.text()?,
         context_id: c.text()?,
         task_id: c.value_or_none()?,
         reply_to: c.value_or_none()?,
-        stage: c.word(Stage::parse)?,
-        code: c.word_or_none(Code::parse)?,
+        stage: c.variant(Stage::parse)?,
+        code: c.variant_or_none(Code::parse)?,
         history: c.json()?,
         ts: c.ms()?,
         exp: c.ms()?,
@@ -158,7 +158,10 @@ pub(crate) fn awaits_receipt(
 }
 
 /// Returns the tasks for which an update expired at `at`.
-pub(crate) fn unheard(view: &StoreReader<'_>, at: Ms) -> Result<Vec<Ulid>, StoreError> {
+pub(crate) fn tasks_with_expired_update(
+    view: &StoreReader<'_>,
+    at: Ms,
+) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
         "SELECT DISTINCT task_id FROM sent
          WHERE settled_at = ?1 AND stage = 'expired' AND type IN ('task.status', 'task.artifact')
@@ -171,7 +174,7 @@ pub(crate) fn unheard(view: &StoreReader<'_>, at: Ms) -> Result<Vec<Ulid>, Store
 /// Matches the envelopes that were rejected with a code for a wrong key. Spec: §4
 const UNDECRYPTED: &str = "stage = 'rejected' AND code IN ('bad_signature', 'roster_conflict')";
 
-/// Matches what one side of a task must resend. Expired updates are found by [`unheard`].
+/// Matches what one side of a task must resend. Expired updates are found by [`tasks_with_expired_update`].
 fn lost_by(role: TaskRole) -> String {
     match role {
         TaskRole::Executor => format!("type IN ('task.status', 'task.artifact') AND {UNDECRYPTED}"),

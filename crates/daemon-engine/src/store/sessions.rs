@@ -107,8 +107,8 @@ fn read(row: &Row<'_>) -> ColumnResult<SessionRow> {
         key_hash: c.text()?,
         name: c.value()?,
         agent: c.value()?,
-        tier: c.word(tier_of)?,
-        state: c.word(activity_of)?,
+        tier: c.variant(tier_of)?,
+        state: c.variant(activity_of)?,
         repo: c.text_or_none()?,
         branch: c.text_or_none()?,
         doing: c.text_or_none()?,
@@ -127,7 +127,7 @@ fn read(row: &Row<'_>) -> ColumnResult<SessionRow> {
         hooks: c.flag()?,
         tree: WorkerTreePosition {
             parent: c.row_id_or_none()?.map(SessionId),
-            scope: c.word_or_none(WorkerScope::parse)?,
+            scope: c.variant_or_none(WorkerScope::parse)?,
             is_worker: c.flag()?,
         },
         title: c.text_or_none()?,
@@ -220,7 +220,7 @@ pub(crate) fn in_channel(
 
 /// Marks all live sessions except terminals, workers and guests as kept from `now`, because no
 /// connection holds a key at startup.
-pub(crate) fn keep_live(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
+pub(crate) fn mark_live_as_kept(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
          WHERE closed_at IS NULL AND kept_at IS NULL AND agent NOT IN ('cli', 'offer') AND NOT is_worker AND NOT is_guest",
@@ -261,8 +261,8 @@ pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<SessionId
             row.key_hash,
             row.name.as_str(),
             row.agent.as_str(),
-            tier_word(row.tier),
-            activity_word(row.state),
+            tier_name(row.tier),
+            activity_name(row.state),
             row.repo,
             row.branch,
             row.doing,
@@ -298,8 +298,8 @@ pub(crate) fn update(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<(), Store
             row.id.0,
             row.name.as_str(),
             row.agent.as_str(),
-            tier_word(row.tier),
-            activity_word(row.state),
+            tier_name(row.tier),
+            activity_name(row.state),
             row.repo,
             row.branch,
             row.doing,
@@ -332,7 +332,7 @@ pub(crate) fn set_key(
 /// Transfers a session's unfinished work to its successor: unread items, open tasks, unsettled
 /// sends, workers and news. Also transfers its requested tasks that ended after `since`, because
 /// their results may not have been seen.
-pub(crate) fn hand_over(
+pub(crate) fn transfer_work(
     tx: &mut StoreTx<'_>,
     from: SessionId,
     to: SessionId,
@@ -369,7 +369,7 @@ pub(crate) fn hand_over(
 
 /// Deletes an ended session that owns no rows, so that a client cannot fill the database by
 /// registering repeatedly.
-pub(crate) fn forget_bare(tx: &mut StoreTx<'_>, id: SessionId) -> Result<(), StoreError> {
+pub(crate) fn delete_if_unused(tx: &mut StoreTx<'_>, id: SessionId) -> Result<(), StoreError> {
     tx.execute(
         "DELETE FROM sessions WHERE id = ?1 AND closed_at IS NOT NULL
            AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = ?1)
@@ -411,7 +411,7 @@ fn channels_text(row: &SessionRow) -> Option<String> {
 }
 
 /// Returns the stored name of a tier.
-pub(crate) const fn tier_word(tier: Tier) -> &'static str {
+pub(crate) const fn tier_name(tier: Tier) -> &'static str {
     match tier {
         Tier::Push => "push",
         Tier::Pull => "pull",
@@ -419,7 +419,7 @@ pub(crate) const fn tier_word(tier: Tier) -> &'static str {
 }
 
 /// Returns the stored name of an activity.
-pub(crate) const fn activity_word(state: Activity) -> &'static str {
+pub(crate) const fn activity_name(state: Activity) -> &'static str {
     match state {
         Activity::Idle => "idle",
         Activity::Busy => "busy",
@@ -427,9 +427,9 @@ pub(crate) const fn activity_word(state: Activity) -> &'static str {
 }
 
 fn tier_of(text: &str) -> Option<Tier> {
-    [Tier::Push, Tier::Pull].into_iter().find(|tier| tier_word(*tier) == text)
+    [Tier::Push, Tier::Pull].into_iter().find(|tier| tier_name(*tier) == text)
 }
 
 fn activity_of(text: &str) -> Option<Activity> {
-    [Activity::Idle, Activity::Busy].into_iter().find(|state| activity_word(*state) == text)
+    [Activity::Idle, Activity::Busy].into_iter().find(|state| activity_name(*state) == text)
 }

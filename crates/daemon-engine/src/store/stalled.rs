@@ -76,7 +76,7 @@ pub(crate) fn stuck_mail(view: &StoreReader<'_>, now: Ms) -> Result<Vec<StuckMai
         params![now.minus(STUCK_MS).as_i64()],
         |row| {
             let mut c = ColumnReader::of(row);
-            Ok(StuckMail::new(c.value()?, c.count()?, c.ms()?, c.word_or_none(Code::parse)?))
+            Ok(StuckMail::new(c.value()?, c.count()?, c.ms()?, c.variant_or_none(Code::parse)?))
         },
     )
 }

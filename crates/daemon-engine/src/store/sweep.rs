@@ -89,24 +89,24 @@ pub(crate) fn run(
     ];
 
     for (sql, until) in aged {
-        swept.took(tx.execute(sql, params![until.as_i64(), SLICE])?);
+        swept.record_deleted(tx.execute(sql, params![until.as_i64(), SLICE])?);
         if swept.more {
             return Ok(swept);
         }
     }
-    swept.took(lines::forget_old(tx, before(keep.transcript_days), SLICE)?);
+    swept.record_deleted(lines::forget_old(tx, before(keep.transcript_days), SLICE)?);
     if swept.more {
         return Ok(swept);
     }
 
     // Delete the rows that were orphaned by the deletions above.
-    swept.took(tx.execute(
+    swept.record_deleted(tx.execute(
         "DELETE FROM workers WHERE session_id IN (
            SELECT session_id FROM workers WHERE NOT EXISTS (
              SELECT 1 FROM tasks WHERE id = task AND role = 'executor') LIMIT ?1)",
         params![SLICE],
     )?);
-    swept.took(tx.execute(
+    swept.record_deleted(tx.execute(
         "DELETE FROM sessions WHERE id IN (
            SELECT id FROM sessions WHERE closed_at IS NOT NULL
              AND NOT EXISTS (SELECT 1 FROM workers WHERE session_id = sessions.id)
@@ -116,15 +116,15 @@ pub(crate) fn run(
         params![SLICE],
     )?);
 
-    swept.took(sent_text::forget(tx, SLICE)?);
-    swept.took(mail_index::forget(tx, SLICE)?);
-    swept.took(causal_budget::forget(tx, before(keep.sent_days), SLICE)?);
+    swept.record_deleted(sent_text::forget(tx, SLICE)?);
+    swept.record_deleted(mail_index::forget(tx, SLICE)?);
+    swept.record_deleted(causal_budget::forget(tx, before(keep.sent_days), SLICE)?);
     Ok(swept)
 }
 
 impl SweepBatchResult {
     /// Records how many rows a limited statement deleted.
-    fn took(&mut self, rows: usize) {
+    fn record_deleted(&mut self, rows: usize) {
         self.rows += rows;
         self.more |= rows >= SLICE as usize;
     }

@@ -113,7 +113,7 @@ pub(crate) struct TaskListCursor {
 }
 
 /// Returns the stored name of a role.
-pub(crate) const fn role_word(role: TaskRole) -> &'static str {
+pub(crate) const fn role_name(role: TaskRole) -> &'static str {
     match role {
         TaskRole::Requester => "requester",
         TaskRole::Executor => "executor",
@@ -121,7 +121,7 @@ pub(crate) const fn role_word(role: TaskRole) -> &'static str {
 }
 
 fn role_of(text: &str) -> Option<TaskRole> {
-    [TaskRole::Requester, TaskRole::Executor].into_iter().find(|role| role_word(*role) == text)
+    [TaskRole::Requester, TaskRole::Executor].into_iter().find(|role| role_name(*role) == text)
 }
 
 const COLUMNS: &str = "id, role, session_id, session_name, peer_person, peer_device, peer_label, peer_agent, context_id,
@@ -132,7 +132,7 @@ fn read(row: &Row<'_>) -> ColumnResult<TaskRow> {
     let mut c = ColumnReader::of(row);
     Ok(TaskRow {
         id: c.value()?,
-        role: c.word(role_of)?,
+        role: c.variant(role_of)?,
         session: SessionId(c.row_id()?),
         session_name: c.value()?,
         peer_person: c.value()?,
@@ -142,7 +142,7 @@ fn read(row: &Row<'_>) -> ColumnResult<TaskRow> {
         context_id: c.text()?,
         request_id: c.value()?,
         title: c.text()?,
-        state: c.word(TaskState::parse)?,
+        state: c.variant(TaskState::parse)?,
         status: c.any_json()?,
         delivery: c.json_or_none()?,
         chain: c.json_or_none()?,
@@ -171,7 +171,7 @@ pub(crate) fn insert(
            ?23)",
         params![
             row.id.as_str(),
-            role_word(row.role),
+            role_name(row.role),
             row.session.0,
             row.session_name.as_str(),
             row.peer_person.as_str(),
@@ -206,7 +206,7 @@ pub(crate) fn get(
 ) -> Result<Option<TaskRow>, StoreError> {
     view.row(
         &format!("SELECT {COLUMNS} FROM tasks WHERE id = ?1 AND role = ?2"),
-        params![id.as_str(), role_word(role)],
+        params![id.as_str(), role_name(role)],
         read,
     )
 }
@@ -215,7 +215,7 @@ pub(crate) fn get(
 pub(crate) fn contents(view: &StoreReader<'_>, row: &TaskRow) -> Result<TaskContents, StoreError> {
     let found = view.row(
         "SELECT request, history, artifacts FROM tasks WHERE id = ?1 AND role = ?2",
-        params![row.id.as_str(), role_word(row.role)],
+        params![row.id.as_str(), role_name(row.role)],
         |row| {
             let mut c = ColumnReader::of(row);
             Ok(TaskContents { request: c.any_json()?, follow_ups: c.json()?, artifacts: c.json()? })
@@ -228,7 +228,7 @@ pub(crate) fn contents(view: &StoreReader<'_>, row: &TaskRow) -> Result<TaskCont
 pub(crate) fn grants(view: &StoreReader<'_>, row: &TaskRow) -> Result<Option<Value>, StoreError> {
     let found = view.row(
         "SELECT grants FROM tasks WHERE id = ?1 AND role = ?2",
-        params![row.id.as_str(), role_word(row.role)],
+        params![row.id.as_str(), role_name(row.role)],
         |row| ColumnReader::of(row).json_or_none(),
     )?;
     Ok(found.flatten())
@@ -241,7 +241,7 @@ pub(crate) fn update(tx: &mut StoreTx<'_>, row: &TaskRow) -> Result<(), StoreErr
            ended_here = ?9, late = ?10 WHERE id = ?1 AND role = ?2",
         params![
             row.id.as_str(),
-            role_word(row.role),
+            role_name(row.role),
             row.state.as_str(),
             row.status.to_string(),
             row.delivery.map(|delivery| json_text(&delivery)).transpose()?,
@@ -275,7 +275,7 @@ pub(crate) fn set_artifacts(
 ) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE tasks SET artifacts = ?3 WHERE id = ?1 AND role = ?2",
-        params![row.id.as_str(), role_word(row.role), json_text(pieces)?],
+        params![row.id.as_str(), role_name(row.role), json_text(pieces)?],
     )?;
     Ok(())
 }
@@ -288,7 +288,7 @@ pub(crate) fn set_follow_ups(
 ) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE tasks SET history = ?3 WHERE id = ?1 AND role = ?2",
-        params![row.id.as_str(), role_word(row.role), json_text(messages)?],
+        params![row.id.as_str(), role_name(row.role), json_text(messages)?],
     )?;
     Ok(())
 }
@@ -318,7 +318,7 @@ const OPEN: &str =
 pub(crate) fn open(view: &StoreReader<'_>, role: TaskRole) -> Result<Vec<TaskRow>, StoreError> {
     let sql =
         format!("SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = ?1 ORDER BY created_at, id");
-    view.rows(&sql, params![role_word(role)], read)
+    view.rows(&sql, params![role_name(role)], read)
 }
 
 /// Returns the open tasks whose executing session has ended.
@@ -331,7 +331,7 @@ pub(crate) fn without_session(view: &StoreReader<'_>) -> Result<Vec<TaskRow>, St
 }
 
 /// Returns the tasks whose request expired before a local agent was shown it.
-pub(crate) fn untaken(view: &StoreReader<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreError> {
+pub(crate) fn expired_unseen(view: &StoreReader<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE state = 'TASK_STATE_SUBMITTED' AND role = 'executor' AND artifacts = '[]'
            AND EXISTS (SELECT 1 FROM inbox WHERE inbox.id = request_id AND stage = 'delivered' AND exp <= ?1)"
@@ -400,14 +400,14 @@ pub(crate) fn page(
         ),
         params![
             filter.session.map(|session| session.0),
-            filter.role.map(role_word),
+            filter.role.map(role_name),
             state_list(filter.states),
             filter.context_id,
             filter.peer.map(SessionAddress::as_str),
             filter.updated_after.map_or(0, Ms::as_i64),
             after.map(|place| place.updated_at.as_i64()),
             after.map(|place| place.id.as_str()),
-            after.map(|place| role_word(place.role)),
+            after.map(|place| role_name(place.role)),
             i64::try_from(limit).unwrap_or(i64::MAX)
         ],
         read,
@@ -423,7 +423,7 @@ pub(crate) fn count(
         &format!("SELECT count(*) FROM tasks WHERE {} AND {FILTER}", sessions(filter)),
         params![
             filter.session.map(|session| session.0),
-            filter.role.map(role_word),
+            filter.role.map(role_name),
             state_list(filter.states),
             filter.context_id,
             filter.peer.map(SessionAddress::as_str),

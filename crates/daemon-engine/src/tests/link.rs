@@ -503,7 +503,10 @@ fn a_home_that_runs_twice_stops_fighting_for_the_link_and_says_so() {
     bench.advance(60_000);
     assert!(!bench.engine(1).link.is_ready(), "one replacement is enough now");
     bench.advance(3 * 3_600_000);
-    assert!(bench.engine(1).link.is_ready() && !bench.engine(1).link.has_twin(bench.now.mono));
+    assert!(
+        bench.engine(1).link.is_ready()
+            && !bench.engine(1).link.has_duplicate_instance(bench.now.mono)
+    );
     assert_eq!(super::notices::notices(&mut bench, 1).len(), 1, "told once");
 }
 
@@ -515,11 +518,11 @@ fn a_presence_of_this_machine_that_this_home_never_sent_is_a_twins() {
     let own = bench.relay.presence_by(1).pop().unwrap();
     let seq = own["body"]["seq"].as_u64().unwrap();
     bench.deliver(1, &own);
-    assert!(!bench.engine(1).link.has_twin(bench.now.mono), "its own comes back");
+    assert!(!bench.engine(1).link.has_duplicate_instance(bench.now.mono), "its own comes back");
     let later = super::presence::payload(seq + 60_000, "desk");
     let other = bench.forge_presence(1, &later);
     bench.deliver(1, &other);
-    assert!(bench.engine(1).link.has_twin(bench.now.mono));
+    assert!(bench.engine(1).link.has_duplicate_instance(bench.now.mono));
     assert!(bench.engine(1).link.is_ready(), "the link is kept");
     assert_eq!(bench.count(1, "SELECT count(*) FROM presence WHERE person = 'bob'"), 0);
     let since = bench.call(1, CONN, "daemon.status", json!({})).unwrap()["twinSince"].clone();
@@ -544,7 +547,7 @@ fn a_presence_from_before_this_home_was_restored_is_no_twins() {
     bench.start(1, store);
     bench.advance(3_000);
     bench.deliver(1, &earlier);
-    assert!(!bench.engine(1).link.has_twin(bench.now.mono));
+    assert!(!bench.engine(1).link.has_duplicate_instance(bench.now.mono));
 }
 
 #[test]
@@ -555,7 +558,7 @@ fn an_envelope_of_this_machine_that_this_home_never_sent_is_a_twins_and_is_taken
     let env = bench.forge(1, 1, super::forge::mail("desk", "from the other copy"));
     bench.deliver(1, &env);
     bench.deliver(1, &env);
-    assert!(bench.engine(1).link.has_twin(bench.now.mono));
+    assert!(bench.engine(1).link.has_duplicate_instance(bench.now.mono));
     assert!(bench.acked(1, &env));
     assert_eq!(bench.count(1, "SELECT count(*) FROM inbox"), 1, "nothing is lost or taken twice");
 }

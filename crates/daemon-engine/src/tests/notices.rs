@@ -257,7 +257,7 @@ fn a_subscription_replays_at_most_500_from_the_oldest_on() {
                 text: Some("text".into()),
                 at: super::fixture::START.wall,
             };
-            crate::store::notices::file(tx, &row)?;
+            crate::store::notices::insert(tx, &row)?;
         }
         Ok(())
     });

@@ -271,7 +271,7 @@ fn a_relay_that_went_on_without_its_lost_entries_is_told_of() {
     bench.advance(10_000);
     assert_eq!(bench.last_error(0), Some("the relay's roster contradicts this device's"));
     assert_eq!(bench.relay.heard_from(0, "roster.return"), 1);
-    assert!(bench.engine(0).link.takes_mail(), "as with any other history");
+    assert!(bench.engine(0).link.accepts_mail(), "as with any other history");
 }
 
 #[test]
@@ -293,7 +293,7 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     let remove = entry(&bench, &Op::MemberRemove { machine: bench.machine(1) }, bench.now.wall);
     bench.relay.append(&remove);
     bench.settle();
-    assert_eq!(bench.engine(1).standing(), MemberStatus::Removed);
+    assert_eq!(bench.engine(1).member_status(), MemberStatus::Removed);
     assert_eq!(bench.daemons[1].link, None, "it closed the link itself");
 
     bench.advance(600_000);
@@ -327,10 +327,10 @@ fn a_machine_removed_while_away_stops_only_on_its_own_verified_roster() {
     bench.relay.silent = true;
     bench.advance(2_000);
     bench.close(1, Some(4003));
-    assert_eq!(bench.engine(1).standing(), MemberStatus::Member);
+    assert_eq!(bench.engine(1).member_status(), MemberStatus::Member);
     bench.relay.silent = false;
     bench.advance(40_000);
-    assert_eq!(bench.engine(1).standing(), MemberStatus::Removed);
+    assert_eq!(bench.engine(1).member_status(), MemberStatus::Removed);
 }
 
 #[test]

@@ -165,9 +165,9 @@ fn a_replaced_key_opens_until_its_time_is_over_and_is_erased_then() {
     bench.advance(1_000);
     assert_eq!(bench.texts(&bob), ["sealed before"]);
     bench.doze(WINDOW - 120_000);
-    assert!(bench.daemons[1].keys.holds(&old));
+    assert!(bench.daemons[1].keys.has_private_key(&old));
     bench.advance(240_000);
-    assert!(!bench.daemons[1].keys.holds(&old), "the file has forgotten it");
+    assert!(!bench.daemons[1].keys.has_private_key(&old), "the file has forgotten it");
     is_settled(&bench, "after the window");
     mail(&mut bench, &alice, &bob, "sealed after");
 }
@@ -179,12 +179,12 @@ fn a_clock_that_went_wrong_erases_nothing_until_the_relay_agrees() {
     rotate(&mut bench).unwrap();
     bench.daemons[1].clock = (365 * DAY).cast_signed();
     bench.advance(10 * 60_000);
-    assert!(bench.daemons[1].keys.holds(&old), "the link was welcomed at another time");
+    assert!(bench.daemons[1].keys.has_private_key(&old), "the link was welcomed at another time");
     bench.daemons[1].clock = 0;
     bench.advance(60_000);
-    assert!(bench.daemons[1].keys.holds(&old));
+    assert!(bench.daemons[1].keys.has_private_key(&old));
     bench.doze(WINDOW + 60_000);
-    assert!(!bench.daemons[1].keys.holds(&old));
+    assert!(!bench.daemons[1].keys.has_private_key(&old));
 }
 
 #[test]
@@ -337,7 +337,7 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
     assert!(!is_revoked(&mut bench));
     assert_eq!(rotated["enc"], json!(named(&bench)));
     is_settled(&bench, "a key of its own again");
-    assert!(bench.daemons[1].keys.holds(&old));
+    assert!(bench.daemons[1].keys.has_private_key(&old));
     bench.doze(8 * DAY);
     assert_eq!(rekeys(&bench), 3, "and the schedule goes on");
 }
@@ -406,10 +406,10 @@ fn rotate_with_a_death(steps: usize, swallow: bool) -> bool {
     let about = format!("after {steps} steps");
     is_settled(&bench, &about);
     assert!(rekeys(&bench) <= 1, "{about}: one entry");
-    assert!(bench.daemons[1].keys.holds(&first), "{about}");
+    assert!(bench.daemons[1].keys.has_private_key(&first), "{about}");
     bench.skip(WINDOW);
     bench.advance(3 * 60_000);
-    assert_eq!(bench.daemons[1].keys.holds(&first), rekeys(&bench) == 0, "{about}");
+    assert_eq!(bench.daemons[1].keys.has_private_key(&first), rekeys(&bench) == 0, "{about}");
     is_settled(&bench, &about);
     more
 }

@@ -39,7 +39,7 @@ fn start(
 }
 
 fn standing(engine: &DaemonEngine) -> MemberStatus {
-    engine.standing()
+    engine.member_status()
 }
 
 #[test]

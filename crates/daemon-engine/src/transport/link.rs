@@ -161,7 +161,7 @@ impl RelayLink {
     }
 
     /// Whether the relay rejected this device's last `hello` because the device is not a member.
-    pub(crate) fn is_turned_away(&self) -> bool {
+    pub(crate) fn is_rejected(&self) -> bool {
         self.turned_away
     }
 
@@ -186,19 +186,19 @@ impl RelayLink {
     }
 
     /// Whether another copy of this home is competing for the link.
-    pub(crate) fn has_twin(&self, now: Mono) -> bool {
-        self.twin.stands(now)
+    pub(crate) fn has_duplicate_instance(&self, now: Mono) -> bool {
+        self.twin.is_active(now)
     }
 
     /// Returns when a duplicate instance of this home was detected, if it is still running.
-    pub(crate) fn twin_since(&self, now: Mono) -> Option<Ms> {
+    pub(crate) fn duplicate_since(&self, now: Mono) -> Option<Ms> {
         self.twin.since(now)
     }
 
     /// Records proof of a duplicate instance. The link stays, but yields at once if the other
     /// instance takes it.
-    pub(crate) fn heard_twin(&mut self, cx: &mut TurnContext<'_, '_>) {
-        self.twin.heard(cx.mono(), cx.wall());
+    pub(crate) fn record_duplicate(&mut self, cx: &mut TurnContext<'_, '_>) {
+        self.twin.record_evidence(cx.mono(), cx.wall());
         self.report(cx, duplicate_instance::TWIN);
     }
 
@@ -234,7 +234,7 @@ impl RelayLink {
 
     /// Sends a frame on the current link.
     pub(crate) fn send(&mut self, cx: &mut TurnContext<'_, '_>, text: String) {
-        self.pace.said(text.len(), cx.mono());
+        self.pace.record_sent(text.len(), cx.mono());
         cx.emit(DaemonEffect::LinkSend { link: self.id, text });
     }
 
@@ -261,10 +261,10 @@ impl RelayLink {
             RelayLinkPhase::Welcomed { .. } => None,
         };
         let sync = self.sync.as_ref().map(|sync| sync.by);
-        phase.into_iter().chain(sync).chain(self.gives_back_at()).min()
+        phase.into_iter().chain(sync).chain(self.next_backfill_at()).min()
     }
 
-    fn become_phase(&mut self, cx: &TurnContext<'_, '_>, phase: RelayLinkPhase) {
+    fn set_phase(&mut self, cx: &TurnContext<'_, '_>, phase: RelayLinkPhase) {
         let before = self.state().0;
         self.phase = phase;
         if self.state().0 != before {
@@ -305,7 +305,7 @@ impl RelayLink {
             relay_key,
             max_frame: ROSTER_FRAME_BYTES,
         });
-        self.become_phase(cx, RelayLinkPhase::Dialing { by: cx.mono().plus(CONNECT_MS) });
+        self.set_phase(cx, RelayLinkPhase::Dialing { by: cx.mono().plus(CONNECT_MS) });
     }
 
     /// Drops the link after a store failure, because its last frames may not have been sent. It
@@ -327,46 +327,50 @@ impl RelayLink {
 }
 
 /// Returns the relay to connect to; `None` while no connection is needed.
-fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
+fn target_relay(engine: &DaemonEngine) -> Option<RelayUrl> {
     let has_business = match engine.realm.directory() {
         Some(directory) => directory.client.wants() != ConnectionNeed::Nothing,
-        None => engine.standing() == MemberStatus::Member,
+        None => engine.member_status() == MemberStatus::Member,
     };
     if has_business { engine.relay().cloned() } else { None }
 }
 
 /// Sends the relay a hello as a device of a person in a key directory.
-pub(crate) fn greet(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, hello: HostedHello) {
+pub(crate) fn send_directory_hello(
+    link: &mut RelayLink,
+    cx: &mut TurnContext<'_, '_>,
+    hello: HostedHello,
+) {
     let text = ClientFrame::HostedHello(hello).print();
     link.send(cx, text);
     let by = cx.mono().plus(GREETING_MS);
-    link.become_phase(cx, RelayLinkPhase::Greeting { by });
+    link.set_phase(cx, RelayLinkPhase::Greeting { by });
 }
 
 /// Closes this connection and reconnects at once, without counting a failure.
-pub(crate) fn dial_anew(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    hang_up(engine, cx);
+pub(crate) fn reconnect(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+    close_quietly(engine, cx);
     let until = cx.mono();
-    engine.link.become_phase(cx, RelayLinkPhase::Waiting { until });
+    engine.link.set_phase(cx, RelayLinkPhase::Waiting { until });
 }
 
 /// Starts the member's link if the home's membership requires one. Leaves a guest connection
 /// unchanged.
-pub(crate) fn settle(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+pub(crate) fn connect_if_member(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if engine.link.guest.is_some() {
         return;
     }
-    if place(engine).is_some() && engine.link.phase == RelayLinkPhase::Off {
+    if target_relay(engine).is_some() && engine.link.phase == RelayLinkPhase::Off {
         let until = cx.mono();
-        engine.link.become_phase(cx, RelayLinkPhase::Waiting { until });
+        engine.link.set_phase(cx, RelayLinkPhase::Waiting { until });
     }
 }
 
 /// Ends the guest connection, and connects as a member at once.
 pub(crate) fn join_realm(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    hang_up(engine, cx);
+    close_quietly(engine, cx);
     engine.link.tries = 0;
-    settle(engine, cx);
+    connect_if_member(engine, cx);
 }
 
 /// Reconnects at once after the computer wakes, because a connection from before the sleep is
@@ -376,8 +380,8 @@ pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>
         return;
     }
     if !matches!(engine.link.phase, RelayLinkPhase::Off | RelayLinkPhase::Waiting { .. }) {
-        hang_up(engine, cx);
-        settle(engine, cx);
+        close_quietly(engine, cx);
+        connect_if_member(engine, cx);
     }
     if let RelayLinkPhase::Waiting { until } = &mut engine.link.phase {
         *until = cx.now.mono;
@@ -385,19 +389,19 @@ pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>
 }
 
 /// Closes the guest connection or the current link, without reporting an error.
-pub(crate) fn hang_up(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+pub(crate) fn close_quietly(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if !matches!(engine.link.phase, RelayLinkPhase::Off | RelayLinkPhase::Waiting { .. }) {
         cx.emit(DaemonEffect::LinkClose { link: engine.link.id });
     }
     engine.link.guest = None;
     engine.link.sync = None;
-    engine.link.become_phase(cx, RelayLinkPhase::Off);
+    engine.link.set_phase(cx, RelayLinkPhase::Off);
     forget_link(engine);
 }
 
 /// Closes the link permanently, because this device was removed.
-pub(crate) fn close_for_good(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    hang_up(engine, cx);
+pub(crate) fn close_permanently(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+    close_quietly(engine, cx);
     engine.link.report(cx, REMOVED);
 }
 
@@ -408,12 +412,12 @@ pub(crate) fn run_due(
 ) -> Result<(), StoreError> {
     let now = cx.mono();
     match engine.link.phase {
-        RelayLinkPhase::Off => settle(engine, cx),
+        RelayLinkPhase::Off => connect_if_member(engine, cx),
         // No connection is needed any more.
         RelayLinkPhase::Visiting | RelayLinkPhase::Welcomed { .. }
-            if engine.realm.directory().is_some() && place(engine).is_none() =>
+            if engine.realm.directory().is_some() && target_relay(engine).is_none() =>
         {
-            hang_up(engine, cx);
+            close_quietly(engine, cx);
         }
         RelayLinkPhase::Waiting { .. }
         | RelayLinkPhase::Guest
@@ -434,9 +438,9 @@ pub(crate) fn run_due(
     if let RelayLinkPhase::Waiting { until } = engine.link.phase
         && until.max(engine.link.rest_until) <= now
     {
-        match place(engine) {
+        match target_relay(engine) {
             Some(url) => engine.link.dial(cx, url, engine.config.relay_key),
-            None => engine.link.become_phase(cx, RelayLinkPhase::Off),
+            None => engine.link.set_phase(cx, RelayLinkPhase::Off),
         }
     }
     Ok(())
@@ -452,7 +456,7 @@ pub(crate) fn up(
     if link == engine.link.id && matches!(engine.link.phase, RelayLinkPhase::Dialing { .. }) {
         let by = cx.mono().plus(GREETING_MS);
         engine.link.tls_group = tls_group;
-        engine.link.become_phase(cx, RelayLinkPhase::Open { by });
+        engine.link.set_phase(cx, RelayLinkPhase::Open { by });
     }
 }
 
@@ -487,7 +491,7 @@ pub(crate) fn down(
         }
         _ => ReconnectDelay::Usual,
     };
-    lost(engine, cx, wait)
+    on_disconnected(engine, cx, wait)
 }
 
 /// The delay before the next connection attempt.
@@ -510,11 +514,11 @@ fn fail(
 ) -> Result<(), StoreError> {
     engine.link.report(cx, words);
     cx.emit(DaemonEffect::LinkClose { link: engine.link.id });
-    lost(engine, cx, wait)
+    on_disconnected(engine, cx, wait)
 }
 
 /// Closes a link on which the relay has stopped answering.
-pub(crate) fn give_up(
+pub(crate) fn close_unresponsive(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     words: &'static str,
@@ -523,7 +527,7 @@ pub(crate) fn give_up(
 }
 
 /// Marks in-flight envelopes as unconfirmed, and schedules the next try.
-fn lost(
+fn on_disconnected(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     wait: ReconnectDelay,
@@ -533,14 +537,14 @@ fn lost(
     {
         engine.link.tries = 0;
     }
-    engine.clock.unheard();
+    engine.clock.on_relay_unreachable();
     let was_guest = engine.link.guest.take().is_some();
     engine.link.sync = None;
     forget_link(engine);
     let until = cx.mono().plus(backoff(engine.link.tries, wait, cx));
-    engine.link.become_phase(cx, RelayLinkPhase::Waiting { until });
+    engine.link.set_phase(cx, RelayLinkPhase::Waiting { until });
     if was_guest {
-        engine.link.become_phase(cx, RelayLinkPhase::Off);
+        engine.link.set_phase(cx, RelayLinkPhase::Off);
         flows::down(engine, cx)?;
     }
     Ok(())

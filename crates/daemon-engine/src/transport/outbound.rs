@@ -100,7 +100,7 @@ pub(crate) fn prepare(
     } else {
         outbox::check_open(&engine.link, cx.tx)?;
     }
-    let sealed = seal_letter(
+    let sealed = seal_envelope(
         engine,
         cx,
         &UnsealedEnvelope {
@@ -175,7 +175,7 @@ fn record_sent(
 
 /// Queues a sealed task update or cancel, with a delivery record. No session is notified of its
 /// delivery.
-pub(crate) fn post_about(
+pub(crate) fn queue_task_update(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     to: &EnvelopeRecipient,
@@ -213,7 +213,7 @@ pub(crate) fn post(
     cx: &mut TurnContext<'_, '_>,
     letter: &UnsealedEnvelope<'_>,
 ) -> CallResult<Ulid> {
-    let sealed = seal_letter(engine, cx, letter)?;
+    let sealed = seal_envelope(engine, cx, letter)?;
     queue(engine, cx, (&letter.to.device, &letter.to.person), letter.kind, &sealed)?;
     Ok(sealed.id)
 }
@@ -250,7 +250,7 @@ fn record(
 ///
 /// Errors: `no_identity`, `not_member`; `no_recipients`, or `unknown_device` in a directory, for a device that is not current;
 /// `invalid_request`, `too_large`.
-pub(crate) fn seal_letter(
+pub(crate) fn seal_envelope(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     letter: &UnsealedEnvelope<'_>,

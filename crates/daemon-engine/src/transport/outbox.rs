@@ -83,7 +83,7 @@ impl OutboxSendState {
 
 /// Resumes sending on a ready link. Mail that the relay deferred for its own reasons is released,
 /// because the relay may have restarted or recovered its missing entries.
-pub(crate) fn linked(
+pub(crate) fn on_connected(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
@@ -97,7 +97,7 @@ pub(crate) fn linked(
 }
 
 /// Releases mail that waited for a lookup. Mail that the relay deferred keeps its retry time.
-pub(crate) fn looked_up(
+pub(crate) fn on_lookup_done(
     outbox: &mut OutboxSendState,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
@@ -121,7 +121,7 @@ pub(crate) fn answered(
 
 /// Returns the relay's refusal that delays a message or a chat copy, if any.
 pub(crate) fn waiting(cx: &TurnContext<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
-    let mut holds = outbox::holds(cx.tx, id, cx.wall())?.into_iter().flatten();
+    let mut holds = outbox::deferrals(cx.tx, id, cx.wall())?.into_iter().flatten();
     let limit = holds.find(|(code, _)| delays::SHOWN.contains(code));
     Ok(limit.map(|(code, retry_at)| Waiting { code, retry_at }))
 }
@@ -132,7 +132,7 @@ pub(crate) fn is_pending(
     cx: &TurnContext<'_, '_>,
     id: &Ulid,
 ) -> Result<bool, StoreError> {
-    Ok(link.takes_mail() && outbox::holds(cx.tx, id, cx.wall())?.contains(&None))
+    Ok(link.accepts_mail() && outbox::deferrals(cx.tx, id, cx.wall())?.contains(&None))
 }
 
 /// Releases the mail that was deferred with `code`.
@@ -161,11 +161,11 @@ pub(crate) fn flush(
         let wait = engine.link.deadline().map_or(0, |at| at.since(now)) + ANSWER_MS;
         return hold_all(&mut engine.outbox, cx, refusal, wait);
     }
-    if !engine.link.takes_mail() || engine.realm.sends_paused() {
+    if !engine.link.accepts_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
     if engine.outbox.in_flight.values().any(|at| now.since(*at) >= ANSWER_MS) {
-        return link::give_up(engine, cx, "the relay did not acknowledge the message");
+        return link::close_unresponsive(engine, cx, "the relay did not acknowledge the message");
     }
     if !engine.outbox.changed && engine.outbox.wake.is_none_or(|at| at > now) {
         return Ok(());
@@ -180,14 +180,14 @@ pub(crate) fn flush(
         }
         let bound =
             if row.fresh_needed { RequiredFreshness::First } else { RequiredFreshness::Usual };
-        if !key_directory::may_go_out(engine, cx, &row.to_person, bound)? {
+        if !key_directory::may_send_to(engine, cx, &row.to_person, bound)? {
             // The recipient is looked up first; then the mail is sent or fails.
             outbox::put_off(cx.tx, row.seq, Code::DirectoryUnavailable, cx.wall().plus(60_000))?;
             continue;
         }
         if engine.realm.has_lost(&row.to_device) {
             // An honest relay would reject the envelope.
-            end(engine, cx, &row, Stage::Rejected, Some(engine.realm.stranger()))?;
+            end(engine, cx, &row, Stage::Rejected, Some(engine.realm.unknown_device_code()))?;
             continue;
         }
         let Some(envelope) = outbox::envelope(cx.tx, row.seq)? else { continue };
@@ -236,7 +236,7 @@ fn next(outbox: &OutboxSendState, cx: &TurnContext<'_, '_>) -> Result<Vec<Outbox
 }
 
 /// Releases an envelope that the judge passed, or otherwise ends it as `refused`.
-pub(crate) fn judged(
+pub(crate) fn apply_verdict(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
@@ -349,7 +349,7 @@ pub(crate) fn synced(
 }
 
 /// Releases mail whose retry time was set while the clock was ahead.
-pub(crate) fn unstick(
+pub(crate) fn release_future_retries(
     outbox: &mut OutboxSendState,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
@@ -380,7 +380,7 @@ pub(crate) fn abandon(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    let code = engine.realm.stranger();
+    let code = engine.realm.unknown_device_code();
     for row in outbox::all(cx.tx)? {
         end(engine, cx, &row, Stage::Rejected, Some(code))?;
     }
@@ -419,7 +419,7 @@ pub(crate) fn withdraw(
 ///
 /// Errors: `not_member` while the relay rejects this device as a non-member; as [`check_room`].
 pub(crate) fn check_open(link: &RelayLink, view: &StoreReader<'_>) -> CallResult<()> {
-    if link.is_turned_away() {
+    if link.is_rejected() {
         return Err(CallError::because(Code::NotMember, Reason::TurnedAway));
     }
     check_room(view)

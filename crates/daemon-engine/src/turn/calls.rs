@@ -66,7 +66,7 @@ impl OpenCallRegistry {
     }
 
     /// Takes the open calls whose every `Reply` was dropped, as happens when an input fails.
-    pub(crate) fn orphans(&mut self) -> Vec<CallKey> {
+    pub(crate) fn take_orphaned(&mut self) -> Vec<CallKey> {
         let (held, orphans) =
             std::mem::take(&mut self.open).into_iter().partition(|(_, duty)| duty.is_shared());
         self.open = held;
@@ -79,7 +79,7 @@ impl OpenCallRegistry {
     }
 
     /// Removes and returns the answered calls, because their batch and answers were lost.
-    pub(crate) fn lost(&mut self) -> Vec<CallKey> {
+    pub(crate) fn take_lost(&mut self) -> Vec<CallKey> {
         std::mem::take(&mut self.answered).into_iter().collect()
     }
 }
@@ -99,7 +99,7 @@ mod tests {
         calls.answered(vec![key(1, 1)]);
         calls.committed();
         assert!(!calls.failed(&key(1, 1)));
-        assert_eq!(calls.lost(), []);
+        assert_eq!(calls.take_lost(), []);
     }
 
     #[test]
@@ -109,8 +109,8 @@ mod tests {
         calls.open(key(1, 2));
         calls.answered(vec![key(1, 1), key(1, 2)]);
         assert!(calls.failed(&key(1, 2)));
-        assert_eq!(calls.lost(), [key(1, 1)]);
-        assert_eq!(calls.lost(), []);
+        assert_eq!(calls.take_lost(), [key(1, 1)]);
+        assert_eq!(calls.take_lost(), []);
     }
 
     #[test]
@@ -120,9 +120,9 @@ mod tests {
         let duty = calls.open(key(1, 2));
         calls.open(key(2, 1));
         calls.closed(ConnId(2));
-        assert_eq!(calls.orphans(), [key(1, 1)]);
-        assert_eq!(calls.orphans(), []);
+        assert_eq!(calls.take_orphaned(), [key(1, 1)]);
+        assert_eq!(calls.take_orphaned(), []);
         drop(duty);
-        assert_eq!(calls.orphans(), [key(1, 2)]);
+        assert_eq!(calls.take_orphaned(), [key(1, 2)]);
     }
 }

@@ -61,7 +61,7 @@ impl WallClockMonitor {
     }
 
     /// Records that the relay is currently unreachable.
-    pub(crate) fn unheard(&mut self) {
+    pub(crate) fn on_relay_unreachable(&mut self) {
         if self.relay == RelayClockCheck::Awaited {
             self.relay = RelayClockCheck::NoObjection;
         }

@@ -66,17 +66,17 @@ impl<'w, 't> TurnContext<'w, 't> {
 
     /// Schedules a check of the session's waiter after this input, because the session's news or
     /// state changed.
-    pub(crate) fn stir(&mut self, session: SessionId) {
+    pub(crate) fn mark_session_changed(&mut self, session: SessionId) {
         self.stirred.push(session);
     }
 
     /// Whether this input scheduled a check for a session.
-    pub(crate) fn is_stirred(&self, session: SessionId) -> bool {
+    pub(crate) fn is_session_changed(&self, session: SessionId) -> bool {
         self.stirred.contains(&session)
     }
 
     /// Removes and returns the sessions scheduled for a check.
-    pub(crate) fn take_stirred(&mut self) -> Vec<SessionId> {
+    pub(crate) fn take_changed_sessions(&mut self) -> Vec<SessionId> {
         std::mem::take(&mut self.stirred)
     }
 

@@ -41,7 +41,7 @@ impl StoreHealth {
     }
 
     /// Marks the in-memory state as stale, because a commit's outcome is unknown.
-    pub(crate) fn doubt(&mut self) {
+    pub(crate) fn mark_stale(&mut self) {
         self.stale = true;
     }
 
@@ -66,13 +66,13 @@ impl StoreHealth {
     }
 
     /// Returns when timers may write again.
-    pub(crate) fn rest_until(&self) -> Mono {
+    pub(crate) fn backoff_until(&self) -> Mono {
         self.failing.map_or(Mono(0), |failing| failing.until)
     }
 
     /// Returns when the link may reconnect.
     pub(crate) fn next_try(&self, now: Mono) -> Mono {
-        self.rest_until().max(now)
+        self.backoff_until().max(now)
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
         assert!(!store_health.may_try(Mono(999)));
         assert!(store_health.may_try(Mono(1_000)));
         assert!(!store_health.failed(StoreError::Io, Mono(1_000)));
-        assert_eq!(store_health.rest_until(), Mono(3_000));
+        assert_eq!(store_health.backoff_until(), Mono(3_000));
         assert!(store_health.recovered());
         assert!(!store_health.recovered());
         assert!(store_health.may_try(Mono(1_001)));
@@ -104,8 +104,8 @@ mod tests {
         let mut now = Mono(0);
         for _ in 0..20 {
             store_health.failed(StoreError::Corrupt, now);
-            assert!(store_health.rest_until().since(now) <= RETRY.max_ms());
-            now = store_health.rest_until();
+            assert!(store_health.backoff_until().since(now) <= RETRY.max_ms());
+            now = store_health.backoff_until();
         }
         assert_eq!(store_health.failing.map(|failing| failing.wait_ms), Some(RETRY.max_ms()));
     }

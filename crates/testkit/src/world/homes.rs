@@ -91,7 +91,7 @@ impl SimWorld {
             return Some("keys_missing");
         };
         let named = self.named_key(member)?;
-        (named.is_own && !keys.holds(&named.enc)).then_some("restored")
+        (named.is_own && !keys.has_private_key(&named.enc)).then_some("restored")
     }
 
     /// Checks that a home does not publish a key while it lacks one that it published earlier.

@@ -119,6 +119,6 @@ pub(crate) fn retract(
             None => inbox::set_pointed(cx.tx, &item.id, false)?,
         }
     }
-    cx.stir(session);
+    cx.mark_session_changed(session);
     Ok(())
 }

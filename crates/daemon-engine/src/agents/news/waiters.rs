@@ -77,7 +77,7 @@ impl NewsWaiters {
         let waiter = NewsWaiter { reply, peer_turns, reach: WakingSenders::default(), retry: None };
         self.dismiss(cx, session);
         self.by_session.insert(session, waiter);
-        cx.stir(session);
+        cx.mark_session_changed(session);
     }
 
     /// Ends the session's waiter. Returns whether there was one.
@@ -105,7 +105,7 @@ impl NewsWaiters {
     }
 
     /// Returns the senders whose mail would wake the session now.
-    pub(crate) fn reach(&self, session: SessionId) -> WakingSenders {
+    pub(crate) fn waking_senders(&self, session: SessionId) -> WakingSenders {
         let waking = WakingSenders { trusted: self.waking.contains_key(&session), guarded: false };
         self.by_session.get(&session).map_or(waking, |waiter| waiter.reach)
     }
@@ -162,7 +162,7 @@ pub(crate) fn run_due(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     let now = cx.mono();
-    let stirred = cx.take_stirred();
+    let stirred = cx.take_changed_sessions();
     for (session, until) in engine.waiters.waking.clone() {
         let has_begun = || {
             Ok::<_, StoreError>(
@@ -207,11 +207,11 @@ fn outcome(
     let Some(row) = row.filter(|row| row.kept_at.is_none() && row.closed_at.is_none()) else {
         return Ok(Some(Waited::Gone));
     };
-    let reach = engine.waiters.reach(session);
+    let reach = engine.waiters.waking_senders(session);
     if reach.trusted && row.state == Activity::Idle {
         let has_peer_turns =
             engine.waiters.by_session.get(&session).is_some_and(|waiter| waiter.peer_turns);
-        let mut causes = inbox::wakers(cx.tx, session, has_peer_turns.then_some(false))?;
+        let mut causes = inbox::waking_senders(cx.tx, session, has_peer_turns.then_some(false))?;
         causes.extend(other_causes(engine, cx, session)?);
         if first_unmuted(engine, cx, causes)?.is_some() {
             return Ok(Some(Waited::Wake { peer: None }));
@@ -220,7 +220,7 @@ fn outcome(
     if !reach.guarded {
         return Ok(None);
     }
-    let peer = first_unmuted(engine, cx, inbox::wakers(cx.tx, session, Some(true))?)?;
+    let peer = first_unmuted(engine, cx, inbox::waking_senders(cx.tx, session, Some(true))?)?;
     Ok(peer.map(|peer| Waited::Wake { peer: Some(peer) }))
 }
 

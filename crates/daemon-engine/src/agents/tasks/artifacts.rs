@@ -27,7 +27,7 @@ pub(super) fn next(pieces: &[ArtifactChunk], at: Ms) -> Ms {
 }
 
 /// Assembles the pieces into artifacts, ordered by their first piece.
-pub(super) fn whole(pieces: &[ArtifactChunk]) -> Vec<Value> {
+pub(super) fn assemble(pieces: &[ArtifactChunk]) -> Vec<Value> {
     let mut artifacts: Vec<Value> = Vec::new();
     for piece in pieces {
         let known = artifacts.iter_mut().find(|known| id(known) == id(&piece.artifact));
@@ -48,7 +48,7 @@ pub(super) fn count(pieces: &[ArtifactChunk]) -> usize {
 }
 
 /// Returns the size of the pieces, in bytes of JSON.
-pub(super) fn weight(pieces: &[ArtifactChunk]) -> u64 {
+pub(super) fn json_size(pieces: &[ArtifactChunk]) -> u64 {
     pieces.iter().map(|piece| super::length(&piece.artifact).saturating_add(PIECE_BYTES)).sum()
 }
 
@@ -83,7 +83,7 @@ mod tests {
             let texts: Vec<&str> = parts.map(|part| part["text"].as_str().unwrap()).collect();
             format!("{}:{}", artifact["artifactId"].as_str().unwrap(), texts.join(""))
         };
-        whole(pieces).iter().map(text).collect()
+        assemble(pieces).iter().map(text).collect()
     }
 
     #[test]
@@ -131,7 +131,7 @@ mod tests {
         let mut pieces = Vec::new();
         put(&mut pieces, second);
         put(&mut pieces, first);
-        assert_eq!(whole(&pieces)[0]["name"], "first");
+        assert_eq!(assemble(&pieces)[0]["name"], "first");
         assert_eq!(texts(&pieces), ["a:12"]);
     }
 }

@@ -23,14 +23,14 @@ pub(crate) fn time_out(
     for row in tasks::abandoned(cx.tx, cx.wall().minus(TASK_INPUT_TIMEOUT_MS))? {
         end(engine, cx, row, TaskState::Failed, TIMED_OUT)?;
     }
-    for row in tasks::untaken(cx.tx, cx.wall())? {
+    for row in tasks::expired_unseen(cx.tx, cx.wall())? {
         end(engine, cx, row, TaskState::Failed, UNTAKEN)?;
     }
     Ok(())
 }
 
 /// Fails the tasks whose executor is gone: a session of this device, or a device of the team.
-pub(crate) fn orphans(
+pub(crate) fn fail_orphaned(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
@@ -56,8 +56,8 @@ pub(crate) fn removed(
         return Ok(());
     }
     // Key replacement also removes the old keys, but their tasks continue.
-    let is_own =
-        engine.is_me(removed) && engine.standing() == crate::realm::home::MemberStatus::Removed;
+    let is_own = engine.is_me(removed)
+        && engine.member_status() == crate::realm::home::MemberStatus::Removed;
     unreachable(engine, cx, |device| if is_own { device != removed } else { device == removed })
 }
 
@@ -68,7 +68,7 @@ fn unreachable(
 ) -> Result<(), StoreError> {
     for row in tasks::open(cx.tx, TaskRole::Requester)? {
         if is_lost(&row.peer_device) && !engine.is_me(&row.peer_device) {
-            requester::end_here(engine, cx, row, TaskState::Failed, DEVICE_GONE)?;
+            requester::end_locally(engine, cx, row, TaskState::Failed, DEVICE_GONE)?;
         }
     }
     Ok(())
@@ -89,7 +89,7 @@ pub(crate) fn blocked(
     untold.dedup();
     for task in untold {
         if let Some(row) = executor::of(cx, &task)?.filter(|row| row.state.is_terminal()) {
-            split_refusal(executor::resend::say_again(engine, cx, &row))?.ok();
+            split_refusal(executor::resend::resend_task_state(engine, cx, &row))?.ok();
         }
     }
     for row in tasks::open(cx.tx, TaskRole::Executor)? {

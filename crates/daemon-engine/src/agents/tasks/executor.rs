@@ -146,10 +146,10 @@ pub(crate) fn report(
         subscriptions::task(engine, cx, &row, Some(change.event), by.caller)?;
         match sealed {
             TaskUpdateRoute::Sealed(sealed) => {
-                outbound::post_about(engine, cx, &target(&row), change.kind, &row, sealed)?;
+                outbound::queue_task_update(engine, cx, &target(&row), change.kind, &row, sealed)?;
             }
             TaskUpdateRoute::Here => {
-                requester::told_here(engine, cx, &row, change.kind, &change.payload, at)?
+                requester::apply_local_update(engine, cx, &row, change.kind, &change.payload, at)?
             }
             TaskUpdateRoute::Nobody => {}
         }
@@ -172,7 +172,7 @@ pub(crate) fn cancel(
 }
 
 /// Reports CANCELED for a task that was still waiting for approval, and so has no record here.
-pub(crate) fn never_began(
+pub(crate) fn report_canceled_unstarted(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     requester: &MachineId,
@@ -233,14 +233,14 @@ fn add(
     at: Ms,
 ) -> CallResult<Vec<ArtifactChunk>> {
     let mut pieces = tasks::contents(cx.tx, row)?.artifacts;
-    let before = artifacts::weight(&pieces);
+    let before = artifacts::json_size(&pieces);
     let ts = artifacts::next(&pieces, at);
     let piece = ArtifactChunk { ts, append: artifact.append, artifact: artifact.value.clone() };
     artifacts::put(&mut pieces, piece);
     if artifacts::count(&pieces) > MOST_ARTIFACTS {
         return Err(Failure::new(Code::TooLarge, "a task can have at most 64 artifacts").into());
     }
-    row.bytes = row.bytes.saturating_sub(before).saturating_add(artifacts::weight(&pieces));
+    row.bytes = row.bytes.saturating_sub(before).saturating_add(artifacts::json_size(&pieces));
     Ok(pieces)
 }
 
@@ -338,7 +338,7 @@ fn seal(
                 payload: &change.payload,
                 at,
             };
-            TaskUpdateRoute::Sealed(outbound::seal_letter(engine, cx, &letter)?)
+            TaskUpdateRoute::Sealed(outbound::seal_envelope(engine, cx, &letter)?)
         });
     }
     Ok(told)

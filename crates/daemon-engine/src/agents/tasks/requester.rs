@@ -48,11 +48,11 @@ pub(crate) fn undelivered(
     code: Option<Code>,
     at: Ms,
 ) -> (TaskState, Value) {
-    let (state, text) = undelivered_words(code);
+    let (state, text) = undelivered_status(code);
     (state, super::own_status(cx, row, state, &text, at))
 }
 
-fn undelivered_words(code: Option<Code>) -> (TaskState, String) {
+fn undelivered_status(code: Option<Code>) -> (TaskState, String) {
     match code {
         Some(code) => (TaskState::Rejected, format!("delivery rejected: {}", code.as_str())),
         None => (TaskState::Failed, EXPIRED.to_owned()),
@@ -80,8 +80,8 @@ pub(crate) fn delivery(
         return tasks::update(cx.tx, &row);
     }
     let code = if sent.stage == Stage::Rejected { sent.code } else { None };
-    let (state, text) = undelivered_words(code);
-    end_here(engine, cx, row, state, &text)
+    let (state, text) = undelivered_status(code);
+    end_locally(engine, cx, row, state, &text)
 }
 
 /// Whether the executor's device has confirmed the request.
@@ -115,12 +115,12 @@ pub(crate) fn cancel_failed(
     if sent.stage == Stage::Expired || is_undecrypted(sent.code) {
         text = format!("{text}. {}", TaskStatus::CANCEL_PENDING);
     }
-    end_here(engine, cx, row, TaskState::Canceled, &text)
+    end_locally(engine, cx, row, TaskState::Canceled, &text)
 }
 
 /// Ends a task locally, without an update from the executor. A status that arrives afterwards is
 /// stored separately, as the late status. Spec: §6.3
-pub(super) fn end_here(
+pub(super) fn end_locally(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mut row: TaskRow,
@@ -154,10 +154,10 @@ pub(crate) fn status(
 ) -> Result<TaskUpdateResult, StoreError> {
     let Some(state) = state_of(&status) else { return Ok(Err(Code::InvalidRequest)) };
     let is_older = ts < row.touched_at && !state.is_terminal();
-    if is_older || !standing(&row).may_become(state) {
+    if is_older || !executor_state(&row).may_become(state) {
         // The executor resent the final state. Record its new timestamp, so that the artifacts
         // dated before it are accepted: they are resends of ones that expired in transit.
-        if state.is_terminal() && state == standing(&row) && ts > row.touched_at {
+        if state.is_terminal() && state == executor_state(&row) && ts > row.touched_at {
             row.touched_at = ts;
             tasks::update(cx.tx, &row)?;
         }
@@ -209,14 +209,14 @@ pub(crate) fn artifact(
     [append, last_chunk]: [bool; 2],
     ts: Ms,
 ) -> Result<TaskUpdateResult, StoreError> {
-    if standing(&row).is_terminal() && ts > row.touched_at {
+    if executor_state(&row).is_terminal() && ts > row.touched_at {
         return Ok(Ok(()));
     }
     let mut pieces = tasks::contents(cx.tx, &row)?.artifacts;
-    let before = artifacts::weight(&pieces);
+    let before = artifacts::json_size(&pieces);
     let event = TaskChange::Artifact { artifact: view::object(&artifact)?, append, last_chunk };
     artifacts::put(&mut pieces, ArtifactChunk { ts, append, artifact });
-    row.bytes = row.bytes.saturating_sub(before).saturating_add(artifacts::weight(&pieces));
+    row.bytes = row.bytes.saturating_sub(before).saturating_add(artifacts::json_size(&pieces));
     if row.bytes > REQUESTER_BYTES || artifacts::count(&pieces) > MOST_ARTIFACTS {
         return Ok(Err(Code::TooLarge));
     }
@@ -231,7 +231,7 @@ pub(crate) fn artifact(
 }
 
 /// Applies the update of a local executor at once.
-pub(crate) fn told_here(
+pub(crate) fn apply_local_update(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     executor: &TaskRow,
@@ -307,7 +307,7 @@ pub(crate) fn withdraw(
         let Some(row) = of(cx, task)? else { continue };
         if let Err(refusal) = split_refusal(cancel(engine, cx, None, row.clone(), Some(REASON)))? {
             let text = format!("the cancel was not sent: {}", refusal.as_code().as_str());
-            end_here(engine, cx, row, TaskState::Canceled, &text)?;
+            end_locally(engine, cx, row, TaskState::Canceled, &text)?;
         }
     }
     Ok(())
@@ -319,7 +319,7 @@ pub(super) fn resend_cancel(
     cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
 ) -> CallResult<()> {
-    if standing(row).is_terminal() { Ok(()) } else { send_cancel(engine, cx, row, None) }
+    if executor_state(row).is_terminal() { Ok(()) } else { send_cancel(engine, cx, row, None) }
 }
 
 fn send_cancel(
@@ -346,12 +346,12 @@ fn send_cancel(
         payload: &payload,
         at: cx.wall(),
     };
-    let sealed = outbound::seal_letter(engine, cx, &letter)?;
-    Ok(outbound::post_about(engine, cx, &to, SealedType::TaskCancel, row, sealed)?)
+    let sealed = outbound::seal_envelope(engine, cx, &letter)?;
+    Ok(outbound::queue_task_update(engine, cx, &to, SealedType::TaskCancel, row, sealed)?)
 }
 
 /// Returns the executor's last known state, against which its next update is checked.
-fn standing(row: &TaskRow) -> TaskState {
+fn executor_state(row: &TaskRow) -> TaskState {
     match has_ended_here(row) {
         true => row.late.as_ref().and_then(state_of).unwrap_or(TaskState::Submitted),
         false => row.state,

@@ -27,7 +27,7 @@ pub(crate) fn resend(
             }
 
             let resent = match role {
-                TaskRole::Executor => executor::resend::say_again(engine, cx, &row),
+                TaskRole::Executor => executor::resend::resend_task_state(engine, cx, &row),
                 TaskRole::Requester => requester::resend_cancel(engine, cx, &row),
             };
             if split_refusal(resent)?.is_ok() {

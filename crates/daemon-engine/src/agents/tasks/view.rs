@@ -43,7 +43,7 @@ pub(crate) fn record(view: &StoreReader<'_>, row: &TaskRow) -> Result<TaskRecord
         late: row.late.as_ref().map(status).transpose()?,
         request,
         history,
-        artifacts: artifacts::whole(&contents.artifacts)
+        artifacts: artifacts::assemble(&contents.artifacts)
             .iter()
             .map(object)
             .collect::<Result<_, _>>()?,

@@ -36,7 +36,7 @@ pub(crate) struct IdleKeeper {
 }
 
 /// The refusal that makes a keeper exit.
-pub(crate) fn over() -> Refusal {
+pub(crate) fn exit_refusal() -> Refusal {
     Refusal::new(Code::InvalidState, "this worker no longer rests")
 }
 
@@ -85,7 +85,7 @@ impl IdleKeepers {
 
     fn dismiss(&mut self, cx: &mut TurnContext<'_, '_>, session: SessionId) {
         if let Some(resting) = self.remove(session).filter(|resting| resting.is_waiting) {
-            resting.reply.refuse(cx, over());
+            resting.reply.refuse(cx, exit_refusal());
         }
     }
 

@@ -64,7 +64,7 @@ impl WorkerWaitCalls {
     }
 
     /// Tells a worker's keeper to stop it.
-    pub(super) fn tell_keeper(&mut self, cx: &mut TurnContext<'_, '_>, worker: SessionId) {
+    pub(super) fn request_keeper_stop(&mut self, cx: &mut TurnContext<'_, '_>, worker: SessionId) {
         for wait in self.open.extract_if(.., |wait| wait.event == AwaitedWorkerEvent::Stop(worker))
         {
             wait.reply.result(cx, &Done::OK);
@@ -109,7 +109,9 @@ pub(super) fn answer(
                     continue;
                 }
             }
-            AwaitedWorkerEvent::News(session) if changed || is_late || cx.is_stirred(*session) => {
+            AwaitedWorkerEvent::News(session)
+                if changed || is_late || cx.is_session_changed(*session) =>
+            {
                 if let Some(news) = news(cx.tx, *session, engine.home.machine.as_ref())?
                     .or(is_late.then_some(WorkerNews::Timeout))
                 {

@@ -46,7 +46,7 @@ pub(in crate::handlers) fn approve_preview(
     _: &IpcCallContext,
     params: ApprovePreview,
 ) -> HandlerResult<ApproveAsk> {
-    let newcomer = key_directory::newcomer(&engine.realm, &read(&params.link)?, cx.wall())?;
+    let newcomer = key_directory::preview_link(&engine.realm, &read(&params.link)?, cx.wall())?;
     Ok(HandlerResponse::Now(ApproveAsk {
         device: newcomer.device,
         label: newcomer.label,

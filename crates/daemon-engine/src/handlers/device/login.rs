@@ -50,7 +50,8 @@ pub(in crate::handlers) fn login_status(
     call: &IpcCallContext,
     params: Wait,
 ) -> HandlerResult<LoginState> {
-    let state = key_directory::login::look(engine, cx, &call.reply, params.wait_ms.value());
+    let state =
+        key_directory::login::status_or_wait(engine, cx, &call.reply, params.wait_ms.value());
     Ok(state.map_or(HandlerResponse::Later, HandlerResponse::Now))
 }
 

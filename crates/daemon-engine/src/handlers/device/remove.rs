@@ -17,7 +17,7 @@ pub(in crate::handlers) fn remove_preview(
     _: &IpcCallContext,
     params: Remove,
 ) -> HandlerResult<RemovePreview> {
-    let stay = engine.own_stay(&params.device);
+    let stay = engine.own_device_span(&params.device);
     let stay = stay.ok_or_else(|| not_found("this person never had such a device"))?;
     Ok(HandlerResponse::Now(RemovePreview {
         label: stay.label,

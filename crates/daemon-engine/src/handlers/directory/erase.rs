@@ -21,7 +21,7 @@ pub(in crate::handlers) fn erase_preview(
     _: Erase,
 ) -> HandlerResult<ErasePreview> {
     let person = engine.ready()?.me.person.clone();
-    let mut stays = engine.realm.stays_of(&person);
+    let mut stays = engine.realm.device_spans_of(&person);
     stays.retain(|stay| stay.removed.is_none());
     if stays.iter().any(|stay| engine.is_me(&stay.machine) && stay.vouch != Vouch::Jelly) {
         return Err(CallError::refused(Code::Forbidden, key_directory::NOT_VOUCHED));

@@ -23,11 +23,12 @@ pub(in crate::handlers) fn replace_preview(
     _: &IpcCallContext,
     _: Replace,
 ) -> HandlerResult<ReplacePreview> {
-    let (predecessor, device, sign_ins) = match replacing::untold(engine, cx.tx, cx.wall())? {
-        Some(ended) => (ended.predecessor, Some(ended.device), 0),
-        None => under_way(engine)?,
-    };
-    let stay = engine.own_stay(&predecessor);
+    let (predecessor, device, sign_ins) =
+        match replacing::unreported_replacement(engine, cx.tx, cx.wall())? {
+            Some(ended) => (ended.predecessor, Some(ended.device), 0),
+            None => replacement_progress(engine)?,
+        };
+    let stay = engine.own_device_span(&predecessor);
     let stay = stay.ok_or_else(|| not_found("this device is not in the person's device list"))?;
     Ok(HandlerResponse::Now(ReplacePreview {
         sentence: format!(
@@ -51,14 +52,14 @@ pub(in crate::handlers) fn replace_preview(
 
 /// Returns the device being replaced, the new device once it has keys, and the number of sign-ins
 /// still needed.
-fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>, u64)> {
+fn replacement_progress(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>, u64)> {
     let client = engine.realm.directory().map(|directory| &directory.client);
     let unbound = CallError::refused(Code::NoIdentity, "this device was never bound to an account");
     let Some(client) = client.filter(|client| client.person().is_some()) else {
         return Err(unbound);
     };
     match (client.binding(), client.device()) {
-        _ if engine.standing() == MemberStatus::Removed => {
+        _ if engine.member_status() == MemberStatus::Removed => {
             Err(CallError::because(Code::InvalidState, Reason::Unbound))
         }
         (BindingState::Replacing { predecessor, has_keys, bound }, device) => {
@@ -85,6 +86,6 @@ pub(in crate::handlers) fn replace(
         return Err(CallError::refused(Code::BindingInvalid, words));
     }
     let asked = KeyReplacementCaller { reply: call.reply.clone(), label: params.label };
-    replacing::go_on(engine, cx, asked, token)?;
+    replacing::advance(engine, cx, asked, token)?;
     Ok(HandlerResponse::Later)
 }

@@ -11,7 +11,7 @@ use messaging_store::StoreError;
 use serde_json::{Value, json};
 
 use super::draft::MailDraft;
-use super::{MessageTaskRelation, ties};
+use super::{MessageTaskRelation, causal_links};
 use crate::clients::{causal_budget, subscriptions};
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
@@ -50,12 +50,12 @@ pub(in crate::handlers) fn reply(
         ),
         ..Send::new(key, Target::Agent(address), json::decode(&parts).map_err(invalid)?)
     };
-    let place = causal_budget::place(
+    let place = causal_budget::chain_position(
         &engine.config,
         cx,
         session,
         &to,
-        &ties(&params, &MessageTaskRelation::Nothing),
+        &causal_links(&params, &MessageTaskRelation::Nothing),
     )?;
     let context = Some(item.context_id.clone());
     let draft =

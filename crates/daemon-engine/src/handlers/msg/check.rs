@@ -39,7 +39,7 @@ pub(in crate::handlers) fn check(
             check_scope(engine, cx, session, &to)?;
         }
 
-        let position = causal_budget::place(&engine.config, cx, session, &to, &links)?;
+        let position = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
         position.check_room(cx, engine.config.causal_limit, session, params.to.len() as u64)?;
         if !engine.is_me(&to.device) {
             outbox::check_open(&engine.link, cx.tx)?;

@@ -130,7 +130,7 @@ fn record(
         request_id: sent.id,
         title: tasks::title(texts),
         state: TaskState::Submitted,
-        bytes: tasks::weight(&contents, &status),
+        bytes: tasks::record_size(&contents, &status),
         status,
         delivery: Some(delivery),
         chain: None,

@@ -72,7 +72,7 @@ pub(in crate::handlers) fn of_message(
         return Ok(Some(sent_as(cx, &task, &address)?));
     }
 
-    let Some(resting) = resting(engine, cx, &to.session)? else { return Ok(None) };
+    let Some(resting) = find_idle_keeper(engine, cx, &to.session)? else { return Ok(None) };
     if first.is_some() {
         return Err(field("idempotencyKey", "this key was used for another message"));
     }
@@ -91,7 +91,7 @@ pub(crate) fn continue_for_approver(
     mail: &Ulid,
     message: &Message,
 ) -> CallResult<bool> {
-    let Some(resting) = resting(engine, cx, name)? else { return Ok(false) };
+    let Some(resting) = find_idle_keeper(engine, cx, name)? else { return Ok(false) };
     let is_text = message.parts.iter().all(|part| matches!(part.content, a2a::Content::Text(_)));
     let text = if is_text { only_text(message.texts().map(Some)) } else { None };
 
@@ -135,7 +135,7 @@ pub(super) fn order(
 }
 
 /// Finds the keeper that rests under a name that no agent has now.
-fn resting(
+fn find_idle_keeper(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     name: &SessionName,

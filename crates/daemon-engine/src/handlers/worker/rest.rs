@@ -30,8 +30,9 @@ pub(in crate::handlers) fn rest(
     let row = of_keeper(cx.tx, &params.keeper_key)?;
     // The run began between two calls, or the answer was lost.
     if let Some(begun) = workers::by_keeper(cx.tx, &sessions::key_hash(&params.next.keeper_key)?)? {
-        let begun =
-            Some(begun).filter(|worker| worker.result.is_none()).ok_or_else(idle_keepers::over)?;
+        let begun = Some(begun)
+            .filter(|worker| worker.result.is_none())
+            .ok_or_else(idle_keepers::exit_refusal)?;
         return Ok(HandlerResponse::Now(follow_up::order(engine, cx, begun)?));
     }
 
@@ -40,7 +41,7 @@ pub(in crate::handlers) fn rest(
         row.result.as_ref().map_or(0, |result| cx.wall().0.saturating_sub(result.ended_at.0));
     let is_current = params.version == env!("CARGO_PKG_VERSION") && rested < REST_MS;
     if !is_current || !may_rest(cx.tx, &row, &session.name)? {
-        return Err(idle_keepers::over().into());
+        return Err(idle_keepers::exit_refusal().into());
     }
 
     let next = Spawn {

@@ -84,7 +84,7 @@ impl AdminRosterAppends {
     }
 
     /// Keeps only the purposes of the entries that are still queued.
-    pub(super) fn keep(&mut self, waits: impl Fn(RosterAppendId) -> bool) {
+    pub(super) fn retain(&mut self, waits: impl Fn(RosterAppendId) -> bool) {
         self.waiting.retain(|ticket, errand| {
             let kept = waits(*ticket);
             self.untidy |= !kept && matches!(errand, AppendPurpose::Tidy);
@@ -184,8 +184,8 @@ pub(crate) fn roster_changed(
 }
 
 /// Revokes former admins' open invites once the relay is connected.
-pub(super) fn tidy(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    if !engine.flows.errands.untidy || !engine.link.takes_mail() {
+pub(super) fn revoke_orphaned_invites(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+    if !engine.flows.errands.untidy || !engine.link.accepts_mail() {
         return;
     }
     engine.flows.errands.untidy = false;
@@ -194,13 +194,13 @@ pub(super) fn tidy(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
         return;
     }
     let Some(roster) = ready.realm.team() else { return };
-    for invite_id in orphans(roster, &ready.me.machine, cx.wall()) {
+    for invite_id in orphaned_invites(roster, &ready.me.machine, cx.wall()) {
         append(engine, cx, Op::InviteRevoke { invite_id }, AppendPurpose::Tidy);
     }
 }
 
 /// Returns the still usable invites of admins that `me` removed or demoted.
-fn orphans(roster: &Roster, me: &MachineId, now: Ms) -> Vec<Ulid> {
+fn orphaned_invites(roster: &Roster, me: &MachineId, now: Ms) -> Vec<Ulid> {
     let mut fallen = BTreeSet::new();
     for entry in roster.entries() {
         match entry.op() {

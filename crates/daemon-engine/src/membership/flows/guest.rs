@@ -45,9 +45,9 @@ use crate::transport::link;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, SaveToken};
 
+pub(super) use claim::abandon as leave_claim;
 pub(crate) use claim::claim;
-pub(super) use claim::leave as leave_claim;
-pub(super) use connection::{challenged, heard, refusal};
+pub(super) use connection::{challenged, on_frame, refusal};
 
 /// The state of a create, join or claim in progress.
 #[derive(Debug)]
@@ -195,7 +195,7 @@ pub(super) fn begin(
     cx: &mut TurnContext<'_, '_>,
     mut guest: JoinFlow,
 ) -> Result<(), StoreError> {
-    make_room(engine, cx);
+    drop_if_unattended(engine, cx);
     guest.intent.store(cx)?;
     let token = engine.save_tokens.next();
     cx.emit(DaemonEffect::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
@@ -210,16 +210,16 @@ pub(super) fn proceed(
     cx: &mut TurnContext<'_, '_>,
     guest: JoinFlow,
 ) -> Result<(), StoreError> {
-    make_room(engine, cx);
+    drop_if_unattended(engine, cx);
     guest.intent.store(cx)?;
     dial(engine, cx, guest);
     Ok(())
 }
 
 /// Drops a guest that has no caller.
-pub(super) fn make_room(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+pub(super) fn drop_if_unattended(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     if engine.flows.guest.take().is_some() {
-        link::hang_up(engine, cx);
+        link::close_quietly(engine, cx);
     }
 }
 
@@ -228,7 +228,7 @@ pub(super) fn resume(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    if engine.flows.guest.is_some() || engine.standing() != MemberStatus::Outside {
+    if engine.flows.guest.is_some() || engine.member_status() != MemberStatus::Outside {
         return Ok(());
     }
     let mut intent = JoinIntent::load(cx.tx)?;
@@ -278,7 +278,7 @@ pub(super) fn saved(
         }
         JoinFlowStep::Configuring(waited) if waited == token => {
             // A configuration that could not be written is written at the next start.
-            pairing::outgrown(engine, cx);
+            pairing::erase_if_member(engine, cx);
             welcome(&mut engine.realm, cx, guest);
             Ok(())
         }
@@ -319,8 +319,8 @@ pub(super) fn run_due(
         | JoinFlowStep::Syncing { talk, .. }
             if talk.by <= now =>
         {
-            link::hang_up(engine, cx);
-            return lost(engine, cx, guest);
+            link::close_quietly(engine, cx);
+            return on_disconnected(engine, cx, guest);
         }
         _ => {}
     }
@@ -334,7 +334,7 @@ pub(super) fn down(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     match engine.flows.guest.take() {
-        Some(guest) => lost(engine, cx, guest),
+        Some(guest) => on_disconnected(engine, cx, guest),
         None => Ok(()),
     }
 }
@@ -348,7 +348,7 @@ fn dial(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, mut guest: Join
 }
 
 /// Handles a connection that closed before the guest finished.
-fn lost(
+fn on_disconnected(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mut guest: JoinFlow,
@@ -368,7 +368,7 @@ fn lost(
         _ => {}
     }
     if let JoinFlowGoal::Claim { until } = guest.goal {
-        return claim::lost(engine, cx, guest, until);
+        return claim::on_disconnected(engine, cx, guest, until);
     }
 
     match &guest.step {
@@ -430,7 +430,7 @@ fn fail(
         dial(engine, cx, guest);
         return Ok(());
     }
-    link::hang_up(engine, cx);
+    link::close_quietly(engine, cx);
     if let Some(reply) = guest.reply.take() {
         reply.refuse(cx, refusal);
     }

@@ -21,7 +21,7 @@ use crate::realm::home::MemberStatus;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Starts creating a team.
-pub(crate) fn found(
+pub(crate) fn create_team(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     reply: ReplyHandle,
@@ -32,7 +32,7 @@ pub(crate) fn found(
     let keys = founders_keys(&engine.home, cx)?;
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
     let chain = Roster::from_entries([&genesis])?;
-    let team = *chain.team_id().ok_or_else(unfounded)?;
+    let team = *chain.team_id().ok_or_else(genesis_error)?;
     let intent = JoinIntent {
         relay: params.relay.clone(),
         relay_key,
@@ -128,7 +128,7 @@ pub(crate) fn join(
 
 /// Checks that the home is not in a team, and that no other create or join is in progress.
 pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
-    let words = match engine.standing() {
+    let words = match engine.member_status() {
         MemberStatus::Outside if engine.flows.guest.as_ref().is_some_and(JoinFlow::is_awaited) => {
             "another create, join or claim is in progress"
         }
@@ -141,7 +141,7 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
             return Err(CallError::because(Code::InvalidState, Reason::HasKeys));
         }
         MemberStatus::Outside => return Ok(()),
-        MemberStatus::Member if engine.link.is_turned_away() => {
+        MemberStatus::Member if engine.link.is_rejected() => {
             return Err(CallError::because(Code::InvalidState, Reason::TurnedAway));
         }
         MemberStatus::Member => "this device is already in a team",
@@ -154,6 +154,6 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     Err(CallError::refused(Code::InvalidState, words))
 }
 
-pub(super) fn unfounded() -> CallError {
+pub(super) fn genesis_error() -> CallError {
     CallError::refused(Code::Internal, "genesis")
 }

@@ -54,7 +54,7 @@ pub(crate) fn prepare(
         Some(_) => return Err(pairing_waits()),
         None => {}
     }
-    keep(engine, cx, reply, PairingPurpose::Found);
+    save_pending_keys(engine, cx, reply, PairingPurpose::Found);
     Ok(None)
 }
 
@@ -75,7 +75,7 @@ pub(crate) fn pair(
         Some(_) => return Err(pairing_waits()),
         None => {}
     }
-    keep(engine, cx, reply, PairingPurpose::Pair(place));
+    save_pending_keys(engine, cx, reply, PairingPurpose::Pair(place));
     Ok(None)
 }
 
@@ -96,7 +96,7 @@ pub(crate) fn cancel(
     Ok(None)
 }
 
-fn keep(
+fn save_pending_keys(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     reply: ReplyHandle,
@@ -145,8 +145,8 @@ pub(super) fn saved(
 }
 
 /// Erases the pending keys once this device is a member. If that fails, the next start retries.
-pub(crate) fn outgrown(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    let settled = engine.standing() == MemberStatus::Member;
+pub(crate) fn erase_if_member(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+    let settled = engine.member_status() == MemberStatus::Member;
     if settled && engine.home.pairing.take().is_some() {
         let token = engine.save_tokens.next();
         cx.emit(DaemonEffect::ErasePairing { token });
@@ -168,7 +168,7 @@ pub(super) fn founding_keys(home: &HomeIdentity) -> CallResult<Option<&PairingFi
 /// Errors: `invalid_state` if there are none, or if the pending keys are for creating a team.
 pub(super) fn waiting(home: &HomeIdentity) -> CallResult<(&PairingFile, &RequestedMembership)> {
     match &home.pairing {
-        Some(held) => Ok((held, held.place().ok_or_else(founding_waits)?)),
+        Some(held) => Ok((held, held.requested_membership().ok_or_else(founding_waits)?)),
         None => {
             let words = "this device has no pending keys; start with team.pair";
             Err(CallError::refused(Code::InvalidState, words))

@@ -15,7 +15,7 @@ use messaging_ipc::results::team::Created;
 use messaging_store::StoreError;
 
 use super::intent::JoinIntent;
-use super::joining::{check_free, founders_keys, genesis, unfounded};
+use super::joining::{check_free, founders_keys, genesis, genesis_error};
 use super::{guest, pairing};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
@@ -54,12 +54,12 @@ pub(crate) fn create_personal(
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
     let roster = Roster::from_entries([&genesis])?;
     let created = Created {
-        team: *roster.team_id().ok_or_else(unfounded)?,
+        team: *roster.team_id().ok_or_else(genesis_error)?,
         device: *keys.machine(),
         person: PersonId::from(&params.person),
         label: params.label.clone(),
     };
-    guest::make_room(engine, cx);
+    guest::drop_if_unattended(engine, cx);
     JoinIntent::forget(cx)?;
     let token = engine.save_tokens.next();
     cx.emit(DaemonEffect::SaveIdentity { token, identity: Box::new(keys.clone()) });
@@ -93,7 +93,7 @@ pub(super) fn saved(
             engine.home.set_keys(keys);
             let config = kv::IdentityConfig { relay: None, relay_key: None, person, label };
             realm::adopt(engine, cx, roster, &config)?;
-            pairing::outgrown(engine, cx);
+            pairing::erase_if_member(engine, cx);
             let token = engine.save_tokens.next();
             cx.emit(DaemonEffect::SaveNames { token, person: config.person, label: config.label });
             engine.flows.creation =

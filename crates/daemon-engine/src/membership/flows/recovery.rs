@@ -26,7 +26,7 @@ pub(crate) fn record_team(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_
 
 /// Whether the home has keys and settings for a team on a relay, but its database has no team.
 pub(super) fn is_needed(engine: &DaemonEngine) -> bool {
-    engine.standing() == MemberStatus::Outside
+    engine.member_status() == MemberStatus::Outside
         && engine.home.keys.is_some()
         && engine.config.relay.is_some()
         && engine.config.person.is_some()

@@ -66,7 +66,7 @@ pub(crate) fn set_relay(
     if engine.flows.relocation.is_some() {
         return Err(CallError::refused(Code::InvalidState, "another relay change is in progress"));
     }
-    link::hang_up(engine, cx);
+    link::close_quietly(engine, cx);
     engine.link.guest(cx, relay.clone(), relay_key);
     engine.flows.relocation = Some(RelayChangeFlow {
         reply,
@@ -94,7 +94,7 @@ impl RelayChangeFlow {
     ) {
         let genesis = engine.realm.team().and_then(|roster| roster.entries().first());
         let Some(genesis) = genesis.filter(|genesis| engine.is_me(genesis.by())) else {
-            return self.greet(engine, cx, challenge, None);
+            return self.send_hello(engine, cx, challenge, None);
         };
         let req = engine.link.req();
         engine.link.send(cx, text::roster_return(&req, genesis.canonical().as_str()));
@@ -103,7 +103,7 @@ impl RelayChangeFlow {
     }
 
     /// Handles a frame from the relay.
-    pub(super) fn heard(
+    pub(super) fn on_frame(
         mut self,
         engine: &mut DaemonEngine,
         cx: &mut TurnContext<'_, '_>,
@@ -113,15 +113,15 @@ impl RelayChangeFlow {
             (RelayChangeStage::Offering { req, challenge }, RelayFrame::RosterOk(ok))
                 if ok.req == req =>
             {
-                self.greet(engine, cx, &challenge, None);
+                self.send_hello(engine, cx, &challenge, None);
             }
             (RelayChangeStage::Offering { req, challenge }, RelayFrame::Nack(nack))
                 if nack.id == req =>
             {
-                self.greet(engine, cx, &challenge, genesis_refused(&nack));
+                self.send_hello(engine, cx, &challenge, genesis_refused(&nack));
             }
             (RelayChangeStage::Greeting { .. }, RelayFrame::Welcome(welcome)) => {
-                self.welcomed(engine, cx, &welcome.head);
+                self.on_welcome(engine, cx, &welcome.head);
             }
             (RelayChangeStage::Greeting { refused }, RelayFrame::Error(error)) => {
                 let refusal = match error.code {
@@ -134,7 +134,7 @@ impl RelayChangeFlow {
         }
     }
 
-    fn greet(
+    fn send_hello(
         mut self,
         engine: &mut DaemonEngine,
         cx: &mut TurnContext<'_, '_>,
@@ -149,7 +149,7 @@ impl RelayChangeFlow {
         engine.flows.relocation = Some(self);
     }
 
-    fn welcomed(
+    fn on_welcome(
         mut self,
         engine: &mut DaemonEngine,
         cx: &mut TurnContext<'_, '_>,

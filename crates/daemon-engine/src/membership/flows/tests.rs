@@ -72,7 +72,7 @@ fn join(
 
 fn standing(bench: &DaemonEngineFixture, at: usize) -> MemberStatus {
     let engine = bench.engine(at);
-    engine.standing()
+    engine.member_status()
 }
 
 /// Whether the home remembers an unfinished create or join.

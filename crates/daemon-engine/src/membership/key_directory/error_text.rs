@@ -13,17 +13,17 @@ pub(super) fn refusal(refused: DirectoryOpError) -> Refusal {
     match (failure.code, failure.at, retry_after_ms) {
         (Code::RateLimited, _, Some(wait)) => Refusal::rate_limited(wait),
         (Code::InvalidRequest, at @ ("sas" | "token" | "reason"), _) => {
-            Refusal::field(at, words(&failure))
+            Refusal::field(at, describe_failure(&failure))
         }
-        _ => unread(&failure),
+        _ => lookup_refusal(&failure),
     }
 }
 
 /// Converts a failed lookup to the refusal that a caller gets.
-pub(super) fn unread(failure: &Failure) -> Refusal {
+pub(super) fn lookup_refusal(failure: &Failure) -> Refusal {
     match reason(failure) {
         Some(reason) => reason.refusal(failure.code),
-        None => Refusal::new(failure.code, words(failure)),
+        None => Refusal::new(failure.code, describe_failure(failure)),
     }
 }
 
@@ -38,7 +38,7 @@ fn reason(failure: &Failure) -> Option<Reason> {
 }
 
 /// Describes a failure in one line.
-pub(super) fn words(failure: &Failure) -> &'static str {
+pub(super) fn describe_failure(failure: &Failure) -> &'static str {
     if let Some(reason) = reason(failure) {
         return reason.message();
     }
@@ -117,7 +117,7 @@ mod tests {
         for code in Code::ALL {
             for at in NAMED {
                 let failure = Failure::new(*code, at);
-                for refusal in [refusal(failure.into()), unread(&failure)] {
+                for refusal in [refusal(failure.into()), lookup_refusal(&failure)] {
                     let Refusal::Call { message, .. } = refusal else { panic!("{code} {at}") };
                     assert!(message.split(' ').count() > 2, "{code} at {at:?}: {message:?}");
                 }
@@ -129,6 +129,6 @@ mod tests {
     fn who_waited_for_the_directory_is_told_that_it_did_not_answer() {
         let failure = Failure::new(Code::DirectoryUnavailable, "directory");
         let told = Refusal::new(failure.code, "the key directory did not answer");
-        assert_eq!((unread(&failure), refusal(failure.into())), (told.clone(), told));
+        assert_eq!((lookup_refusal(&failure), refusal(failure.into())), (told.clone(), told));
     }
 }

@@ -56,7 +56,7 @@ impl DirectoryJoinFlow {
 /// Asks a relay which directory it serves. With `realm`, joins that directory if it matches.
 ///
 /// Errors: `invalid_state` for a join if this home is already in a realm or joining one.
-pub(crate) fn ask(
+pub(crate) fn query_realm(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     reply: ReplyHandle,
@@ -106,7 +106,7 @@ pub(super) fn answered(
         }
     };
     let Some(realm) = realm else {
-        reply.result(cx, &shown(&pins));
+        reply.result(cx, &directory_view(&pins));
         return true;
     };
     if realm != pins.realm.realm {
@@ -150,12 +150,12 @@ pub(super) fn saved(
         return Ok(());
     }
     engine.realm = RealmState::of_directory(cx.tx, (*pins).clone(), cx.wall())?;
-    reply.result(cx, &shown(&pins));
+    reply.result(cx, &directory_view(&pins));
     engine.config.realm = Some(*pins);
     Ok(())
 }
 
-fn shown(pins: &DirectoryPins) -> Directory {
+fn directory_view(pins: &DirectoryPins) -> Directory {
     Directory {
         realm: pins.realm.realm,
         relay: pins.url.clone(),

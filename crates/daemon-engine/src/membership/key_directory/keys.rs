@@ -45,7 +45,7 @@ pub(crate) fn park(key_directory: &mut DirectoryFlows, call: ParkedCall) {
 
 /// Whether this home needs new keys: it has never had any, or they are being replaced. Lost keys
 /// raise an alarm, and only the person replaces them.
-pub(crate) fn are_due(engine: &DaemonEngine) -> bool {
+pub(crate) fn needs_new_keys(engine: &DaemonEngine) -> bool {
     engine.realm.directory().is_some()
         && (engine.home.machine.is_none() || engine.realm.awaits_keys())
 }
@@ -70,7 +70,7 @@ pub(super) fn resume(
     let known = engine.home.machine.as_ref();
     let found = engine.home.keys.as_ref().filter(|keys| known != Some(keys.machine()));
     match found.cloned() {
-        Some(keys) if engine.realm.directory().is_some() => settle(engine, cx, keys),
+        Some(keys) if engine.realm.directory().is_some() => adopt_saved_keys(engine, cx, keys),
         _ => Ok(()),
     }
 }
@@ -82,7 +82,7 @@ pub(super) fn run_due(
 ) -> Result<(), StoreError> {
     resume(engine, cx)?;
     let making = &engine.key_directory.making;
-    if making.written.is_some() || making.rest_until > cx.mono() || !are_due(engine) {
+    if making.written.is_some() || making.rest_until > cx.mono() || !needs_new_keys(engine) {
         return Ok(());
     }
     let keys = Box::new(IdentityFile::generate(cx.rng));
@@ -95,7 +95,7 @@ pub(super) fn run_due(
 /// Returns when to retry generating keys after a failed write.
 pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     let making = &engine.key_directory.making;
-    (making.written.is_none() && are_due(engine)).then_some(making.rest_until)
+    (making.written.is_none() && needs_new_keys(engine)).then_some(making.rest_until)
 }
 
 /// Handles the result of a key file write. Saved keys are adopted. After a failure, new keys are
@@ -112,7 +112,7 @@ pub(super) fn saved(
         return Ok(());
     };
     if ok {
-        return settle(engine, cx, *keys);
+        return adopt_saved_keys(engine, cx, *keys);
     }
     engine.key_directory.making.rest_until = cx.mono().plus(REST_MS);
     for call in std::mem::take(&mut engine.key_directory.making.waiting) {
@@ -123,7 +123,7 @@ pub(super) fn saved(
 }
 
 /// Adopts saved keys as this home's identity.
-fn settle(
+fn adopt_saved_keys(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     keys: IdentityFile,
@@ -137,7 +137,7 @@ fn settle(
     }
     let old = engine.home.machine.replace(machine);
     if let Some(old) = old {
-        references::follow(cx.tx, &old, &machine, None)?;
+        references::move_to_successor(cx.tx, &old, &machine, None)?;
         super::succession::begin(&engine.realm, cx, old)?;
         // Peers would refuse envelopes that the old keys signed.
         outbox::abandon(engine, cx)?;
@@ -147,9 +147,9 @@ fn settle(
     drive(engine, cx, |client, step| client.tick(step))?;
     notices::watch(engine, cx)?;
     for call in std::mem::take(&mut engine.key_directory.making.waiting) {
-        handlers::again(engine, cx, call)?;
+        handlers::retry_parked(engine, cx, call)?;
     }
-    replacing::made(engine, cx)
+    replacing::on_keys_created(engine, cx)
 }
 
 /// The delay after a failed write, in ms.

@@ -98,7 +98,7 @@ pub(crate) fn cancel(
 /// Returns the state of the last sign-in; `None` if the call waits for a change.
 ///
 /// A call waits only while the person has not approved the sign-in.
-pub(crate) fn look(
+pub(crate) fn status_or_wait(
     engine: &mut DaemonEngine,
     cx: &TurnContext<'_, '_>,
     reply: &ReplyHandle,
@@ -116,7 +116,11 @@ pub(crate) fn look(
 }
 
 /// Handles a change in the sign-in's state.
-pub(super) fn told(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, state: &LoginState) {
+pub(super) fn on_state_changed(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    state: &LoginState,
+) {
     let (word, code) = match state {
         LoginState::Idle | LoginState::Starting { .. } => return,
         LoginState::Pending { .. } => (LoginWord::Pending, None),
@@ -127,10 +131,10 @@ pub(super) fn told(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, stat
     if matches!(state, LoginState::Done { .. }) {
         engine.link.forget_error();
     }
-    let purpose = state.purpose().map(named);
+    let purpose = state.purpose().map(wire_purpose);
     cx.log(LogEvent::LoginState {
-        state: word_of(word),
-        purpose: state.purpose().map(purpose_word),
+        state: state_name(word),
+        purpose: state.purpose().map(purpose_name),
         code,
     });
     let event = Event::Login { state: word, purpose, code };
@@ -138,7 +142,7 @@ pub(super) fn told(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, stat
         cx.emit(DaemonEffect::IpcSend { conn, line: event.line(), answers: false });
     }
     if let LoginState::Pending { purpose, shown } = state
-        && let Some(asker) = engine.key_directory.acts.shown()
+        && let Some(asker) = engine.key_directory.acts.take_login_caller()
         && let Some(start) = start(&engine.home, *purpose, shown)
     {
         asker.show(cx, start);
@@ -175,7 +179,7 @@ fn view(home: &HomeIdentity, state: &LoginState) -> shapes::LoginState {
         LoginState::Pending { purpose, shown } => start(home, *purpose, shown)
             .map_or(shapes::LoginState::Idle, shapes::LoginState::Pending),
         LoginState::Done { purpose, done } => {
-            let purpose = named(*purpose);
+            let purpose = wire_purpose(*purpose);
             match entry(home, done) {
                 Some((person, device, seq)) => {
                     shapes::LoginState::Done { purpose, person: person.into(), device, seq }
@@ -184,10 +188,10 @@ fn view(home: &HomeIdentity, state: &LoginState) -> shapes::LoginState {
             }
         }
         LoginState::Failed { purpose, failure } => {
-            failed(named(*purpose), failure.code, error_text::words(failure))
+            failed(wire_purpose(*purpose), failure.code, error_text::describe_failure(failure))
         }
         LoginState::Cancelled { purpose } => {
-            shapes::LoginState::Cancelled { purpose: named(*purpose) }
+            shapes::LoginState::Cancelled { purpose: wire_purpose(*purpose) }
         }
     }
 }
@@ -216,7 +220,7 @@ pub(super) fn entry(
 
 fn start(home: &HomeIdentity, purpose: LoginPurpose, shown: &SignInPrompt) -> Option<LoginStart> {
     Some(LoginStart {
-        purpose: named(purpose),
+        purpose: wire_purpose(purpose),
         verification_uri: PeerText::new(shown.verification_uri.as_str()),
         user_code: PeerText::new(shown.user_code.as_str()),
         fingerprint: fingerprint(home.machine.as_ref()?),
@@ -225,7 +229,7 @@ fn start(home: &HomeIdentity, purpose: LoginPurpose, shown: &SignInPrompt) -> Op
     })
 }
 
-const fn named(purpose: LoginPurpose) -> shapes::LoginPurpose {
+const fn wire_purpose(purpose: LoginPurpose) -> shapes::LoginPurpose {
     match purpose {
         LoginPurpose::Bind => shapes::LoginPurpose::Bind,
         LoginPurpose::Attest => shapes::LoginPurpose::Attest,
@@ -235,7 +239,7 @@ const fn named(purpose: LoginPurpose) -> shapes::LoginPurpose {
     }
 }
 
-const fn purpose_word(purpose: LoginPurpose) -> &'static str {
+const fn purpose_name(purpose: LoginPurpose) -> &'static str {
     match purpose {
         LoginPurpose::Bind => "bind",
         LoginPurpose::Attest => "attest",
@@ -245,7 +249,7 @@ const fn purpose_word(purpose: LoginPurpose) -> &'static str {
     }
 }
 
-const fn word_of(state: LoginWord) -> &'static str {
+const fn state_name(state: LoginWord) -> &'static str {
     match state {
         LoginWord::Idle => "idle",
         LoginWord::Pending => "pending",

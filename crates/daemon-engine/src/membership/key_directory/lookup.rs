@@ -23,11 +23,11 @@ use crate::turn::ctx::{CallError, CallResult, DirectorySearchQuery, TurnContext}
 ///
 /// Errors: [`CallError::NeedsLookup`] until the person has been looked up for this call; then the
 /// lookup's error.
-pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
-    meet_all(engine, [person], RequiredFreshness::Usual)?;
+pub(crate) fn ensure_looked_up(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
+    ensure_all_looked_up(engine, [person], RequiredFreshness::Usual)?;
     match engine.key_directory.parked.learned.read.get(person) {
         Some(Err(failure)) if !engine.realm.knows(person) => {
-            Err(error_text::unread(failure).into())
+            Err(error_text::lookup_refusal(failure).into())
         }
         _ => Ok(()),
     }
@@ -36,19 +36,19 @@ pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
 /// Looks up several persons. Those whose lookup fails stay unknown.
 ///
 /// Errors: [`CallError::NeedsLookup`] until they have been looked up for this call.
-fn meet_all<'p>(
+fn ensure_all_looked_up<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
     fresh: RequiredFreshness,
 ) -> CallResult<()> {
     let tried = &engine.key_directory.parked.learned.read;
     let persons = persons.into_iter().filter(|person| !tried.contains_key(*person));
-    let unread = unread(&engine.realm, persons);
+    let unread = never_looked_up(&engine.realm, persons);
     if unread.is_empty() { Ok(()) } else { Err(CallError::NeedsLookup(unread, fresh)) }
 }
 
 /// Lists the persons among these who were never looked up.
-fn unread<'p>(
+fn never_looked_up<'p>(
     realm: &RealmState,
     persons: impl IntoIterator<Item = &'p PersonId>,
 ) -> Vec<HostedPerson> {
@@ -63,7 +63,7 @@ pub(crate) fn look_up<'p>(
     cx: &mut TurnContext<'_, '_>,
     persons: impl IntoIterator<Item = &'p PersonId>,
 ) -> Result<(), StoreError> {
-    let unread = unread(&engine.realm, persons);
+    let unread = never_looked_up(&engine.realm, persons);
     if unread.is_empty() {
         return Ok(());
     }
@@ -96,7 +96,7 @@ pub(crate) fn find(
     };
     // A search by email address usually precedes a message.
     let is_first = matches!(query, DirectorySearchQuery::Email(_));
-    meet_all(
+    ensure_all_looked_up(
         engine,
         found,
         if is_first { RequiredFreshness::First } else { RequiredFreshness::Usual },
@@ -108,7 +108,7 @@ pub(crate) fn find(
 /// person.
 ///
 /// Errors: as [`find`].
-pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
+pub(crate) fn find_by_email(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
     let mut found = find(engine, DirectorySearchQuery::Email(email.clone()))?;
     let has = |person: &PersonId| {
         let held = engine.realm.profile(person).email;
@@ -131,7 +131,7 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
 ///
 /// A grant that turns discoverability off still applies after its signer is removed, while it waits
 /// to be signed again.
-pub(crate) fn say_discoverable(
+pub(crate) fn sync_discoverable(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {

@@ -18,7 +18,7 @@ use super::error_text::refusal;
 use super::login::{LoginCaller, entry};
 use super::parked::{self, ParkedCall};
 use super::replacing::{self, KeyReplacementCaller};
-use super::{carry_out, drive, introduce, step, waking};
+use super::{carry_out, drive, init_client, step, waking};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::DirectoryFlows;
@@ -85,7 +85,7 @@ impl PendingDirectoryJobs {
     }
 
     /// Takes the caller that is waiting for a sign-in code, so that the code is shown only once.
-    pub(super) fn shown(&mut self) -> Option<LoginCaller> {
+    pub(super) fn take_login_caller(&mut self) -> Option<LoginCaller> {
         self.0.values_mut().find_map(|purpose| match purpose {
             DirectoryJobPurpose::Login(asker) => asker.take(),
             _ => None,
@@ -112,7 +112,7 @@ pub(crate) fn begin(
     if is_change && parked::given_up_at(&engine.link, cx.mono()) <= cx.mono() {
         return Ok(Err(refusal(parked::unanswered(&engine.link).into())));
     }
-    introduce(engine, cx)?;
+    init_client(engine, cx)?;
     let mut out = Vec::new();
     let begun = step(engine, cx, &mut out, |client, step| client.begin(step, act));
     let begun = match begun {
@@ -199,10 +199,10 @@ fn done(
                 return Ok(());
             };
             let found = found.into_iter().map(|found| (&found.person).into()).collect();
-            return parked::found(engine, cx, call, found);
+            return parked::on_search_done(engine, cx, call, found);
         }
         (DirectoryJobPurpose::Replace(asked), _) => {
-            return replacing::went_on(engine, cx, asked, done);
+            return replacing::on_progress(engine, cx, asked, done);
         }
         (DirectoryJobPurpose::Bind(reply), Some((person, device, seq))) => {
             reply.result(cx, &Bound { person: person.into(), device, seq });
@@ -249,7 +249,7 @@ pub(crate) fn rotates(key_directory: &DirectoryFlows) -> bool {
 }
 
 /// Returns an alarm's name for the log.
-pub(super) const fn alarm_word(kind: AlarmKind) -> &'static str {
+pub(super) const fn alarm_name(kind: AlarmKind) -> &'static str {
     match kind {
         AlarmKind::Directory => "directory",
         AlarmKind::Restored => "restored",

@@ -15,7 +15,7 @@ use messaging_ipc::methods::Method;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::error_text::unread;
+use super::error_text::lookup_refusal;
 use super::{drive, succession};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
@@ -114,7 +114,7 @@ pub(crate) fn check<'p>(
                 bound = bound.max(wanted);
             }
             Some(Err(failure)) if !engine.realm.has(person) => {
-                return Err(unread(failure).into());
+                return Err(lookup_refusal(failure).into());
             }
             // Encrypt to the older record. The envelope is sent only after a successful lookup.
             Some(_) => {
@@ -144,7 +144,7 @@ pub(crate) fn is_late(
 
 /// Whether queued mail to a person may be sent: this device is bound and their record is fresh.
 /// Starts a lookup if it is not.
-pub(crate) fn may_go_out(
+pub(crate) fn may_send_to(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
@@ -155,7 +155,7 @@ pub(crate) fn may_go_out(
     else {
         return Ok(true);
     };
-    if succession::holds_back(&engine.realm, cx.tx, person)? {
+    if succession::must_delay_mail(&engine.realm, cx.tx, person)? {
         return Ok(false);
     }
     // Erasure is permanent.
@@ -212,19 +212,19 @@ fn resume(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(),
         for person in std::mem::take(&mut parked.waits) {
             parked.learned.read.insert(person.into(), Err(unanswered(&engine.link)));
         }
-        again(engine, cx, parked.call, parked.learned)?;
+        retry_call(engine, cx, parked.call, parked.learned)?;
     }
     Ok(())
 }
 
 /// Retries a call that waited for a search.
-pub(super) fn found(
+pub(super) fn on_search_done(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
     found: Vec<PersonId>,
 ) -> Result<(), StoreError> {
-    again(
+    retry_call(
         engine,
         cx,
         call,
@@ -233,14 +233,14 @@ pub(super) fn found(
 }
 
 /// Retries a call with its lookup results.
-fn again(
+fn retry_call(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: ParkedCall,
     learned: CallLookupResults,
 ) -> Result<(), StoreError> {
     engine.key_directory.parked.learned = learned;
-    let done = handlers::again(engine, cx, call);
+    let done = handlers::retry_parked(engine, cx, call);
     engine.key_directory.parked.learned = CallLookupResults::default();
     done
 }

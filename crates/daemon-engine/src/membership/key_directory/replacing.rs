@@ -68,18 +68,18 @@ impl CompletedReplacement {
 }
 
 /// Starts or continues a replacement.
-pub(crate) fn go_on(
+pub(crate) fn advance(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     asked: KeyReplacementCaller,
     token: Option<String>,
 ) -> Result<(), StoreError> {
-    if let Some(ended) = untold(engine, cx.tx, cx.wall())? {
+    if let Some(ended) = unreported_replacement(engine, cx.tx, cx.wall())? {
         kv::delete(cx.tx, kv::REPLACED)?;
         answer(cx, &asked.reply, ended);
         return Ok(());
     }
-    let (label, kind) = engine.named(asked.label.clone(), None);
+    let (label, kind) = engine.label_and_kind(asked.label.clone(), None);
     let act = DirectoryOp::Replace { token, label, kind };
     let reply = asked.reply.clone();
     if let Err(refusal) =
@@ -91,7 +91,7 @@ pub(crate) fn go_on(
 }
 
 /// Returns a recent replacement of this device that has not been reported to any caller.
-pub(crate) fn untold(
+pub(crate) fn unreported_replacement(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
     now: Ms,
@@ -109,7 +109,7 @@ fn answer(cx: &mut TurnContext<'_, '_>, reply: &ReplyHandle, ended: CompletedRep
 }
 
 /// Handles a step of the replacement.
-pub(super) fn went_on(
+pub(super) fn on_progress(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     asked: KeyReplacementCaller,
@@ -123,7 +123,7 @@ pub(super) fn went_on(
             return wants_token(engine, cx, asked, device);
         }
         // The new keys are bound; the old ones are still to be removed.
-        DirectoryOpOutput::Entry { .. } => return go_on(engine, cx, asked, None),
+        DirectoryOpOutput::Entry { .. } => return advance(engine, cx, asked, None),
         done => match CompletedReplacement::of(&done, cx.wall()) {
             Some(ended) => answer(cx, &asked.reply, ended),
             None => asked.reply.refuse(cx, Refusal::code(Code::Internal)),
@@ -163,12 +163,12 @@ pub(super) fn note(
 }
 
 /// Resumes the calls that waited for new keys.
-pub(super) fn made(
+pub(super) fn on_keys_created(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
-        go_on(engine, cx, asked, None)?;
+        advance(engine, cx, asked, None)?;
     }
     Ok(())
 }

@@ -39,7 +39,7 @@ pub(super) fn begin(
 
 /// Whether mail to a person must wait for the replaced device's removal. If any message must wait,
 /// all mail to that person waits, to keep its order.
-pub(super) fn holds_back(
+pub(super) fn must_delay_mail(
     realm: &RealmState,
     view: &StoreReader<'_>,
     person: &PersonId,

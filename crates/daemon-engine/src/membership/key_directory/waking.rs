@@ -60,7 +60,7 @@ pub(crate) fn arm(
     let text = serde_json::to_string(arm).map_err(|_| StoreError::Other)?;
     kv::set(cx.tx, kv::WAKE_PENDING, &text)?;
     engine.key_directory.waking.wish += 1;
-    tell(engine, cx, Some((reply, arm.awaiting.len() as u64)))
+    send_pending(engine, cx, Some((reply, arm.awaiting.len() as u64)))
 }
 
 /// Deletes the ticket locally and at the relay. Does nothing if neither has one.
@@ -73,15 +73,15 @@ pub(crate) fn disarm(
         kv::set(cx.tx, kv::WAKE_ARMED, OWED)?;
     }
     engine.key_directory.waking.wish += 1;
-    tell(engine, cx, None)
+    send_pending(engine, cx, None)
 }
 
 /// Sends pending requests after a reconnect.
-pub(super) fn linked(
+pub(super) fn on_connected(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    if engine.key_directory.waking.is_out { Ok(()) } else { tell(engine, cx, None) }
+    if engine.key_directory.waking.is_out { Ok(()) } else { send_pending(engine, cx, None) }
 }
 
 /// Deletes the ticket state after this device's removal, because the relay has dropped the ticket.
@@ -91,7 +91,7 @@ pub(super) fn forget(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
 }
 
 /// Sends the pending request, if any.
-fn tell(
+fn send_pending(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     asker: Option<(ReplyHandle, u64)>,
@@ -165,7 +165,7 @@ pub(super) fn ended(
         (true, Some(_)) => {
             kv::delete(cx.tx, kv::WAKE_PENDING)?;
             // The previous ticket is still there, and may have to be revoked.
-            tell(engine, cx, None)
+            send_pending(engine, cx, None)
         }
         (false, _) => kv::delete(cx.tx, kv::WAKE_ARMED),
     }

@@ -95,9 +95,9 @@ mod tests {
     fn an_undone_key_goes_unless_somebody_may_have_seen_it() {
         let (first, new) = file();
         let waiting = with_pending(&first, new.clone(), Ms(5));
-        assert!(!undone(&waiting, false, Ms(9)).holds(new.public()));
+        assert!(!undone(&waiting, false, Ms(9)).has_private_key(new.public()));
         let kept = undone(&waiting, true, Ms(9));
-        assert!(kept.holds(new.public()) && kept.pending.is_none());
+        assert!(kept.has_private_key(new.public()) && kept.pending.is_none());
         assert_eq!(kept.identity.enc.public(), first.identity.enc.public());
     }
 
@@ -109,7 +109,7 @@ mod tests {
         let old = *first.identity.enc.public();
         assert!(erased(&next, next.identity.enc.public(), Ms(WINDOW_MS - 1)).is_none());
         let gone = erased(&next, next.identity.enc.public(), Ms(WINDOW_MS)).unwrap();
-        assert!(!gone.holds(&old));
+        assert!(!gone.has_private_key(&old));
         assert!(erased(&next, &old, Ms(WINDOW_MS)).is_none(), "the realm names it");
     }
 

@@ -100,7 +100,7 @@ impl RemotePrompts {
     }
 
     /// Ends a prompt with the outcome that its own device reports.
-    pub(super) fn settle(
+    pub(super) fn end_with_outcome(
         &mut self,
         cx: &mut TurnContext<'_, '_>,
         device: &MachineId,
@@ -208,7 +208,7 @@ pub(crate) fn answer(
             "an answer to this prompt is being sent",
         ));
     }
-    if !engine.link.takes_mail() {
+    if !engine.link.accepts_mail() {
         return Err(CallError::refused(
             Code::RelayUnavailable,
             "this device is offline, so the answer was not sent",
@@ -236,7 +236,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let realm = &engine.realm;
     let notify = &engine.config.notify;
     // Without a link every device looks offline. One that really was sends its prompts again when it reconnects.
-    let is_linked = engine.link.takes_mail();
+    let is_linked = engine.link.accepts_mail();
     let is_gone = |prompt: &RemotePrompt| {
         realm.device(&prompt.device).is_none()
             || (is_linked && prompt.was_online && !realm.is_online(&prompt.device))

@@ -39,7 +39,7 @@ fn waiting(approvals: &PermissionPrompts) -> impl Iterator<Item = &PendingPrompt
 }
 
 /// Returns a prompt as other devices see it. An input with a credential is withheld, so they can only deny it.
-fn shown(view: &Approval, own_keys: &PrivateKeyScanner) -> Approval {
+fn remote_view(view: &Approval, own_keys: &PrivateKeyScanner) -> Approval {
     let call =
         json!({"data": [view.tool, view.folder, view.real_paths, view.task_title, view.input]});
     let has_credential = own_keys.is_in_json(&call) || secrets::scan(&call, &[]) != Ok(None);
@@ -106,9 +106,9 @@ pub(super) fn forward(
         {
             continue;
         }
-        for prompt in
-            Vec::from_iter(missing.iter().map(|prompt| shown(&prompt.view, &engine.home.own_keys)))
-        {
+        for prompt in Vec::from_iter(
+            missing.iter().map(|prompt| remote_view(&prompt.view, &engine.home.own_keys)),
+        ) {
             let deadline = prompt.exp;
             let delivery = ForwardedPromptState { deadline, is_stale: false };
             engine.approvers.forwarded.0.insert((prompt.id, approver.machine), delivery);
@@ -140,21 +140,22 @@ pub(super) fn answered(
     let prompt =
         waiting(&engine.approvals).find(|prompt| prompt.view.id == id && is_in_time(prompt));
 
-    let checked =
-        match prompt.map(|prompt| (prompt.session, shown(&prompt.view, &engine.home.own_keys))) {
-            _ if !is_approver(engine, cx.tx, &device)? => {
-                Err((RemotePromptOutcome::NotListed, Code::Forbidden))
-            }
-            None => Err((RemotePromptOutcome::Over, Code::Expired)),
-            Some((_, shown))
-                if signal::digest(&shown) != Some(digest)
-                    || (allow && !shown.can_allow)
-                    || approvals::check_answers(&shown, allow, answers.len()).is_err() =>
-            {
-                Err((RemotePromptOutcome::OtherInput, Code::InvalidRequest))
-            }
-            Some((session, _)) => Ok(session),
-        };
+    let checked = match prompt
+        .map(|prompt| (prompt.session, remote_view(&prompt.view, &engine.home.own_keys)))
+    {
+        _ if !is_approver(engine, cx.tx, &device)? => {
+            Err((RemotePromptOutcome::NotListed, Code::Forbidden))
+        }
+        None => Err((RemotePromptOutcome::Over, Code::Expired)),
+        Some((_, shown))
+            if signal::digest(&shown) != Some(digest)
+                || (allow && !shown.can_allow)
+                || approvals::check_answers(&shown, allow, answers.len()).is_err() =>
+        {
+            Err((RemotePromptOutcome::OtherInput, Code::InvalidRequest))
+        }
+        Some((session, _)) => Ok(session),
+    };
 
     let outcome = match checked {
         Ok(session) => {

@@ -68,7 +68,7 @@ impl ApproverMessage {
 
     /// Queues this signal in an envelope that expires at about `deadline`.
     ///
-    /// Errors: as [`outbound::seal_letter`].
+    /// Errors: as [`outbound::seal_envelope`].
     pub(super) fn send(
         &self,
         engine: &mut DaemonEngine,

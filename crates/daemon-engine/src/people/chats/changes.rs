@@ -13,7 +13,7 @@ use messaging_core::receipt::Receipt;
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
-use super::channels::whole;
+use super::channels::full_record;
 use super::post::{self, SealedChatCopy};
 use crate::engine::DaemonEngine;
 use crate::realm::{EnvelopeRecipient, RealmState};
@@ -109,7 +109,7 @@ fn resend_one(
     post::check_pace(engine, cx, std::slice::from_ref(&to))?;
 
     let record = channels::get(cx.tx, &change.id)?.map(|held| held.record);
-    for op in still_true(&engine.realm, &change.op, record.as_ref(), &to.person) {
+    for op in remaining_ops(&engine.realm, &change.op, record.as_ref(), &to.person) {
         let id = cx.ulid();
         let change = ChannelConv { op, ..change.clone() };
         let copies = seal(engine, cx, (&id, row.made_at), change, vec![to.clone()])?;
@@ -119,7 +119,7 @@ fn resend_one(
 }
 
 /// Returns what later changes have left of `op`. `record` is `None` once this person has left.
-fn still_true(
+fn remaining_ops(
     realm: &RealmState,
     op: &ChannelOp,
     record: Option<&ChannelRecord>,
@@ -134,7 +134,7 @@ fn still_true(
 
     match op {
         ChannelOp::Create { .. } if is_member(to) => {
-            record.iter().flat_map(|record| whole(realm, record)).collect()
+            record.iter().flat_map(|record| full_record(realm, record)).collect()
         }
         ChannelOp::Invite { persons } => {
             each(persons, true, |persons| ChannelOp::Invite { persons })

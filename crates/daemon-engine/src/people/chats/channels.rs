@@ -18,13 +18,13 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 
 use super::post::{self, SealedChatCopy};
-use super::{NewChatMessage, changes, file};
+use super::{NewChatMessage, append_message, changes};
 use crate::clients::ipc::IpcConnections;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::realm::RealmState;
-use crate::realm::{EnvelopeRecipient, RealmDevice, nobody};
+use crate::realm::{EnvelopeRecipient, RealmDevice, unknown_person_error};
 use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::{self, RoomKey};
 use crate::store::{kv, lines, notices};
@@ -50,7 +50,7 @@ pub(crate) fn create(
     let mut persons = vec![own.person.clone()];
     persons.extend_from_slice(others);
     let persons = listed(persons)?;
-    all_reached(&engine.realm, others)?;
+    check_all_in_realm(&engine.realm, others)?;
     let record = ChannelRecord {
         id: cx.ulid(),
         name: name.clone(),
@@ -63,9 +63,9 @@ pub(crate) fn create(
     let op = ChannelOp::Create { persons, creator: record.creator.clone() };
     let copies = sealed(engine, cx, &change, &record, vec![(targets, op)])?;
     let room = RoomKey::Channel(record.id);
-    let text = format!("{} created #{name}", engine.realm.who(&record.creator));
+    let text = format!("{} created #{name}", engine.realm.display_name(&record.creator));
     channels::insert(cx.tx, &ChannelRow { record, local: name, created_at: cx.wall() })?;
-    tell(engine, cx, change, &room, text, copies)?;
+    announce_change(engine, cx, change, &room, text, copies)?;
     Ok(room)
 }
 
@@ -80,9 +80,9 @@ pub(crate) fn invite(
     persons: &[PersonId],
 ) -> CallResult<RoomKey> {
     let own = own(engine)?.person;
-    let held = held(cx, local)?;
+    let held = require_channel(cx, local)?;
     let persons = listed(persons.to_vec())?;
-    all_reached(&engine.realm, &persons)?;
+    check_all_in_realm(&engine.realm, &persons)?;
     let (record, added) =
         held.record.invite(&own, &persons).map_err(|failure| match failure.code {
             Code::Forbidden => {
@@ -98,13 +98,14 @@ pub(crate) fn invite(
     let everybody: Vec<EnvelopeRecipient> = members.iter().chain(&invited).cloned().collect();
     post::check_pace(engine, cx, &everybody)?;
     let change = cx.ulid();
-    let whole = whole(&engine.realm, &record)?;
-    let text = format!("{} added {}", engine.realm.who(&own), names(&engine.realm, &persons));
+    let whole = full_record(&engine.realm, &record)?;
+    let text =
+        format!("{} added {}", engine.realm.display_name(&own), names(&engine.realm, &persons));
     let letters = vec![(members, ChannelOp::Invite { persons }), (invited, whole)];
     let copies = sealed(engine, cx, &change, &record, letters)?;
     let room = RoomKey::Channel(record.id);
     channels::set_persons(cx.tx, &record)?;
-    tell(engine, cx, change, &room, text, copies)?;
+    announce_change(engine, cx, change, &room, text, copies)?;
     Ok(room)
 }
 
@@ -121,7 +122,7 @@ pub(crate) fn remove(
     let me = own(engine)?;
     let own = me.person;
     let admin = me.role == Role::Admin;
-    let held = held(cx, local)?;
+    let held = require_channel(cx, local)?;
     if !held.record.has(&own) {
         return Err(CallError::refused(Code::NotFound, "you are not a member of this channel"));
     }
@@ -147,13 +148,14 @@ pub(crate) fn remove(
     let targets = post::machines(engine, &held.record.persons);
     post::check_pace(engine, cx, &targets)?;
     let change = cx.ulid();
-    let text = format!("{} removed {}", engine.realm.who(&own), names(&engine.realm, &persons));
+    let text =
+        format!("{} removed {}", engine.realm.display_name(&own), names(&engine.realm, &persons));
     let letters = vec![(targets, ChannelOp::Remove { persons })];
     let copies = sealed(engine, cx, &change, &record, letters)?;
 
     let room = RoomKey::Channel(record.id);
     channels::set_persons(cx.tx, &record)?;
-    tell(engine, cx, change, &room, text, copies)?;
+    announce_change(engine, cx, change, &room, text, copies)?;
     Ok(room)
 }
 
@@ -167,7 +169,7 @@ pub(crate) fn leave(
     local: &ChannelName,
 ) -> CallResult<()> {
     let own = own(engine)?.person;
-    let held = held(cx, local)?;
+    let held = require_channel(cx, local)?;
     let targets = post::machines(engine, &held.record.persons);
     post::check_pace(engine, cx, &targets)?;
     let change = cx.ulid();
@@ -185,7 +187,7 @@ pub(crate) fn leave(
 /// The person's other devices send the channels. In case those devices are gone, so do the devices
 /// of the first other member in each channel's list. Duplicates are refused silently. Beyond the
 /// specification: see `docs/decisions/0040-channels-for-a-new-machine.md`.
-pub(crate) fn introduce(
+pub(crate) fn send_channels_to_device(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     newcomer: &RealmDevice,
@@ -200,7 +202,7 @@ pub(crate) fn introduce(
         if !record.has(person) || (own != *person && first_other != Some(&own)) {
             continue;
         }
-        if !offer(engine, cx, newcomer, &record)? {
+        if !send_full_record(engine, cx, newcomer, &record)? {
             break;
         }
     }
@@ -219,13 +221,13 @@ pub(super) fn resend_record(
     let Some(held) = channels::get(cx.tx, channel)? else { return Ok(()) };
     let Some(device) = engine.realm.device(machine).cloned() else { return Ok(()) };
     if held.record.has(&device.person) {
-        offer(engine, cx, &device, &held.record)?;
+        send_full_record(engine, cx, &device, &held.record)?;
     }
     Ok(())
 }
 
 /// Sends a device a channel's full record. Returns whether the rate limit allowed it.
-fn offer(
+fn send_full_record(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     machine: &RealmDevice,
@@ -236,7 +238,7 @@ fn offer(
         return Ok(false);
     }
     let change = cx.ulid();
-    let copies = whole(&engine.realm, record)
+    let copies = full_record(&engine.realm, record)
         .and_then(|op| sealed(engine, cx, &change, record, vec![(to, op)]));
     if let Ok(copies) = split_refusal(copies)? {
         post::send_unrecorded(engine, cx, copies)?;
@@ -245,7 +247,7 @@ fn offer(
 }
 
 /// Returns the whole record, without persons who have left the realm.
-pub(super) fn whole(realm: &RealmState, record: &ChannelRecord) -> CallResult<ChannelOp> {
+pub(super) fn full_record(realm: &RealmState, record: &ChannelRecord) -> CallResult<ChannelOp> {
     let persons = record.persons.iter().filter(|person| !realm.is_gone(person));
     let persons = listed(persons.cloned().collect())?;
     Ok(ChannelOp::Create { persons, creator: record.creator.clone() })
@@ -255,7 +257,7 @@ fn own(engine: &DaemonEngine) -> Result<RealmDevice, Failure> {
     engine.signer().map(|ready| ready.me.clone())
 }
 
-fn held(cx: &TurnContext<'_, '_>, local: &ChannelName) -> CallResult<ChannelRow> {
+fn require_channel(cx: &TurnContext<'_, '_>, local: &ChannelName) -> CallResult<ChannelRow> {
     channels::by_local(cx.tx, local)?
         .ok_or_else(|| CallError::refused(Code::NotFound, "unknown channel"))
 }
@@ -266,8 +268,12 @@ fn listed(persons: Vec<PersonId>) -> Result<Persons, CallError> {
     })
 }
 
-fn all_reached(realm: &RealmState, persons: &[PersonId]) -> CallResult<()> {
-    if persons.iter().all(|person| realm.has(person)) { Ok(()) } else { Err(nobody()) }
+fn check_all_in_realm(realm: &RealmState, persons: &[PersonId]) -> CallResult<()> {
+    if persons.iter().all(|person| realm.has(person)) {
+        Ok(())
+    } else {
+        Err(unknown_person_error())
+    }
 }
 
 /// Seals the operation for each group of devices.
@@ -287,7 +293,7 @@ fn sealed(
 }
 
 /// Stores a local note about this device's change, and sends the change.
-fn tell(
+fn announce_change(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     change: Ulid,
@@ -329,7 +335,7 @@ fn notice(
         at,
         silent: true,
     };
-    file(engine, cx, line).map(drop)
+    append_message(engine, cx, line).map(drop)
 }
 
 /// The outcome of an incoming operation.
@@ -349,7 +355,7 @@ pub(crate) fn apply(
     conv: &ChannelConv,
     change: Ulid,
 ) -> Result<Result<ChannelOpOutcome, Code>, StoreError> {
-    let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.stranger())) };
+    let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.unknown_device_code())) };
     let held = channels::get(cx.tx, &conv.id)?;
     let names_held = channels::local_names(cx.tx)?;
     let by = sender.person.clone();
@@ -364,7 +370,7 @@ pub(crate) fn apply(
             left: channels::was_left(cx.tx, &conv.id, cx.wall())?,
             count: names_held.len(),
             taken: &|name| names_held.contains(name),
-            admissible: &|person| engine.realm.admits(person),
+            admissible: &|person| engine.realm.may_contain(person),
         },
     );
     let verdict = match verdict {
@@ -373,7 +379,7 @@ pub(crate) fn apply(
     };
 
     let room = RoomKey::Channel(conv.id);
-    let who = engine.realm.who(&by);
+    let who = engine.realm.display_name(&by);
     let text = match verdict {
         Verdict::Post => return Ok(Ok(ChannelOpOutcome::Post(room))),
         Verdict::Deleted => {
@@ -390,7 +396,7 @@ pub(crate) fn apply(
             } else if by == own {
                 format!("{who} is in #{local}")
             } else {
-                format!("{who} added {}", engine.realm.who(&own))
+                format!("{who} added {}", engine.realm.display_name(&own))
             };
             key_directory::look_up(engine, cx, &record.persons)?;
             channels::insert(cx.tx, &ChannelRow { record, local, created_at: cx.wall() })?;
@@ -422,7 +428,7 @@ pub(crate) fn apply(
 }
 
 /// Deletes a channel that this person has left, with its messages, and records the departure. A
-/// long history is deleted in steps by [`forget_rest`], and is hidden meanwhile.
+/// long history is deleted in steps by [`purge_deleted_messages`], and is hidden meanwhile.
 fn forget(
     ipc: &IpcConnections,
     cx: &mut TurnContext<'_, '_>,
@@ -450,12 +456,12 @@ fn forget(
 }
 
 /// Deletes a batch of messages from deleted channels. Returns whether there may be more.
-pub(crate) fn forget_rest(cx: &mut TurnContext<'_, '_>) -> Result<bool, StoreError> {
+pub(crate) fn purge_deleted_messages(cx: &mut TurnContext<'_, '_>) -> Result<bool, StoreError> {
     Ok(lines::forget_left(cx.tx, LINES_AT_ONCE)? == LINES_AT_ONCE)
 }
 
 /// Removes a person from every channel, if a device's removal has left them outside the realm.
-pub(crate) fn drop_gone(
+pub(crate) fn remove_departed_person(
     realm: &RealmState,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
@@ -473,7 +479,7 @@ pub(crate) fn drop_gone(
 
 /// Formats a list of persons for a sentence.
 fn names(realm: &RealmState, persons: &[PersonId]) -> String {
-    list(persons.iter().map(|person| realm.who(person)).collect())
+    list(persons.iter().map(|person| realm.display_name(person)).collect())
 }
 
 fn list(persons: Vec<String>) -> String {

@@ -10,7 +10,7 @@ use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 use messaging_store::StoreError;
 
-use super::{NewChatMessage, changed, changes, file};
+use super::{NewChatMessage, append_message, changed, changes};
 use crate::agents::news;
 use crate::clients::ipc::IpcConnections;
 use crate::engine::DaemonEngine;
@@ -58,7 +58,10 @@ pub(crate) fn put_off(
 }
 
 /// Adds to a chat message the reason why it is waiting or was refused.
-pub(crate) fn explain(cx: &TurnContext<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
+pub(crate) fn set_delivery_reason(
+    cx: &TurnContext<'_, '_>,
+    line: &mut ChatLine,
+) -> Result<(), StoreError> {
     match line.state {
         Some(LineState::Sent) => line.waiting = outbox::waiting(cx, &line.id)?,
         Some(LineState::Refused) => {
@@ -145,12 +148,12 @@ fn repair_channel(
 }
 
 /// Rejects the unsettled copies addressed to a device that is no longer a member.
-pub(crate) fn gone(
+pub(crate) fn on_device_removed(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     machine: &MachineId,
 ) -> Result<(), StoreError> {
-    let code = engine.realm.stranger();
+    let code = engine.realm.unknown_device_code();
     for copy in copies::open_to(cx.tx, machine)? {
         settle(engine, cx, copy, ChatCopyState::Rejected, Some(code))?;
     }
@@ -286,7 +289,7 @@ fn refused_change(
         label: change.label.clone(),
         agent: None,
         direction: Direction::Out,
-        text: format!("#{name} reached no device of {}: {why}", engine.realm.who(person)),
+        text: format!("#{name} reached no device of {}: {why}", engine.realm.display_name(person)),
         thread: None,
         notice: true,
         truncated: false,
@@ -294,7 +297,7 @@ fn refused_change(
         at: cx.wall(),
         silent: true,
     };
-    file(engine, cx, line).map(drop)
+    append_message(engine, cx, line).map(drop)
 }
 
 /// The maximum number of copies that expire in one turn.

@@ -18,9 +18,9 @@ pub(crate) fn name(
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
-    let name = engine.realm.who(person);
+    let name = engine.realm.display_name(person);
     for mut row in lines::notices_with(cx.tx, person)? {
-        let Some(text) = named(&row.text, person.as_str(), &name) else { continue };
+        let Some(text) = replace_id_with_name(&row.text, person.as_str(), &name) else { continue };
         row.text = text;
         row.change_seq = lines::next_seq(cx.tx)?;
         lines::set_text(cx.tx, &row, &fold(&row.text))?;
@@ -30,7 +30,7 @@ pub(crate) fn name(
 }
 
 /// Replaces each word `id` by `name`; `None` if nothing changes.
-fn named(text: &str, id: &str, name: &str) -> Option<String> {
+fn replace_id_with_name(text: &str, id: &str, name: &str) -> Option<String> {
     // People choose their own names. A name containing an id would make the note grow on each
     // replacement.
     if name.split(BETWEEN).any(|word| HostedPerson::parse(word).is_ok()) {
@@ -53,8 +53,11 @@ mod tests {
     fn only_a_whole_id_gives_way_and_to_no_name_that_holds_one() {
         let id = format!("p_{}", "a".repeat(26));
         let text = format!("x{id} added {id}, Bob");
-        assert_eq!(named(&text, &id, "Carol"), Some(format!("x{id} added Carol, Bob")));
-        assert_eq!(named(&text, &id, &format!("{id} {id}")), None);
-        assert_eq!(named(&format!("x{id} left"), &id, "Carol"), None);
+        assert_eq!(
+            replace_id_with_name(&text, &id, "Carol"),
+            Some(format!("x{id} added Carol, Bob"))
+        );
+        assert_eq!(replace_id_with_name(&text, &id, &format!("{id} {id}")), None);
+        assert_eq!(replace_id_with_name(&format!("x{id} left"), &id, "Carol"), None);
     }
 }

@@ -17,7 +17,7 @@ use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
-use super::{NewChatMessage, delivery, file};
+use super::{NewChatMessage, append_message, delivery};
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::channels;
@@ -120,7 +120,7 @@ pub(crate) fn write(
 
     let to_oneself = matches!(draft.room, RoomKey::Dm(person) if *person == own);
     let at = cx.wall();
-    let row = file(
+    let row = append_message(
         engine,
         cx,
         NewChatMessage {
@@ -231,7 +231,7 @@ pub(super) fn seal(
                 payload: &payload,
                 at,
             };
-            let sealed = outbound::seal_letter(engine, cx, &letter);
+            let sealed = outbound::seal_envelope(engine, cx, &letter);
             SealedChatCopy { sealed: sealed.map_err(|failure| failure.code), to }
         })
         .collect()

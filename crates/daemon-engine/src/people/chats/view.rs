@@ -60,9 +60,9 @@ pub(crate) fn addressees(view: &StoreReader<'_>, room: &Room) -> Result<Vec<Pers
 pub(crate) fn find(realm: &RealmState, view: &StoreReader<'_>, room: &Room) -> CallResult<RoomKey> {
     match room {
         Room::Dm(person) if realm.has(person) => Ok(RoomKey::Dm(person.clone())),
-        Room::Dm(person) => Err(match realm::misnamed(realm, person) {
+        Room::Dm(person) => Err(match realm::name_usage_hint(realm, person) {
             Some(reason) => CallError::because(Code::NotFound, reason),
-            None => realm::nobody(),
+            None => realm::unknown_person_error(),
         }),
         Room::Channel(name) => match channels::by_local(view, name)? {
             Some(held) => Ok(RoomKey::Channel(held.record.id)),
@@ -74,7 +74,7 @@ pub(crate) fn find(realm: &RealmState, view: &StoreReader<'_>, room: &Room) -> C
 /// Resolves a conversation for reading, including one with a person who has left.
 ///
 /// Errors: as [`find`].
-pub(crate) fn known(
+pub(crate) fn resolve_for_reading(
     realm: &RealmState,
     view: &StoreReader<'_>,
     room: &Room,
@@ -120,7 +120,7 @@ struct StoredRoom {
 }
 
 /// Lists the rooms, most recently active first.
-fn held(view: &StoreReader<'_>) -> Result<Vec<StoredRoom>, StoreError> {
+fn stored_rooms(view: &StoreReader<'_>) -> Result<Vec<StoredRoom>, StoreError> {
     let mut all = Vec::new();
     for person in rooms::dm_persons(view)? {
         let key = RoomKey::Dm(person);
@@ -139,7 +139,7 @@ pub(crate) fn conversations(
     view: &StoreReader<'_>,
     limit: usize,
 ) -> Result<Vec<ConversationView>, StoreError> {
-    held(view)?.into_iter().take(limit).map(|held| show(view, held)).collect()
+    stored_rooms(view)?.into_iter().take(limit).map(|held| show(view, held)).collect()
 }
 
 /// Returns one conversation, or `None` for a deleted channel.
@@ -191,9 +191,9 @@ fn show(view: &StoreReader<'_>, held: StoredRoom) -> Result<ConversationView, St
 }
 
 /// Counts the unread chat messages from others, across all rooms.
-pub(crate) fn unread(view: &StoreReader<'_>) -> Result<u64, StoreError> {
+pub(crate) fn unread_count(view: &StoreReader<'_>) -> Result<u64, StoreError> {
     let mut unread = 0;
-    for held in held(view)? {
+    for held in stored_rooms(view)? {
         let up_to = rooms::read_up_to(view, &held.key)?;
         unread += rooms::unread(view, &held.key, up_to)?;
     }

@@ -19,7 +19,7 @@ use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
-use super::{chain_persons, grants, judge, policy, requests};
+use super::{chain_persons, decide_consent, grants, policy, requests};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::inbound::{self, ApprovedRequest};
@@ -109,13 +109,13 @@ pub(crate) fn answer(
     let now = cx.wall();
     let (person, rows) = match find(cx.tx, id, answer, all, approved, now)? {
         AnsweredRequest::Delivered(item) => {
-            if let Some(grant) = said(engine, cx, &item.from_person, answer)? {
-                grants::keep(engine, cx, &grant)?;
+            if let Some(grant) = implied_grant(engine, cx, &item.from_person, answer)? {
+                grants::store_and_announce(engine, cx, &grant)?;
             }
             guard::set_denied_call(cx.tx, &item.id, None)?;
             if approved == Approved::Act {
                 guard::reopen_to_act(cx.tx, &item.id)?;
-                cx.stir(item.session);
+                cx.mark_session_changed(item.session);
             }
             subscriptions::agent(&engine.ipc, cx, &item.session_name);
             return Ok(vec![item.id]);
@@ -126,28 +126,28 @@ pub(crate) fn answer(
             return Ok(vec![row.id]);
         }
         AnsweredRequest::Contact(row) => {
-            match said(engine, cx, &row.person, answer)? {
+            match implied_grant(engine, cx, &row.person, answer)? {
                 // The grant answers the request.
-                Some(grant) => grants::keep(engine, cx, &grant)?,
+                Some(grant) => grants::store_and_announce(engine, cx, &grant)?,
                 None => requests::decline(engine, cx, &row)?,
             }
             return Ok(vec![row.id]);
         }
         AnsweredRequest::Asks { person, rows } => (person, rows),
     };
-    if let Some(grant) = said(engine, cx, &person, answer)? {
-        grants::keep(engine, cx, &grant)?;
+    if let Some(grant) = implied_grant(engine, cx, &person, answer)? {
+        grants::store_and_announce(engine, cx, &grant)?;
     }
     let mut answered = Vec::new();
     for row in rows {
-        settle(engine, cx, &row, answer, approved)?;
+        answer_one(engine, cx, &row, answer, approved)?;
         answered.push(row.id);
     }
     Ok(answered)
 }
 
 /// Signs the grant that this answer implies. Other levels stay unchanged.
-fn said(
+fn implied_grant(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
@@ -169,7 +169,7 @@ fn said(
 }
 
 /// Answers one request.
-fn settle(
+fn answer_one(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     row: &HeldRequestRow,
@@ -231,7 +231,7 @@ fn class(
     answer: Answer,
 ) -> Result<Result<ConsentClass, Code>, StoreError> {
     let now = cx.wall();
-    let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.stranger())) };
+    let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.unknown_device_code())) };
     if policy(&engine.realm, cx.tx, &own, &row.person, now)?.1.chat == EffectiveChat::Blocked {
         return Ok(Err(Code::Declined));
     }
@@ -239,7 +239,7 @@ fn class(
         return Ok(Ok(ConsentClass::Guarded));
     }
     let chain = chain_persons(message);
-    Ok(match judge(engine, cx.tx, &row.person, &Arrived::Ask { chain: &chain }, now)? {
+    Ok(match decide_consent(engine, cx.tx, &row.person, &Arrived::Ask { chain: &chain }, now)? {
         Decision::Deliver { class, .. } => Ok(class),
         // The person has just allowed it.
         Decision::Hold => Ok(ConsentClass::Guarded),

@@ -29,7 +29,7 @@ use crate::turn::ctx::{TurnContext, split_refusal};
 ///
 /// Blocked persons get no card, so that the block is not revealed. Nor do strangers, who would drop
 /// it.
-pub(crate) fn tell(
+pub(crate) fn send_card(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
@@ -39,13 +39,13 @@ pub(crate) fn tell(
 }
 
 /// Sends a card to a grant's subject, unless that is a channel or this device's own person.
-pub(crate) fn tell_about(
+pub(crate) fn send_card_to_subject(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     subject: &Subject,
 ) -> Result<(), StoreError> {
     match subject {
-        Subject::Person(person) => tell(engine, cx, person),
+        Subject::Person(person) => send_card(engine, cx, person),
         Subject::Channel(_) => Ok(()),
     }
 }
@@ -63,7 +63,7 @@ fn sign(
     }
     let now = cx.wall();
     let (relation, policy) = policy(&engine.realm, cx.tx, own, to, now)?;
-    if !exchanges(relation, &policy) {
+    if !exchanges_cards_with(relation, &policy) {
         return Ok(None);
     }
     let Some(realm) = ready.realm.id() else { return Ok(None) };
@@ -88,7 +88,7 @@ fn sign(
 }
 
 /// Whether cards are exchanged with a person.
-fn exchanges(relation: Relation, policy: &EffectivePolicy) -> bool {
+fn exchanges_cards_with(relation: Relation, policy: &EffectivePolicy) -> bool {
     relation != Relation::Stranger && policy.chat != EffectiveChat::Blocked
 }
 
@@ -122,7 +122,7 @@ fn send(
 }
 
 /// Answers a request for a card, at most once a day, and only if a grant differs from the defaults.
-pub(crate) fn wanted(
+pub(crate) fn on_card_request(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
@@ -134,12 +134,12 @@ pub(crate) fn wanted(
     if !says || !may_ask(cx, person, CardRequestDirection::In)? {
         return Ok(());
     }
-    cards::asked(cx.tx, person, CardRequestDirection::In, cx.wall())?;
-    tell(engine, cx, person)
+    cards::record_request(cx.tx, person, CardRequestDirection::In, cx.wall())?;
+    send_card(engine, cx, person)
 }
 
 /// Asks a person's devices for their card, at most once a day. Returns whether it asked.
-pub(crate) fn ask(
+pub(crate) fn request_card(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
@@ -147,7 +147,7 @@ pub(crate) fn ask(
     if !may_ask(cx, person, CardRequestDirection::Out)? {
         return Ok(false);
     }
-    cards::asked(cx.tx, person, CardRequestDirection::Out, cx.wall())?;
+    cards::record_request(cx.tx, person, CardRequestDirection::Out, cx.wall())?;
     send(engine, cx, person, "get", &json!({"get": true}))?;
     Ok(true)
 }
@@ -171,24 +171,24 @@ pub(crate) fn receive(
     envelope: &Envelope,
     raw: &Value,
 ) -> Result<(), StoreError> {
-    if let Err(code) = take(engine, cx, &envelope.from.person, raw)? {
+    if let Err(code) = store_card(engine, cx, &envelope.from.person, raw)? {
         cx.log(LogEvent::CardSkipped { device: envelope.from.device, code });
     }
     Ok(())
 }
 
-fn take(
+fn store_card(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     from: &PersonId,
     raw: &Value,
 ) -> Result<Result<(), Code>, StoreError> {
     let (Some((_, own)), Some(realm)) = (engine.own(), engine.realm.id()) else {
-        return Ok(Err(engine.realm.stranger()));
+        return Ok(Err(engine.realm.unknown_device_code()));
     };
     let now = cx.wall();
     let (relation, policy) = policy(&engine.realm, cx.tx, &own, from, now)?;
-    if !exchanges(relation, &policy) {
+    if !exchanges_cards_with(relation, &policy) {
         return Ok(Err(Code::Refused));
     }
     let card = match verify_card(raw.clone(), realm, from, &own) {
@@ -196,10 +196,10 @@ fn take(
         Err(failure) => return Ok(Err(failure.code)),
     };
     if !is_own(&engine.realm, from, &card.by) {
-        return Ok(Err(engine.realm.stranger()));
+        return Ok(Err(engine.realm.unknown_device_code()));
     }
     // A stored card from a removed device counts as absent, whatever its sequence number.
-    let held = held(&engine.realm, cx.tx, from)?;
+    let held = stored_card(&engine.realm, cx.tx, from)?;
     if held.is_none_or(|held| card.seq > held.seq) {
         cards::put(cx.tx, &card, now)?;
     }
@@ -207,7 +207,7 @@ fn take(
 }
 
 /// Returns a person's stored card, if its signer is still one of their devices.
-fn held(
+fn stored_card(
     realm: &RealmState,
     view: &StoreReader<'_>,
     person: &PersonId,
@@ -233,17 +233,17 @@ pub(crate) fn rejected(
         return Ok(());
     }
     cards::delete(cx.tx, &person)?;
-    ask(engine, cx, &person).map(drop)
+    request_card(engine, cx, &person).map(drop)
 }
 
 /// Returns the permissions and the date on a person's card. Expired trust is left out.
-pub(crate) fn says(
+pub(crate) fn card_permissions(
     realm: &RealmState,
     view: &StoreReader<'_>,
     person: &PersonId,
     now: Ms,
 ) -> Result<Option<(CardCan, Ms)>, StoreError> {
-    Ok(held(realm, view, person)?.map(|card| shown(&card, now)))
+    Ok(stored_card(realm, view, person)?.map(|card| current_permissions(&card, now)))
 }
 
 /// Lists the persons who have a valid stored card.
@@ -256,7 +256,7 @@ pub(crate) fn persons(
     Ok(counting.map(|card| card.from.clone()).collect())
 }
 
-fn shown(card: &VerifiedCard, now: Ms) -> (CardCan, Ms) {
+fn current_permissions(card: &VerifiedCard, now: Ms) -> (CardCan, Ms) {
     let trusted_until = card.can.trusted_until.filter(|until| *until > now);
     (CardCan { trusted_until, ..card.can }, card.ts)
 }

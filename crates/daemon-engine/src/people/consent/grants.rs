@@ -31,7 +31,7 @@ pub(crate) fn prepare(
     if let (Subject::Person(person), None) = (subject, &held)
         && !engine.realm.knows(person)
     {
-        return Err(realm::nobody());
+        return Err(realm::unknown_person_error());
     }
     if held.is_none() && grants::count(cx.tx)? >= GRANTS_PER_PERSON as u64 {
         return Err(CallError::refused(
@@ -52,41 +52,41 @@ pub(crate) fn prepare(
 
 /// Stores a grant prepared in this turn, sends it to the person's other devices, and sends a card
 /// to its subject.
-pub(crate) fn keep(
+pub(crate) fn store_and_announce(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
-    keep_untold(engine, cx, grant)?;
-    cards::tell_about(engine, cx, &grant.subject)
+    store_and_sync(engine, cx, grant)?;
+    cards::send_card_to_subject(engine, cx, &grant.subject)
 }
 
 /// Stores and synchronises a grant without sending a card.
-pub(super) fn keep_untold(
+pub(super) fn store_and_sync(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     grants::put(cx.tx, grant)?;
     grants::reviewed(cx.tx, grant)?;
-    sync::tell(engine, cx, Sync::Grant, std::slice::from_ref(grant))?;
+    sync::send_to_own_devices(engine, cx, Sync::Grant, std::slice::from_ref(grant))?;
     if grant.subject == Subject::Person(grant.person.clone()) {
-        key_directory::say_discoverable(engine, cx)?;
+        key_directory::sync_discoverable(engine, cx)?;
     }
-    requests::said(engine, cx, grant)
+    requests::apply_grant(engine, cx, grant)
 }
 
 /// Resends this device's future-dated grants once their timestamp has passed, because the other
 /// devices rejected them until then. This affects grants signed while the clock was ahead, or just
 /// after it was corrected (§6.9).
-pub(crate) fn tell_again(
+pub(crate) fn resend_future_dated(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     let Some((own, _)) = engine.own() else { return Ok(()) };
     let now = cx.wall();
-    let come = grants::come(cx.tx, &own, now)?;
-    if come.is_empty() { Ok(()) } else { sync::tell(engine, cx, Sync::Grant, &come) }
+    let come = grants::take_matured(cx.tx, &own, now)?;
+    if come.is_empty() { Ok(()) } else { sync::send_to_own_devices(engine, cx, Sync::Grant, &come) }
 }
 
 /// Warns the person, once per grant, of trust that expires soon.
@@ -106,7 +106,7 @@ pub(crate) fn warn(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Resul
                 at: now,
             };
             notices::alert(engine, cx, alert)?;
-            grants::warned(cx.tx, &grant.subject)?;
+            grants::mark_warned(cx.tx, &grant.subject)?;
         }
     }
     Ok(())

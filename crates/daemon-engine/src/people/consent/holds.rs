@@ -45,7 +45,7 @@ pub(crate) struct RequestToApprove<'a> {
 /// Holds a request for approval, and sends its sender a receipt. No agent sees the request.
 ///
 /// Refuses with `rate_limited`, writing nothing, past the limit for one sender or for all.
-pub(crate) fn keep(
+pub(crate) fn hold_for_approval(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     asked: &RequestToApprove<'_>,
@@ -53,7 +53,7 @@ pub(crate) fn keep(
     present(engine, cx, &row(asked, cx.wall()), asked.wire, asked.payload)
 }
 
-/// Like [`keep`], for a request whose row is already built.
+/// Like [`hold_for_approval`], for a request whose row is already built.
 pub(crate) fn present(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -88,14 +88,14 @@ pub(crate) fn row(asked: &RequestToApprove<'_>, at: Ms) -> HeldRequestRow {
         person: envelope.from.person.clone(),
         kind: asked.kind,
         task: asked.message.message.task_id,
-        shown: Some(shown(asked)),
+        shown: Some(summarize(asked)),
         at,
         exp: envelope.exp,
         judged_in: None,
     }
 }
 
-fn shown(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
+fn summarize(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
     let message = &asked.message.message;
     let chain = asked.message.delegation.as_deref().and_then(DelegationSummary::of);
     HeldRequestSummary {
@@ -127,7 +127,12 @@ pub(crate) fn cancel(
         if row.kind == ItemKind::Task
             && let Some(shown) = row.shown.as_ref()
         {
-            executor::never_began(engine, cx, device, (task, &row.id, &shown.context))?;
+            executor::report_canceled_unstarted(
+                engine,
+                cx,
+                device,
+                (task, &row.id, &shown.context),
+            )?;
         }
     }
     Ok(!rows.is_empty())

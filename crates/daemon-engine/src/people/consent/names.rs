@@ -20,7 +20,7 @@ use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
 use crate::turn::ctx::TurnContext;
 
 /// Makes a person's permissions lapse if this was their last device.
-pub(crate) fn left(
+pub(crate) fn on_device_left(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     device: &RealmDevice,
@@ -29,7 +29,7 @@ pub(crate) fn left(
         return Ok(());
     }
     match grants::get(cx.tx, &Subject::Person(device.person.clone()))? {
-        Some(grant) => lapse(engine, cx, &grant),
+        Some(grant) => suspend_permissions(engine, cx, &grant),
         None => Ok(()),
     }
 }
@@ -45,7 +45,7 @@ pub(super) fn review(
         let is_absent = !engine.realm.has(&person);
         let grant = grants::get(cx.tx, &Subject::Person(person))?;
         if let Some(grant) = grant.filter(|grant| is_absent || grant.ts < left_at) {
-            lapse(engine, cx, &grant)?;
+            suspend_permissions(engine, cx, &grant)?;
         }
     }
     Ok(())
@@ -53,7 +53,7 @@ pub(super) fn review(
 
 /// Warns the person when a device is added under a name that left the team earlier, or under a name
 /// that the person trusts.
-pub(crate) fn came(
+pub(crate) fn on_device_added(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     device: &RealmDevice,
@@ -94,7 +94,7 @@ fn departures(roster: &Roster) -> BTreeMap<PersonId, Ms> {
 
 /// Moves the levels of a grant that widen permissions to the review list. Its blocks stay in
 /// effect.
-fn lapse(
+fn suspend_permissions(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,

@@ -23,7 +23,7 @@ pub(super) fn grant(
 ) -> String {
     match subject {
         Subject::Person(_) => {
-            let said = words(policy);
+            let said = describe_policy(policy);
             if levels.is_empty() {
                 format!("For {who}: reset to the defaults: {said}; trust off.")
             } else {
@@ -33,14 +33,14 @@ pub(super) fn grant(
         Subject::Channel(_) => {
             let name = channel.map(ChannelName::as_str).unwrap_or_default();
             let mail = mail(policy.agent_mail);
-            let ask = ask(policy.ask);
+            let ask = describe_ask_level(policy.ask);
             format!("For members of #{name}: agent chat {mail}; requests to your agents {ask}.")
         }
     }
 }
 
 /// Describes an answer to `count` requests from `who`.
-pub(super) fn asks(who: &str, to: &SessionName, answer: Answer, count: usize) -> String {
+pub(super) fn describe_answer(who: &str, to: &SessionName, answer: Answer, count: usize) -> String {
     let sentence = match answer {
         Answer::Once => format!("Deliver this request from {who} to {to} once, guarded."),
         Answer::Always => format!(
@@ -68,7 +68,7 @@ pub(super) fn contact(who: &str, answer: Answer) -> String {
 }
 
 /// Describes a refusal of a request for which the guard has denied a call.
-pub(super) fn stopped(who: &str, answer: Answer) -> String {
+pub(super) fn describe_guard_refusal(who: &str, answer: Answer) -> String {
     match answer {
         Answer::Block => block(who),
         _ => format!(
@@ -91,7 +91,7 @@ pub(super) fn suggestion(agent: &SessionName, email: &str) -> String {
 
 /// Describes trust that is about to expire.
 pub(super) fn trust_ends(until: Ms) -> String {
-    format!("Trust you gave this person ends on {}; renew it or let it lapse.", day(until))
+    format!("Trust you gave this person ends on {}; renew it or let it lapse.", format_date(until))
 }
 
 /// Describes a change of discoverability, which only directories have.
@@ -108,7 +108,7 @@ pub(super) fn discoverable(found: Option<bool>, in_directory: bool) -> String {
     }
 }
 
-fn words(policy: &EffectivePolicy) -> String {
+fn describe_policy(policy: &EffectivePolicy) -> String {
     let chat = match policy.chat {
         EffectiveChat::Open => "open",
         EffectiveChat::Muted => "muted",
@@ -117,8 +117,8 @@ fn words(policy: &EffectivePolicy) -> String {
     };
     let (mail, ask) = match policy.chat {
         // A block refuses everything, whatever else is set.
-        EffectiveChat::Blocked => (mail(AgentMailLevel::Blocked), ask(AskLevel::No)),
-        _ => (mail(policy.agent_mail), ask(policy.ask)),
+        EffectiveChat::Blocked => (mail(AgentMailLevel::Blocked), describe_ask_level(AskLevel::No)),
+        _ => (mail(policy.agent_mail), describe_ask_level(policy.ask)),
     };
     format!("chat {chat}; agent chat {mail}; requests to your agents {ask}")
 }
@@ -130,7 +130,7 @@ fn mail(level: AgentMailLevel) -> &'static str {
     }
 }
 
-fn ask(level: AskLevel) -> &'static str {
+fn describe_ask_level(level: AskLevel) -> &'static str {
     match level {
         AskLevel::Open => "run without approval",
         AskLevel::Request => "need your approval",
@@ -141,13 +141,13 @@ fn ask(level: AskLevel) -> &'static str {
 fn trust(levels: &Levels, policy: &EffectivePolicy, now: Ms) -> String {
     let counts = policy.chat != EffectiveChat::Blocked;
     match levels.trusted_until.filter(|until| counts && *until > now) {
-        Some(until) => format!("until {}", day(until)),
+        Some(until) => format!("until {}", format_date(until)),
         None => "off".to_owned(),
     }
 }
 
 /// Formats a UTC date like `2026-01-31`.
-fn day(at: Ms) -> String {
+fn format_date(at: Ms) -> String {
     let text = Timestamp::of(at).to_string();
     text.split('T').next().unwrap_or_default().to_owned()
 }

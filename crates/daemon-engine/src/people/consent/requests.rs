@@ -21,7 +21,7 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
-use super::{grants, judge, policy};
+use super::{decide_consent, grants, policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::chats::{self, ChatMessageDraft, NewChatMessage};
@@ -57,7 +57,7 @@ pub(crate) fn receive(
     }
     let person = &envelope.from.person;
     let now = cx.wall();
-    match judge(engine, cx.tx, person, &Arrived::Request, now)? {
+    match decide_consent(engine, cx.tx, person, &Arrived::Request, now)? {
         Decision::Deliver { .. } => return Ok(ContactRequestDecision::Line),
         Decision::Refuse(code) => return Ok(ContactRequestDecision::Refused(code)),
         Decision::Hold => {}
@@ -82,7 +82,7 @@ pub(crate) fn receive(
 
 /// Accepts or declines a person's pending contact request according to a grant, which was made here
 /// or on another device.
-pub(crate) fn said(
+pub(crate) fn apply_grant(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
@@ -109,7 +109,7 @@ fn accept(
     cx: &mut TurnContext<'_, '_>,
     row: &ContactRow,
 ) -> Result<(), StoreError> {
-    let Some((at, said)) = words(cx.tx, row)? else { return decline(engine, cx, row) };
+    let Some((at, said)) = request_text(cx.tx, row)? else { return decline(engine, cx, row) };
     end(cx, row)?;
     if let Ok(id) = Ulid::parse(said.message_id.as_str())
         && lines::get(cx.tx, &id)?.is_none()
@@ -131,7 +131,7 @@ fn accept(
             at: at.min(cx.wall()),
             silent: false,
         };
-        chats::file(engine, cx, line)?;
+        chats::append_message(engine, cx, line)?;
     }
     let receipt = Receipt::of(row.id, ReceiptStage::Delivered);
     receipts::send(engine, cx, &row.device, &receipt)
@@ -153,7 +153,10 @@ fn end(cx: &mut TurnContext<'_, '_>, row: &ContactRow) -> Result<(), StoreError>
 }
 
 /// Returns a request's text and time; `None` if it is damaged.
-fn words(view: &StoreReader<'_>, row: &ContactRow) -> Result<Option<(Ms, Message)>, StoreError> {
+fn request_text(
+    view: &StoreReader<'_>,
+    row: &ContactRow,
+) -> Result<Option<(Ms, Message)>, StoreError> {
     let Some((envelope, payload)) = contacts::contents(view, row)? else { return Ok(None) };
     let said: Option<MessagePayload> = json::decode(&payload).ok();
     let sent = envelope.get("ts").and_then(Value::as_u64).map(Ms);
@@ -162,7 +165,7 @@ fn words(view: &StoreReader<'_>, row: &ContactRow) -> Result<Option<(Ms, Message
 
 /// Returns a request's text; `None` if it is damaged.
 pub(super) fn text(view: &StoreReader<'_>, row: &ContactRow) -> Result<Option<String>, StoreError> {
-    Ok(words(view, row)?.map(|(_, said)| said.texts().collect()))
+    Ok(request_text(view, row)?.map(|(_, said)| said.texts().collect()))
 }
 
 /// Sends a contact request to each of a person's devices, and grants them chat so that their answer
@@ -198,14 +201,14 @@ pub(crate) fn send(
     let draft =
         ChatMessageDraft { files: &[], room: &room, text, thread: None, agent: None, asks: true };
     let line = chats::write(engine, cx, &draft)?.id;
-    contacts::asked(cx.tx, person, &line, now)?;
+    contacts::record_request(cx.tx, person, &line, now)?;
     match grant {
         // This also accepts a request from that person.
         Some(grant) if contacts::of_person(cx.tx, person, now)?.is_some() => {
-            grants::keep(engine, cx, &grant)?;
+            grants::store_and_announce(engine, cx, &grant)?;
         }
         // Send no card, because the receiver would drop a stranger's card. Spec: §6.9
-        Some(grant) => grants::keep_untold(engine, cx, &grant)?,
+        Some(grant) => grants::store_and_sync(engine, cx, &grant)?,
         None => {}
     }
     Ok(line)
@@ -222,7 +225,7 @@ fn check_pace(cx: &TurnContext<'_, '_>, person: &PersonId) -> CallResult<()> {
         return Err(Refusal::rate_limited(last.plus(TTL_MS).since(now)).into());
     }
     let today = Ms(now.0 - now.0 % DAY_MS);
-    if contacts::asked_since(cx.tx, person, today, now)? >= REQUESTS_PER_DAY {
+    if contacts::count_requested_since(cx.tx, person, today, now)? >= REQUESTS_PER_DAY {
         return Err(Refusal::rate_limited(today.plus(DAY_MS).since(now)).into());
     }
     Ok(())

@@ -30,18 +30,18 @@ pub(crate) fn run_due(
     if std::mem::take(&mut engine.consent.parted) {
         // Devices may disagree on whether the removed device's grant replaced an older one. They
         // converge when each sends all its remaining grants.
-        grants::tell_all_again(cx.tx)?;
+        grants::mark_all_unsynced(cx.tx)?;
     }
     super::names::review(engine, cx)?;
-    let (again, about) = sign_anew(engine, cx)?;
+    let (again, about) = re_sign(engine, cx)?;
     if !about.is_empty() {
-        key_directory::say_discoverable(engine, cx)?;
+        key_directory::sync_discoverable(engine, cx)?;
     }
     if !again.is_empty() {
-        sync::tell(engine, cx, Sync::Grant, &again)?;
+        sync::send_to_own_devices(engine, cx, Sync::Grant, &again)?;
     }
     for subject in &about {
-        cards::tell_about(engine, cx, subject)?;
+        cards::send_card_to_subject(engine, cx, subject)?;
     }
     snapshots(engine, cx)
 }
@@ -63,7 +63,7 @@ pub(crate) fn take_over(
         }
     }
     if kept > 0 {
-        grants::tell_all_again(cx.tx)?;
+        grants::mark_all_unsynced(cx.tx)?;
         cx.log(LogEvent::GrantsResigned { kept, lapsed: 0 });
     }
     Ok(())
@@ -71,7 +71,7 @@ pub(crate) fn take_over(
 
 /// Re-signs the restricting part of a removed device's grants. Returns the grants to send and the
 /// subjects that changed.
-fn sign_anew(
+fn re_sign(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(Vec<VerifiedGrant>, Vec<Subject>), StoreError> {
@@ -152,10 +152,10 @@ pub(crate) fn snapshots(
         return Ok(());
     }
     let mut all = grants::all(cx.tx)?;
-    all.extend(sync::lapses(engine, cx)?);
+    all.extend(sync::lapsed_grants(engine, cx)?);
     for to in due {
         sync::send(engine, cx, &to, Sync::Snapshot, &all)?;
-        grants::told(cx.tx, &to.device, now)?;
+        grants::mark_synced(cx.tx, &to.device, now)?;
     }
     Ok(())
 }

@@ -24,7 +24,7 @@ use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Sends grants to each of the person's other current devices.
-pub(crate) fn tell(
+pub(crate) fn send_to_own_devices(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     what: Sync,
@@ -85,7 +85,7 @@ pub(crate) fn rejected(
     code: Option<Code>,
 ) -> Result<(), StoreError> {
     if is_undecrypted(code) && others(engine).iter().any(|own| own.device == *from) {
-        grants::tell_again(cx.tx, from)?;
+        grants::mark_unsynced(cx.tx, from)?;
     }
     Ok(())
 }
@@ -109,12 +109,12 @@ pub(crate) fn receive(
     }
     super::names::review(engine, cx)?;
     // One of the grants may set this person's own discoverability.
-    key_directory::say_discoverable(engine, cx)?;
-    if again.is_empty() { Ok(()) } else { tell(engine, cx, Sync::Grant, &again) }
+    key_directory::sync_discoverable(engine, cx)?;
+    if again.is_empty() { Ok(()) } else { send_to_own_devices(engine, cx, Sync::Grant, &again) }
 }
 
 /// Lists the grants that lapsed here and were not replaced, for a device that may hold older ones.
-pub(super) fn lapses(
+pub(super) fn lapsed_grants(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
@@ -135,7 +135,7 @@ pub(super) fn lapses(
 
 /// Applies another device's report that a grant lapsed. If an older grant for that subject is
 /// stored here, only its restrictions remain, and they are returned.
-fn lapse(
+fn apply_lapsed_grant(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     lapsed: &VerifiedGrant,
@@ -172,7 +172,7 @@ fn lapse(
 /// If the grant is older than the lapsed one, its permissions do not come back. Its restrictions
 /// do, even if a lost device lifted them, because blocks never lapse. This device signs the
 /// restrictions as a partial grant.
-fn standing(
+fn remaining_grant(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     grant: VerifiedGrant,
@@ -203,20 +203,20 @@ fn merge(
     own: &PersonId,
     raw: &Value,
 ) -> Result<Result<Option<VerifiedGrant>, Code>, StoreError> {
-    let Some(realm) = engine.realm.id() else { return Ok(Err(engine.realm.stranger())) };
+    let Some(realm) = engine.realm.id() else { return Ok(Err(engine.realm.unknown_device_code())) };
     let grant = match verify_grant(raw.clone(), realm, own) {
         Ok(grant) => grant,
         Err(failure) => return Ok(Err(failure.code)),
     };
     if !counts(&engine.realm, own, &grant) {
-        return Ok(Err(engine.realm.stranger()));
+        return Ok(Err(engine.realm.unknown_device_code()));
     }
     // A future-dated grant would override every later change.
     if grant.ts > cx.wall().plus(CLOCK_SKEW_MS) {
         return Ok(Err(Code::Expired));
     }
     if grant.is_clear() && grant.resigned_at.is_some() {
-        return lapse(engine, cx, &grant).map(Ok);
+        return apply_lapsed_grant(engine, cx, &grant).map(Ok);
     }
 
     let held = grants::get(cx.tx, &grant.subject)?;
@@ -226,7 +226,7 @@ fn merge(
     let lapsed = grants::last_lapsed(cx.tx, &grant.subject)?;
     let is_older = lapsed.is_some_and(|lapsed| (grant.ts, grant.id) < (lapsed.ts, lapsed.id));
 
-    let grant = match standing(engine, cx, grant)? {
+    let grant = match remaining_grant(engine, cx, grant)? {
         Some(grant) => grant,
         None => return Ok(Ok(None)),
     };
@@ -237,7 +237,7 @@ fn merge(
 
     grants::put(cx.tx, &grant)?;
     grants::reviewed(cx.tx, &grant)?;
-    requests::said(engine, cx, &grant)?;
+    requests::apply_grant(engine, cx, &grant)?;
     // Devices that replaced this grant with the lapsed one must be sent it again.
     Ok(Ok(is_older.then_some(grant)))
 }

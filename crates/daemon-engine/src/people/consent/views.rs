@@ -85,7 +85,7 @@ pub(crate) fn sentence(
         }
         Subject::Person(person) => {
             let relation = realm.relation(own, person, !grant.is_clear());
-            (None, realm.who(person), relation)
+            (None, realm.display_name(person), relation)
         }
         // Members are judged individually; this shows the default for colleagues.
         Subject::Channel(channel) => {
@@ -104,7 +104,7 @@ fn label(realm: &RealmState, device: &MachineId) -> Option<Label> {
 
 /// Converts a held request to its IPC view. Returns `None` if its stored data is damaged. It can
 /// still be declined.
-pub(crate) fn held(realm: &RealmState, row: HeldRequestRow) -> Option<RequestView> {
+pub(crate) fn held_request(realm: &RealmState, row: HeldRequestRow) -> Option<RequestView> {
     let (shown, label) = row.shown.clone().zip(label(realm, &row.device))?;
     let view = HeldAsk {
         id: row.id,
@@ -188,8 +188,12 @@ pub(crate) fn preview(
                     ItemKind::Message => RequestKind::Message,
                     ItemKind::Task => RequestKind::Task,
                 },
-                sentence: previews::asks(&engine.realm.who(&person), &ask.to, answer, count)
-                    + &verified(&engine.realm, &person),
+                sentence: previews::describe_answer(
+                    &engine.realm.display_name(&person),
+                    &ask.to,
+                    answer,
+                    count,
+                ) + &verified(&engine.realm, &person),
                 from: notices::from(&engine.realm, &person),
                 agent: Some(ask.from),
                 to: Some(ask.to),
@@ -201,7 +205,10 @@ pub(crate) fn preview(
                 ItemKind::Message => RequestKind::Message,
                 ItemKind::Task => RequestKind::Task,
             },
-            sentence: previews::stopped(&engine.realm.who(&item.from_person), answer),
+            sentence: previews::describe_guard_refusal(
+                &engine.realm.display_name(&item.from_person),
+                answer,
+            ),
             from: notices::from(&engine.realm, &item.from_person),
             agent: item.from_agent,
             to: Some(item.session_name),
@@ -209,7 +216,7 @@ pub(crate) fn preview(
         }),
         AnsweredRequest::Contact(row) => Ok(AnswerPreview {
             kind: RequestKind::Contact,
-            sentence: previews::contact(&engine.realm.who(&row.person), answer)
+            sentence: previews::contact(&engine.realm.display_name(&row.person), answer)
                 + &verified(&engine.realm, &row.person),
             from: notices::from(&engine.realm, &row.person),
             agent: None,

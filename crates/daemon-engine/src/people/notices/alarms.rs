@@ -12,14 +12,14 @@ use crate::turn::ctx::TurnContext;
 
 /// Notifies once of a new alarm, and forgets a cleared one so that it can notify again.
 pub(crate) fn watch(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
-    let missing = engine.standing() == MemberStatus::KeysMissing;
+    let missing = engine.member_status() == MemberStatus::KeysMissing;
     let contradicted =
         engine.realm.directory().is_some_and(realm::DirectoryRealmState::has_contradicted_itself);
     let alarms = [
         (missing, kv::KEYS_MISSING_AT, "keys_missing", KEYS_MISSING),
         (engine.is_restored(), kv::RESTORED_AT, "restored", RESTORED),
         (contradicted, kv::DIRECTORY_AT, "directory", TWO_HISTORIES),
-        (engine.link.has_twin(cx.mono()), kv::TWIN_AT, "twin", TWIN),
+        (engine.link.has_duplicate_instance(cx.mono()), kv::TWIN_AT, "twin", TWIN),
     ];
     for (stands, key, name, text) in alarms {
         let told = kv::get(cx.tx, key)?;

@@ -20,13 +20,16 @@ pub(crate) fn begin(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Resu
     let Some(own) = engine.home.machine else { return Ok(()) };
     let admitted = engine.realm.admitted(&own).unwrap_or(0);
     kv::set(cx.tx, kv::DEVICE_CURSOR, &admitted.to_string())?;
-    tell(engine, cx)
+    notify_changes(engine, cx)
 }
 
 /// Notifies of every device change since the cursor. Without a cursor, a directory home starts at
 /// its admission and a team home at the current roster.
-pub(crate) fn tell(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
-    let Some((own, last)) = engine.home.machine.zip(engine.realm.last_place()) else {
+pub(crate) fn notify_changes(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
+    let Some((own, last)) = engine.home.machine.zip(engine.realm.last_history_position()) else {
         return Ok(());
     };
     let in_directory = engine.realm.directory().is_some();
@@ -82,24 +85,37 @@ fn text(change: &DeviceHistoryChange) -> String {
             format!("'{label}' is no longer a team admin.")
         }
         DeviceHistoryChange::Replaced(old, device) => {
-            format!("'{old}' was replaced by {}, {}", named(device), how(device))
+            format!(
+                "'{old}' was replaced by {}, {}",
+                device_label(device),
+                describe_bind_method(device)
+            )
         }
         DeviceHistoryChange::Device(device) => match device.change {
-            NoticeChange::Removed => format!("{} was removed from your account.", named(device)),
+            NoticeChange::Removed => {
+                format!("{} was removed from your account.", device_label(device))
+            }
             NoticeChange::Vouched => {
                 let how =
                     if device.via == Some(Via::Browser) { SIGNED_IN } else { "on a Jelly host." };
-                format!("{} on your account is now vouched by Jelly ID: {how}", named(device))
+                format!(
+                    "{} on your account is now vouched by Jelly ID: {how}",
+                    device_label(device)
+                )
             }
             NoticeChange::Added | NoticeChange::Replaced => {
-                format!("New device on your account: {}, {}", named(device), how(device))
+                format!(
+                    "New device on your account: {}, {}",
+                    device_label(device),
+                    describe_bind_method(device)
+                )
             }
         },
     }
 }
 
 /// Formats a device's label, with its kind if the realm records one.
-fn named(device: &NoticeDevice) -> String {
+fn device_label(device: &NoticeDevice) -> String {
     let kind = match device.kind {
         None => return format!("'{}'", device.label),
         Some(DeviceKind::JellyHost) => "jelly-host",
@@ -111,7 +127,7 @@ fn named(device: &NoticeDevice) -> String {
 }
 
 /// Describes how a device was added.
-fn how(device: &NoticeDevice) -> String {
+fn describe_bind_method(device: &NoticeDevice) -> String {
     match (device.via, &device.approver) {
         (Some(Via::Browser), _) => SIGNED_IN.to_owned(),
         (Some(Via::Host), _) => "vouched by Jelly ID on a Jelly host.".to_owned(),

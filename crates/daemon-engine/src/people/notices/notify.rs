@@ -119,7 +119,7 @@ fn is_muted(
     person: &PersonId,
     now: Ms,
 ) -> Result<bool, StoreError> {
-    let chat = consent::judge(engine, view, person, &Arrived::Line { agent: false }, now)?;
+    let chat = consent::decide_consent(engine, view, person, &Arrived::Line { agent: false }, now)?;
     Ok(matches!(chat, Decision::Deliver { silent: true, .. }))
 }
 

@@ -14,9 +14,9 @@ use crate::realm::{DeviceHistoryChange, DeviceHistoryEvent, DeviceMembershipSpan
 
 impl DirectoryRealmState {
     /// Returns every current or former device of the cached persons, by id.
-    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
+    pub(in crate::realm) fn device_spans(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
         let persons = self.client.view().into_iter().flat_map(|view| view.persons());
-        persons.flat_map(|(_, held)| stays(held)).collect()
+        persons.flat_map(|(_, held)| device_spans(held)).collect()
     }
 
     /// Returns the device log of this home's person.
@@ -25,7 +25,7 @@ impl DirectoryRealmState {
     }
 
     /// Returns the sequence number of that log's newest entry.
-    pub(in crate::realm) fn last_place(&self) -> Option<u64> {
+    pub(in crate::realm) fn last_history_position(&self) -> Option<u64> {
         self.own_log()?.log.head().map(|head| head.seq.0)
     }
 
@@ -59,7 +59,7 @@ impl DirectoryRealmState {
             return Vec::new();
         }
 
-        let stays = stays(held);
+        let stays = device_spans(held);
         // A replacement is reported once, with the old device's removal.
         let successors: BTreeSet<&MachineId> =
             told.iter().filter(|entry| is_replacement(entry)).map(|entry| entry.by()).collect();
@@ -132,7 +132,7 @@ fn device(change: NoticeChange, entry: &LogEntry, stay: &DeviceMembershipSpan) -
 }
 
 /// Returns a person's current and former devices.
-fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceMembershipSpan> {
+fn device_spans(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceMembershipSpan> {
     let mut stays: BTreeMap<MachineId, DeviceMembershipSpan> = BTreeMap::new();
     for logged in held.log.entries() {
         let entry = &logged.entry;
@@ -145,7 +145,7 @@ fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceMembershipSpan> {
                     label: label.clone(),
                     kind: Some(*kind),
                     vouch,
-                    via: way(logged),
+                    via: vouch_method(logged),
                     approver,
                     since: entry.ts(),
                     founder: entry.seq().0 == 0,
@@ -160,12 +160,13 @@ fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceMembershipSpan> {
                 }
                 stay.kind = kind.or(stay.kind);
                 stay.vouch = Vouch::Jelly;
-                stay.via = way(logged);
+                stay.via = vouch_method(logged);
             }
             LogOp::Unbind { reason } => {
                 let Some(stay) = stays.get_mut(entry.device()) else { continue };
                 let by = (!matches!(entry.authority(), Authority::Service)).then(|| *entry.by());
-                stay.removed = Some(Removal { at: entry.ts(), reason: why(*reason), by });
+                stay.removed =
+                    Some(Removal { at: entry.ts(), reason: removal_reason(*reason), by });
             }
         }
     }
@@ -185,7 +186,7 @@ fn vouched_by(
 }
 
 /// Returns how an entry's device was vouched for.
-fn way(logged: &Logged) -> Option<Via> {
+fn vouch_method(logged: &Logged) -> Option<Via> {
     match (&logged.claims, logged.entry.authority()) {
         (Some(claims), _) => Some(match claims.minted_by()? {
             MintedBy::Host(_) => Via::Host,
@@ -196,7 +197,7 @@ fn way(logged: &Logged) -> Option<Via> {
     }
 }
 
-fn why(reason: UnbindReason) -> RemovalReason {
+fn removal_reason(reason: UnbindReason) -> RemovalReason {
     match reason {
         UnbindReason::Itself => RemovalReason::Own,
         UnbindReason::Removed => RemovalReason::Removed,

@@ -34,7 +34,7 @@ impl SupervisingHostState {
     ///
     /// This spends the grant, even if the call is refused later. Cost: one signature check. Errors:
     /// `grant_required` and `grant_invalid`, both logged.
-    pub(crate) fn admit(
+    pub(crate) fn authorize(
         &mut self,
         cx: &mut TurnContext<'_, '_>,
         conn: ConnId,

@@ -93,7 +93,7 @@ pub(crate) fn raise(
         return Ok(());
     }
     let kind = evidence::RosterEvidenceKind::Diverged;
-    let row = evidence::keep(cx.tx, kind, cx.wall(), envelope.text().as_str())?;
+    let row = evidence::insert(cx.tx, kind, cx.wall(), envelope.text().as_str())?;
     cx.log(LogEvent::RosterDiverged { seq, device });
     let envelope_id = envelope.envelope().id;
     let at = cx.wall();

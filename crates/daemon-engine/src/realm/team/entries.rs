@@ -39,7 +39,7 @@ impl RealmState {
         let applied = team.roster.apply(raw, live)?;
         // Only this one device can have changed. Rebuilding the whole map for each entry would be
         // slow on a long chain.
-        if let Some(machine) = touched(applied.entry.op()) {
+        if let Some(machine) = affected_device(applied.entry.op()) {
             match team.roster.member(machine).map(|member| team.device(member)) {
                 Some(device) => self.devices.insert(*machine, device),
                 None => self.devices.remove(machine),
@@ -59,7 +59,7 @@ impl TeamRealmState {
 }
 
 /// Returns the device that an entry affects.
-fn touched(op: &Op) -> Option<&MachineId> {
+fn affected_device(op: &Op) -> Option<&MachineId> {
     match op {
         Op::Genesis { founder: member, .. }
         | Op::MemberAdd { member }
@@ -73,7 +73,7 @@ fn touched(op: &Op) -> Option<&MachineId> {
 
 /// Handles an entry from a page or a broadcast (`live`). If it is the next one, stores it and
 /// applies its effects.
-pub(crate) fn enter(
+pub(crate) fn handle_entry(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     raw: &Value,
@@ -96,7 +96,7 @@ pub(crate) fn enter(
             changed(engine, cx, &applied)?;
             Ok(RosterEntryOutcome::Applied)
         }
-        Err(failure) => judge_refused(&mut engine.realm, cx, raw, failure),
+        Err(failure) => classify_refused(&mut engine.realm, cx, raw, failure),
     }
 }
 
@@ -137,7 +137,7 @@ fn alert_downgrade(
 }
 
 /// Classifies an entry that did not extend the chain. Spec: §4 "Sequencing and forks"
-fn judge_refused(
+fn classify_refused(
     realm: &mut RealmState,
     cx: &mut TurnContext<'_, '_>,
     raw: &Value,
@@ -151,13 +151,13 @@ fn judge_refused(
     if let Some(roster) = realm.team()
         && seq < next
     {
-        if holds(roster, seq, raw) {
+        if contains_entry(roster, seq, raw) {
             return Ok(RosterEntryOutcome::Held);
         }
         match roster.check_at(raw) {
             Ok(EntryStanding::Held | EntryStanding::Next) => return Ok(RosterEntryOutcome::Held),
             Ok(EntryStanding::Fork) => {
-                evidence::keep(
+                evidence::insert(
                     cx.tx,
                     evidence::RosterEvidenceKind::Fork,
                     cx.wall(),
@@ -174,7 +174,7 @@ fn judge_refused(
 }
 
 /// Whether the chain has exactly this entry at its sequence number.
-fn holds(roster: &Roster, seq: u64, raw: &Value) -> bool {
+fn contains_entry(roster: &Roster, seq: u64, raw: &Value) -> bool {
     let held = usize::try_from(seq).ok().and_then(|at| roster.entries().get(at));
     match (held, Entry::read(raw)) {
         (Some(held), Ok(entry)) => held.hash() == entry.hash(),
@@ -215,7 +215,7 @@ fn changed(
             engine.link.report(cx, CUT_OFF);
         }
     }
-    notices::tell(engine, cx)?;
+    notices::notify_changes(engine, cx)?;
     notices::watch(engine, cx)?;
     appends::applied(engine, cx, applied)?;
     flows::roster_changed(engine, cx, applied)

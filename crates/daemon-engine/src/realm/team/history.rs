@@ -13,7 +13,7 @@ use crate::realm::{DeviceHistoryChange, DeviceHistoryEvent, DeviceMembershipSpan
 
 impl TeamRealmState {
     /// Returns every current or former device of the team, by id. Cost: one scan of the chain.
-    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
+    pub(in crate::realm) fn device_spans(&self) -> BTreeMap<MachineId, DeviceMembershipSpan> {
         let mut stays: BTreeMap<MachineId, DeviceMembershipSpan> = BTreeMap::new();
         for entry in self.roster.entries() {
             if let Some(member) = entry.op().admits() {
@@ -62,7 +62,9 @@ impl TeamRealmState {
             .entries_after(Some(place))
             .iter()
             .filter(|entry| entry.by() != own)
-            .filter_map(|entry| happened(entry.op()).map(|(what, machine)| (entry, what, machine)))
+            .filter_map(|entry| {
+                device_change(entry.op()).map(|(what, machine)| (entry, what, machine))
+            })
             .filter(|(_, what, machine)| {
                 machine != own || matches!(what, RosterChangeKind::Role(_))
             })
@@ -70,7 +72,7 @@ impl TeamRealmState {
         if told.is_empty() {
             return Vec::new();
         }
-        let stays = self.stays();
+        let stays = self.device_spans();
         let Some(DeviceMembershipSpan { person, .. }) = stays.get(own) else { return Vec::new() };
         let event = |(entry, what, machine): (&Arc<Entry>, RosterChangeKind, MachineId)| {
             let stay = stays.get(&machine).filter(|stay| stay.person == *person)?;
@@ -95,7 +97,7 @@ enum RosterChangeKind {
 
 /// Returns the change and device for an entry that adds or removes a device or changes its role.
 /// The genesis does not count as an addition.
-fn happened(op: &Op) -> Option<(RosterChangeKind, MachineId)> {
+fn device_change(op: &Op) -> Option<(RosterChangeKind, MachineId)> {
     match op {
         Op::MemberAdd { member } | Op::InviteRedeem { member, .. } => {
             Some((RosterChangeKind::Device(NoticeChange::Added), member.machine))

@@ -78,7 +78,7 @@ pub(crate) fn forget_old(
 
 /// Deletes a person's oldest messages, until their number is within `most` and their total size
 /// within `most_bytes` bytes.
-pub(crate) fn bound(
+pub(crate) fn trim_to_limits(
     tx: &mut StoreTx<'_>,
     person: &PersonId,
     most: u64,

@@ -99,16 +99,16 @@ pub(crate) fn find(
     let phrases = terms.phrases();
     let rest = match &phrases {
         Some(_) if !small => Some(u64::MAX),
-        _ => finding.look(u64::MAX, if small { u32::MAX } else { RECENT })?,
+        _ => finding.scan(u64::MAX, if small { u32::MAX } else { RECENT })?,
     };
     let left = match (rest, phrases) {
         (None, _) => false,
-        (Some(rest), Some(phrases)) => finding.ask(&phrases, rest)?,
+        (Some(rest), Some(phrases)) => finding.query_index(&phrases, rest)?,
         (Some(rest), None) => match finding.trigrams()? {
             Some(trigrams) if trigrams.is_empty() => false,
-            Some(trigrams) => finding.ask(&trigrams, rest)?,
+            Some(trigrams) => finding.query_index(&trigrams, rest)?,
             // Too many trigrams start with the term, so it is common enough to scan for.
-            None => finding.look(rest, u32::MAX)?.is_some(),
+            None => finding.scan(rest, u32::MAX)?.is_some(),
         },
     };
     Ok((finding.found, left))
@@ -143,7 +143,7 @@ impl ChatSearchState<'_> {
 
     /// Scans up to `lines` messages before sequence number `below`. If a limit stopped the scan,
     /// returns the number to continue from.
-    fn look(&mut self, below: u64, lines: u32) -> Result<Option<u64>, StoreError> {
+    fn scan(&mut self, below: u64, lines: u32) -> Result<Option<u64>, StoreError> {
         let mut looks = ChatScanBudget { lines: lines.min(self.looks.lines), ..self.looks };
         let mut last = below;
         let mut all = true;
@@ -174,7 +174,7 @@ impl ChatSearchState<'_> {
 
     /// Queries the index for messages before sequence number `below`. Returns whether a limit left
     /// some candidates unscanned.
-    fn ask(&mut self, query: &str, below: u64) -> Result<bool, StoreError> {
+    fn query_index(&mut self, query: &str, below: u64) -> Result<bool, StoreError> {
         let mut looks = self.looks;
         let mut all = true;
         self.view.each(

@@ -175,9 +175,9 @@ fn a_person_past_the_cap_loses_their_oldest_lines() {
     let store = bench.kill(ALICE);
     let store = super::super::fixture::write(store, |tx| {
         let bob = "bob".parse().unwrap();
-        assert_eq!(lines::bound(tx, &bob, 5, 40)?, 0, "at the cap");
-        assert_eq!(lines::bound(tx, &bob, 4, 40)?, 1, "one line too many");
-        assert_eq!(lines::bound(tx, &bob, 4, 31)?, 1, "one byte too many");
+        assert_eq!(lines::trim_to_limits(tx, &bob, 5, 40)?, 0, "at the cap");
+        assert_eq!(lines::trim_to_limits(tx, &bob, 4, 40)?, 1, "one line too many");
+        assert_eq!(lines::trim_to_limits(tx, &bob, 4, 31)?, 1, "one byte too many");
         Ok(())
     });
     bench.start(ALICE, store);

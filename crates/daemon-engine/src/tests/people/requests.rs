@@ -240,7 +240,12 @@ fn one_request_waits_for_a_person_and_twenty_persons_are_asked_a_day() {
     let store = write_store(store, move |tx| {
         (0..20).try_for_each(|n| {
             let person = InMemoryDirectory::person(&format!("p{n}@home.test"));
-            contacts::asked(tx, &person, &"01HF7YAT00AAAAAAAAAAAAAAAA".parse().unwrap(), now)
+            contacts::record_request(
+                tx,
+                &person,
+                &"01HF7YAT00AAAAAAAAAAAAAAAA".parse().unwrap(),
+                now,
+            )
         })
     });
     bench.start(BOB, store);

@@ -37,24 +37,24 @@ impl RosterBackfill {
 impl RelayLink {
     /// Whether the relay accepts mail anchored at this device's head: the link is ready and no
     /// entry is missing.
-    pub(crate) fn takes_mail(&self) -> bool {
+    pub(crate) fn accepts_mail(&self) -> bool {
         self.is_ready() && self.lack.is_none()
     }
 
     /// Returns when the next backfill attempt is due.
-    pub(super) fn gives_back_at(&self) -> Option<Mono> {
+    pub(super) fn next_backfill_at(&self) -> Option<Mono> {
         if self.is_ready() { self.lack.as_ref().map(|lack| lack.again) } else { None }
     }
 }
 
 /// Sends the relay the entry that follows `after`, which is the relay's newest.
-pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, after: u64) {
+pub(super) fn send_next_entry(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, after: u64) {
     if engine.link.lack.is_none() {
         engine.link.report(cx, BEHIND);
     }
     let next = engine.realm.team().and_then(|roster| roster.entries_after(Some(after)).first());
     let Some(next) = next else {
-        return over(&mut engine.link);
+        return finish(&mut engine.link);
     };
     let entry = next.canonical().as_str();
     let now = cx.mono();
@@ -72,14 +72,14 @@ pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>,
 /// Retries the backfill when due. A retry can help because an older relay may not have answered, or
 /// because another member may since have supplied an entry that this device is not allowed to send.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    let is_due = engine.link.gives_back_at().is_some_and(|at| at <= cx.mono());
+    let is_due = engine.link.next_backfill_at().is_some_and(|at| at <= cx.mono());
     if is_due && let Some(after) = engine.link.lack.as_ref().map(|lack| lack.after) {
-        give_back(engine, cx, after);
+        send_next_entry(engine, cx, after);
     }
 }
 
 /// Handles the relay's confirmation of a backfilled entry. The relay may have more entries by now.
-pub(super) fn taken(
+pub(super) fn on_entry_accepted(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     ok: &RosterOk,
@@ -102,12 +102,12 @@ pub(super) fn refused(
     if nack.code != Code::RosterConflict {
         return Ok(());
     }
-    over(&mut engine.link);
+    finish(&mut engine.link);
     roster::contradicted(engine, cx, after.saturating_add(1))
 }
 
 /// Ends the backfill, because the relay lacks nothing that this device can send.
-pub(super) fn over(link: &mut RelayLink) {
+pub(super) fn finish(link: &mut RelayLink) {
     link.lack = None;
     // The error is reported only while the relay is behind.
     link.last_error = link.last_error.filter(|error| error.words != BEHIND);

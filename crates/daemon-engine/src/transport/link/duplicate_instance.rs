@@ -23,7 +23,7 @@ impl DuplicateInstanceDetector {
     /// Records that another process replaced the link. Returns whether a duplicate instance is
     /// active.
     pub(super) fn replaced(&mut self, now: Mono, wall: Ms) -> bool {
-        let stood = self.stands(now);
+        let stood = self.is_active(now);
         self.note(now);
         let all = self.recent.iter().all(|at| at.is_some_and(|at| now.since(at) <= WINDOW_MS));
         self.set(stood, stood || all, wall);
@@ -31,8 +31,8 @@ impl DuplicateInstanceDetector {
     }
 
     /// Records a frame that only another process with the same keys can have sent.
-    pub(super) fn heard(&mut self, now: Mono, wall: Ms) {
-        let stood = self.stands(now);
+    pub(super) fn record_evidence(&mut self, now: Mono, wall: Ms) {
+        let stood = self.is_active(now);
         self.note(now);
         self.set(stood, true, wall);
     }
@@ -52,11 +52,11 @@ impl DuplicateInstanceDetector {
 
     /// Returns when the duplicate instance was detected, if it is still active.
     pub(super) fn since(&self, now: Mono) -> Option<Ms> {
-        if self.stands(now) { self.since } else { None }
+        if self.is_active(now) { self.since } else { None }
     }
 
     /// Whether a duplicate instance was recently active.
-    pub(super) fn stands(&self, now: Mono) -> bool {
+    pub(super) fn is_active(&self, now: Mono) -> bool {
         let [.., last] = self.recent;
         self.stands && last.is_some_and(|at| now.since(at) < OVER_MS)
     }
@@ -95,11 +95,11 @@ mod tests {
     #[test]
     fn one_word_of_it_is_enough() {
         let mut twin = DuplicateInstanceDetector::default();
-        twin.heard(minutes(5), Ms(5));
-        twin.heard(minutes(100), Ms(6));
-        assert!(twin.stands(minutes(219)) && !twin.stands(minutes(220)));
+        twin.record_evidence(minutes(5), Ms(5));
+        twin.record_evidence(minutes(100), Ms(6));
+        assert!(twin.is_active(minutes(219)) && !twin.is_active(minutes(220)));
         assert_eq!(twin.since(minutes(100)), Some(Ms(5)), "it was known before");
-        twin.heard(minutes(300), Ms(7));
+        twin.record_evidence(minutes(300), Ms(7));
         assert_eq!(twin.since(minutes(300)), Some(Ms(7)));
     }
 
@@ -108,8 +108,8 @@ mod tests {
         let mut twin = DuplicateInstanceDetector::default();
         (0..3).for_each(|n| _ = twin.replaced(minutes(n), Ms(n)));
         assert!(twin.replaced(minutes(40), Ms(9)), "one is enough now");
-        assert!(twin.stands(minutes(159)));
-        assert!(!twin.stands(minutes(160)));
+        assert!(twin.is_active(minutes(159)));
+        assert!(!twin.is_active(minutes(160)));
         assert!(!twin.replaced(minutes(200), Ms(9)), "and then it begins anew");
     }
 }

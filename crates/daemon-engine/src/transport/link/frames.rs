@@ -10,7 +10,9 @@ use messaging_store::StoreError;
 use messaging_wire::directory::DirReply;
 use messaging_wire::{Challenge, ClientFrame, FrameError, Hello, Nack, RelayFrame, Welcome};
 
-use super::{GREETING_MS, ReconnectDelay, RelayLinkPhase, backfill, errors, fail, place, roster};
+use super::{
+    GREETING_MS, ReconnectDelay, RelayLinkPhase, backfill, errors, fail, roster, target_relay,
+};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
@@ -60,7 +62,7 @@ pub(crate) fn frame(
         }
         (RelayLinkPhase::Guest, frame) => flows::frame(engine, cx, frame),
         (RelayLinkPhase::Greeting { .. }, RelayFrame::Welcome(welcome)) => {
-            welcomed(engine, cx, welcome)
+            on_welcome(engine, cx, welcome)
         }
         (RelayLinkPhase::Greeting { .. }, RelayFrame::Directory(reply))
             if matches!(*reply, DirReply::Welcome(_)) =>
@@ -90,7 +92,7 @@ pub(crate) fn frame(
             }
             key_directory::on_hello_refused(engine, cx, error.code)
         }
-        (RelayLinkPhase::Welcomed { .. }, frame) => served(engine, cx, frame),
+        (RelayLinkPhase::Welcomed { .. }, frame) => on_member_frame(engine, cx, frame),
         _ => Ok(()),
     }
 }
@@ -100,18 +102,18 @@ fn challenged(
     cx: &mut TurnContext<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
-    let url = engine.link.guest.clone().or_else(|| place(engine));
+    let url = engine.link.guest.clone().or_else(|| target_relay(engine));
     // A relay that claims to be another relay's origin could forward this hello to that other
     // relay.
     if !url.is_some_and(|url| is_same_relay(url.as_str(), &challenge.relay)) {
         return fail(engine, cx, errors::OTHER_ORIGIN, ReconnectDelay::Long);
     }
     if engine.link.guest.is_some() {
-        engine.link.become_phase(cx, RelayLinkPhase::Guest);
+        engine.link.set_phase(cx, RelayLinkPhase::Guest);
         return flows::challenge(engine, cx, challenge);
     }
     if engine.realm.directory().is_some() {
-        engine.link.become_phase(cx, RelayLinkPhase::Visiting);
+        engine.link.set_phase(cx, RelayLinkPhase::Visiting);
         return key_directory::challenged(engine, cx, challenge);
     }
     let Some(text) = hello(engine, challenge, cx.wall()) else {
@@ -124,7 +126,7 @@ fn challenged(
     };
     engine.link.send(cx, text);
     let by = cx.mono().plus(GREETING_MS);
-    engine.link.become_phase(cx, RelayLinkPhase::Greeting { by });
+    engine.link.set_phase(cx, RelayLinkPhase::Greeting { by });
     Ok(())
 }
 
@@ -137,13 +139,13 @@ pub(crate) fn hello(engine: &DaemonEngine, challenge: &Challenge, now: Ms) -> Op
 
 /// Records that the relay accepted the `hello`, which also confirms this device's clock.
 fn admitted(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    engine.link.become_phase(cx, RelayLinkPhase::Welcomed { at: cx.mono(), roster_first: true });
+    engine.link.set_phase(cx, RelayLinkPhase::Welcomed { at: cx.mono(), roster_first: true });
     engine.link.turned_away = false;
     engine.link.is_sign_in_due = false;
     engine.clock.confirm(cx.now);
 }
 
-fn welcomed(
+fn on_welcome(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     welcome: Welcome,
@@ -164,28 +166,28 @@ pub(crate) fn ready(
     if let RelayLinkPhase::Welcomed { roster_first, .. } = &mut engine.link.phase {
         *roster_first = false;
     }
-    engine.presence.linked();
-    outbox::linked(engine, cx)?;
-    appends::linked(&mut engine.appends);
+    engine.presence.on_connected();
+    outbox::on_connected(engine, cx)?;
+    appends::on_connected(&mut engine.appends);
     engine.consent.mark_due();
     engine.rotation.changed();
     inbound::resume(engine, cx)
 }
 
-fn served(
+fn on_member_frame(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
     match frame {
         RelayFrame::Roster(page) => roster::page(engine, cx, page),
-        RelayFrame::RosterOk(ok) if gave_back(&engine.link, &ok.req) => {
-            backfill::taken(engine, cx, &ok)
+        RelayFrame::RosterOk(ok) if is_backfill_request(&engine.link, &ok.req) => {
+            backfill::on_entry_accepted(engine, cx, &ok)
         }
         RelayFrame::RosterOk(ok) => appends::accepted(engine, cx, &ok),
         RelayFrame::Ack(id) => outbox::acked(engine, cx, &id),
         RelayFrame::Nack(nack) => nacked(engine, cx, &nack),
-        RelayFrame::Error(error) => warned(engine, cx, error.code),
+        RelayFrame::Error(error) => on_error_frame(engine, cx, error.code),
         RelayFrame::Deliver(deliver) => inbound::arrived(engine, cx, deliver),
         RelayFrame::Peer(peer) => {
             engine.realm.peer(peer.machine, peer.online);
@@ -201,7 +203,7 @@ fn served(
 
 /// Handles an error frame after the welcome. A directory sends one before a sign-in lapses, and
 /// another once it has.
-fn warned(
+fn on_error_frame(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     code: Code,
@@ -231,7 +233,7 @@ fn warned(
 }
 
 /// Whether `req` is the pending backfill request.
-fn gave_back(link: &RelayLink, req: &Req) -> bool {
+fn is_backfill_request(link: &RelayLink, req: &Req) -> bool {
     link.lack.as_ref().is_some_and(|lack| lack.awaits(req))
 }
 
@@ -248,7 +250,7 @@ fn nacked(
         };
         return fail(engine, cx, "the relay refused to send roster entries", wait);
     }
-    if gave_back(&engine.link, &nack.id) {
+    if is_backfill_request(&engine.link, &nack.id) {
         return backfill::refused(engine, cx, nack);
     }
     if key_directory::refused(engine, cx, nack)? {

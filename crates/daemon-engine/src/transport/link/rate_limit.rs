@@ -24,7 +24,7 @@ impl Default for RelaySendBudget {
 
 impl RelaySendBudget {
     /// Counts a sent frame of this size.
-    pub(super) fn said(&mut self, bytes: usize, now: Mono) {
+    pub(super) fn record_sent(&mut self, bytes: usize, now: Mono) {
         // Control frames are sent even without budget.
         let _ = self.frames.take(1, now);
         let _ = self.bytes.take(bytes as u64, now);
@@ -52,7 +52,7 @@ mod tests {
     fn burst(pace: &mut RelaySendBudget, bytes: usize, now: Mono) -> u64 {
         let mut sent = 0;
         while pace.wait_for(bytes as u64, now) == 0 {
-            pace.said(bytes, now);
+            pace.record_sent(bytes, now);
             sent += 1;
         }
         sent
@@ -80,7 +80,7 @@ mod tests {
         let mut pace = RelaySendBudget::default();
         let start = Mono(0);
         for _ in 0..2 * RELAY_FRAMES_PER_MINUTE {
-            pace.said(100, start);
+            pace.record_sent(100, start);
         }
         // The budget cannot go negative, so frames sent beyond it do not delay later mail.
         assert_eq!(pace.wait_for(100, start), (1 + KEPT_FRAMES) * 100);

@@ -57,14 +57,14 @@ pub(super) fn catch_up(
         return Ok(());
     };
     if relation == HeadRelation::Consistent && head.seq < own {
-        backfill::give_back(engine, cx, head.seq);
+        backfill::send_next_entry(engine, cx, head.seq);
         // Waiting deliveries are verified meanwhile.
         return if engine.link.is_ready() { Ok(()) } else { ready(engine, cx) };
     }
-    backfill::over(&mut engine.link);
+    backfill::finish(&mut engine.link);
     match relation {
         HeadRelation::Ahead => {
-            ask(&mut engine.link, cx, own, head.seq);
+            start_fetch(&mut engine.link, cx, own, head.seq);
             Ok(())
         }
         HeadRelation::Consistent => ready(engine, cx),
@@ -97,7 +97,7 @@ pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, t
         Some(RosterPageRequest { plan, .. }) => plan.target = plan.target.max(target),
         None => {
             let own = engine.realm.head().map_or(0, |head| head.seq);
-            ask(&mut engine.link, cx, own, target);
+            start_fetch(&mut engine.link, cx, own, target);
         }
     }
 }
@@ -117,7 +117,7 @@ fn sync_past_head(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     sync_to(engine, cx, own.saturating_add(1));
 }
 
-fn ask(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, after: u64, target: u64) {
+fn start_fetch(link: &mut RelayLink, cx: &mut TurnContext<'_, '_>, after: u64, target: u64) {
     let pages = target.saturating_sub(after).div_ceil(ROSTER_PAGE_ENTRIES as u64).max(1);
     let plan = RosterFetchPlan { after, target, asked: target, pages, probe: false };
     request(link, cx, plan);
@@ -161,7 +161,7 @@ fn take_page(
         if raw.get("seq").and_then(Value::as_u64) != plan.after.checked_add(1) {
             break;
         }
-        match realm::enter(engine, cx, raw, None)? {
+        match realm::handle_entry(engine, cx, raw, None)? {
             RosterEntryOutcome::Applied | RosterEntryOutcome::Held => {
                 plan.after = plan.after.saturating_add(1)
             }
@@ -201,7 +201,7 @@ fn take_page(
         return Ok(());
     }
     if plan.after < plan.target && plan.asked < plan.target {
-        ask(&mut engine.link, cx, plan.after, plan.target);
+        start_fetch(&mut engine.link, cx, plan.after, plan.target);
         return Ok(());
     }
     if plan.after < plan.asked && !plan.probe {
@@ -231,7 +231,7 @@ fn broadcast(
     entries: &[Value],
 ) -> Result<(), StoreError> {
     for raw in entries {
-        match realm::enter(engine, cx, raw, Some(Live::broadcast(cx.wall())))? {
+        match realm::handle_entry(engine, cx, raw, Some(Live::broadcast(cx.wall())))? {
             RosterEntryOutcome::Applied => inbound::resume(engine, cx)?,
             RosterEntryOutcome::Held => {}
             RosterEntryOutcome::Gap => {

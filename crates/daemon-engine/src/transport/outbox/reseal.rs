@@ -35,7 +35,7 @@ pub(super) fn misdated(
     for row in rows.iter().filter(|row| !engine.outbox.in_flight.contains_key(&row.id)) {
         let old = outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
         let ts = keep_order(cx, row, at)?;
-        match old.and_then(|(text, keys)| again(engine, cx, &text, &keys, ts).ok()) {
+        match old.and_then(|(text, keys)| reseal_at(engine, cx, &text, &keys, ts).ok()) {
             Some((SealedOutboxEnvelope { id, ts, exp, envelope, keys, .. }, chain)) => {
                 outbox::replace(cx.tx, &id, (ts, exp), envelope.text.as_str(), &keys)?;
                 if let Some((task, summary)) = chain {
@@ -63,7 +63,7 @@ fn keep_order(cx: &mut TurnContext<'_, '_>, row: &OutboxRow, at: Ms) -> Result<M
 
 /// Reseals an envelope with the date `at`. For a task request, also returns the task and the
 /// summary of its new chain.
-fn again(
+fn reseal_at(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     text: &str,
@@ -73,7 +73,7 @@ fn again(
     let old = Checked::read(json::parse(text.as_bytes(), FRAME_BYTES)?)?;
     let mut payload = reopen(&old, keys.secret, &keys.recipient)?;
     let chain =
-        payload.get_mut("delegation").map(|chain| sign_again(engine, chain, at)).transpose()?;
+        payload.get_mut("delegation").map(|chain| re_sign_chain(engine, chain, at)).transpose()?;
     let envelope = old.envelope();
     let sealed = envelope.sealed().ok_or(Failure::invalid("enc"))?;
     let device = engine.realm.device(&sealed.to.device).ok_or(Failure::invalid("to"))?;
@@ -90,7 +90,11 @@ fn again(
 
 /// Re-signs the last grant of a delegation chain, because this device dated that grant with the
 /// wrong clock too.
-fn sign_again(engine: &DaemonEngine, chain: &mut Value, at: Ms) -> Result<(Ulid, Value), Failure> {
+fn re_sign_chain(
+    engine: &DaemonEngine,
+    chain: &mut Value,
+    at: Ms,
+) -> Result<(Ulid, Value), Failure> {
     let invalid = Failure::invalid("delegation");
     let mut earlier = chain.as_array().ok_or(invalid)?.clone();
     let own: DelegationGrant = json::decode(&earlier.pop().ok_or(invalid)?).map_err(|_| invalid)?;

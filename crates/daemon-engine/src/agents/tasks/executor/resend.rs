@@ -32,20 +32,20 @@ pub(crate) fn expired(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    for task in sent::unheard(cx.tx, cx.wall())? {
+    for task in sent::tasks_with_expired_update(cx.tx, cx.wall())? {
         let Some(row) = of(cx, &task)? else { continue };
         // Skip a task that was resent recently. Only a resend is dated later than the task's
         // record. An old resend does not count, because it may itself be expiring.
         let since = row.updated_at.max(cx.wall().minus(TTL_MS / 2));
         if !sent::has_update_since(cx.tx, &task, since)? {
-            split_refusal(say_again(engine, cx, &row))?.ok();
+            split_refusal(resend_task_state(engine, cx, &row))?.ok();
         }
     }
     Ok(())
 }
 
 /// Resends a task's results and state. A blocked person gets only the state. Spec: §6.2
-pub(crate) fn say_again(
+pub(crate) fn resend_task_state(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
@@ -98,7 +98,7 @@ pub(super) fn post(
         sent::delete_lost(cx.tx, &row.id, row.role)?;
     }
     for (kind, sealed) in letters {
-        outbound::post_about(engine, cx, &target(row), kind, row, sealed)?;
+        outbound::queue_task_update(engine, cx, &target(row), kind, row, sealed)?;
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::results::team::Claimed;
 use messaging_store::StoreError;
 
-use super::{ANSWER_MS, JoinFlow, JoinFlowGoal, JoinFlowStep, end, fail, make_room};
+use super::{ANSWER_MS, JoinFlow, JoinFlowGoal, JoinFlowStep, drop_if_unattended, end, fail};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::intent::JoinIntent;
@@ -45,14 +45,14 @@ pub(crate) fn claim(
     let until = now.plus(wait_ms);
     let mut guest = JoinFlow::new(JoinFlowGoal::Claim { until }, intent, keys, Some(reply), now);
     guest.answer_by = until.plus(ANSWER_MS);
-    make_room(engine, cx);
+    drop_if_unattended(engine, cx);
     super::dial(engine, cx, guest);
     Ok(())
 }
 
 /// Handles a connection that closed before the keys were admitted. Retries while the caller is
 /// still waiting.
-pub(super) fn lost(
+pub(super) fn on_disconnected(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mut guest: JoinFlow,
@@ -65,7 +65,7 @@ pub(super) fn lost(
         return Ok(());
     }
     if is_unknown(&guest) {
-        link::hang_up(engine, cx);
+        link::close_quietly(engine, cx);
         if let Some(reply) = guest.reply.take() {
             reply.result(cx, &Claimed::Waiting);
         }
@@ -82,7 +82,7 @@ fn is_unknown(guest: &JoinFlow) -> bool {
 }
 
 /// Saves the admitted keys as the home's identity, once the verified roster lists them.
-pub(super) fn keep(
+pub(super) fn save_identity(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mut guest: JoinFlow,
@@ -96,13 +96,16 @@ pub(super) fn keep(
 }
 
 /// Ends a claim that is still polling, because its keys are being discarded.
-pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+pub(in crate::membership::flows) fn abandon(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) {
     let asks = |guest: &mut JoinFlow| {
         matches!(guest.goal, JoinFlowGoal::Claim { .. })
             && !matches!(guest.step, JoinFlowStep::Keeping(_) | JoinFlowStep::Configuring(_))
     };
     let Some(guest) = engine.flows.guest.take_if(asks) else { return };
-    link::hang_up(engine, cx);
+    link::close_quietly(engine, cx);
     engine.flows.look = true;
     if let Some(reply) = guest.reply {
         reply.refuse(cx, Refusal::new(Code::InvalidState, "the pending keys were discarded"));

@@ -13,7 +13,8 @@ use messaging_wire::{
 use serde_json::Value;
 
 use super::{
-    JoinConnection, JoinFlow, JoinFlowGoal, JoinFlowStep, adopt, begin, claim, dial, fail, lost,
+    JoinConnection, JoinFlow, JoinFlowGoal, JoinFlowStep, adopt, begin, claim, dial, fail,
+    on_disconnected,
 };
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
@@ -29,13 +30,13 @@ pub(in crate::membership::flows) fn challenged(
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     let Some(guest) = engine.flows.guest.take() else {
-        link::hang_up(engine, cx);
+        link::close_quietly(engine, cx);
         return Ok(());
     };
     let since = cx.mono();
     let talk = JoinConnection { challenge: challenge.clone(), since, frames: 0, by: since };
     if guest.unsettled || matches!(guest.goal, JoinFlowGoal::Settle | JoinFlowGoal::Claim { .. }) {
-        return greet(engine, cx, guest, talk);
+        return send_hello(engine, cx, guest, talk);
     }
     match &guest.goal {
         JoinFlowGoal::Found { genesis } => {
@@ -49,7 +50,7 @@ pub(in crate::membership::flows) fn challenged(
 }
 
 /// Handles a frame from the relay.
-pub(in crate::membership::flows) fn heard(
+pub(in crate::membership::flows) fn on_frame(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     frame: RelayFrame,
@@ -64,7 +65,7 @@ pub(in crate::membership::flows) fn heard(
         (JoinFlowStep::Paging { req, talk }, RelayFrame::Roster(page))
             if page.req.as_ref() == Some(&req) =>
         {
-            paged(engine, cx, guest, talk, &page)
+            on_roster_page(engine, cx, guest, talk, &page)
         }
         (JoinFlowStep::Paging { req, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
             fail(engine, cx, guest, refusal(&nack))
@@ -102,7 +103,7 @@ pub(in crate::membership::flows) fn heard(
 }
 
 /// Sends a hello as a member, which this device may already be.
-fn greet(
+fn send_hello(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mut guest: JoinFlow,
@@ -113,7 +114,7 @@ fn greet(
     match hello {
         Ok(RosterHello { team, machine, ts, sig }) => {
             let hello = ClientFrame::Hello(Hello { team, machine, ts, sig });
-            let talk = say(&mut engine.link, cx, talk, &hello);
+            let talk = send_frame(&mut engine.link, cx, talk, &hello);
             guest.step = JoinFlowStep::Greeting { talk };
             engine.flows.guest = Some(guest);
             Ok(())
@@ -148,14 +149,14 @@ fn ask_page(
         proof,
         after: guest.chain.head().map(|head| head.seq),
     };
-    let talk = say(&mut engine.link, cx, talk, &ClientFrame::Join(join));
+    let talk = send_frame(&mut engine.link, cx, talk, &ClientFrame::Join(join));
     guest.step = JoinFlowStep::Paging { req, talk };
     engine.flows.guest = Some(guest);
     Ok(())
 }
 
 /// Applies a roster page, then requests the next page or redeems the ticket.
-fn paged(
+fn on_roster_page(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mut guest: JoinFlow,
@@ -180,7 +181,7 @@ fn paged(
         // loses nothing.
         guest.keys = IdentityFile::generate(cx.rng).for_team(cx.rng);
         guest.intent.machine = *guest.keys.machine();
-        link::hang_up(engine, cx);
+        link::close_quietly(engine, cx);
         return begin(engine, cx, guest);
     }
     match redeem(&guest, cx) {
@@ -230,18 +231,18 @@ fn append(
         }
     };
     if let Err(failure) = next.apply(&entry, Some(Live::append(cx.wall()))) {
-        return fail(engine, cx, guest, judged_here(&entry, failure));
+        return fail(engine, cx, guest, local_refusal(&entry, failure));
     }
     let req = engine.link.req();
     let frame = ClientFrame::RosterAppend(RosterAppend { req: req.clone(), entry });
-    let talk = say(&mut engine.link, cx, talk, &frame);
+    let talk = send_frame(&mut engine.link, cx, talk, &frame);
     guest.step = JoinFlowStep::Appending { req, next: Box::new(next), talk };
     engine.flows.guest = Some(guest);
     Ok(())
 }
 
 /// Converts a local validation failure to an error for the person who is joining.
-fn judged_here(entry: &Value, failure: Failure) -> Refusal {
+fn local_refusal(entry: &Value, failure: Failure) -> Refusal {
     let is_redeem = entry.get("op").and_then(Value::as_str) == Some(REDEEM);
     match failure.code {
         Code::Forbidden if is_redeem => Reason::LabelTaken.refusal(Code::Forbidden),
@@ -270,10 +271,10 @@ fn append_refused(
         // A write that the relay reports as failed may have succeeded, so the next connection sends
         // a hello as a member.
         (Code::Internal, _) => {
-            link::hang_up(engine, cx);
+            link::close_quietly(engine, cx);
             guest.unsettled = true;
             guest.under_way = true;
-            lost(engine, cx, guest)
+            on_disconnected(engine, cx, guest)
         }
         // The relay already has this genesis, and the answer to the first attempt was lost. A hello
         // confirms that.
@@ -305,7 +306,7 @@ fn sync(
     }
     let req = engine.link.req();
     let sync = RosterSync { req: req.clone(), after: known };
-    let talk = say(&mut engine.link, cx, talk, &ClientFrame::RosterSync(sync));
+    let talk = send_frame(&mut engine.link, cx, talk, &ClientFrame::RosterSync(sync));
     guest.step = JoinFlowStep::Syncing { req, head, talk };
     engine.flows.guest = Some(guest);
     Ok(())
@@ -344,7 +345,7 @@ fn take_place(
     });
     if is_ours {
         return match guest.goal {
-            JoinFlowGoal::Claim { .. } => claim::keep(engine, cx, guest),
+            JoinFlowGoal::Claim { .. } => claim::save_identity(engine, cx, guest),
             JoinFlowGoal::Found { .. } | JoinFlowGoal::Join { .. } | JoinFlowGoal::Settle => {
                 adopt(engine, cx, guest)
             }
@@ -354,7 +355,7 @@ fn take_place(
     fail(engine, cx, guest, Refusal::new(Code::Forbidden, words))
 }
 
-fn say(
+fn send_frame(
     link: &mut RelayLink,
     cx: &mut TurnContext<'_, '_>,
     talk: JoinConnection,

@@ -25,7 +25,7 @@ fn a_personal_team_never_dials_and_moves_to_a_relay_after_any_time() {
 
     bench.call(0, CONN, "team.setRelay", json!({"relay": URL})).unwrap();
     bench.advance(120_000);
-    assert!(bench.engine(0).link.takes_mail());
+    assert!(bench.engine(0).link.accepts_mail());
     assert_eq!(bench.relay.roster.entries().len(), 2, "the overdue key is rotated");
 }
 
@@ -55,7 +55,7 @@ fn a_move_can_be_repeated_after_a_crash_at_any_step() {
         restart(&mut bench, 0);
         bench.call(0, CONN, "team.setRelay", json!({"relay": URL})).unwrap();
         bench.advance(2_000);
-        assert!(bench.engine(0).link.takes_mail(), "after {steps} steps");
+        assert!(bench.engine(0).link.accepts_mail(), "after {steps} steps");
     }
 }
 
@@ -76,7 +76,7 @@ fn a_move_is_answered_whichever_write_fails() {
             });
             // The failed write may be a later one, after which the daemon reconnects.
             bench.advance(10_000);
-            assert!(is_moved && bench.engine(0).link.takes_mail(), "write {step} {how:?}");
+            assert!(is_moved && bench.engine(0).link.accepts_mail(), "write {step} {how:?}");
         }
     }
 }

@@ -31,7 +31,7 @@ impl TokenSigningKeyChoice {
     pub(crate) const ALL: [Self; 3] = [Self::Current, Self::Unknown, Self::Revoked];
 
     /// Returns the value used in HTML forms.
-    pub(crate) fn word(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Current => "current",
             Self::Unknown => "unknown",

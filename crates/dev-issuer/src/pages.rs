@@ -89,7 +89,7 @@ pub(crate) fn home<'a>(
         .into_iter()
         .map(|one| {
             let selected = if one == faults.signs_with { " selected" } else { "" };
-            format!("<option{selected}>{}</option>", one.word())
+            format!("<option{selected}>{}</option>", one.as_str())
         })
         .collect();
     let DevIssuerSettings { issuer, resource, .. } = settings;

@@ -382,7 +382,7 @@ fn read_faults(ask: &IssuerServiceRequest<'_>) -> IssuerFaultPlan {
         slow_ms: ask.field("slow_ms").parse().unwrap_or(0),
         signs_with: TokenSigningKeyChoice::ALL
             .into_iter()
-            .find(|one| one.word() == word)
+            .find(|one| one.as_str() == word)
             .unwrap_or_default(),
         clock_ahead_s: ask.field("clock_ahead_s").parse().unwrap_or(0),
         wake_status: ask.field("wake_status").parse().ok().filter(|s| (200..600).contains(s)),

@@ -105,7 +105,7 @@ impl DirectoryClient {
         }
         self.own.restored = Some(step.now.wall);
         self.restored = Some(restored(step.now.wall));
-        self.keep_own(step);
+        self.save_own(step);
         step.out
             .push(DirectoryClientEffect::Told(DirectoryClientEvent::Alarm(AlarmKind::Restored)));
     }

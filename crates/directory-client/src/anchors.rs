@@ -39,22 +39,22 @@ impl DirectoryClient {
     /// - `Consistent`: the envelope may be verified;
     /// - `Ahead`: the anchor is beyond the directory's latest tree head. The ack is withheld;
     /// - `Diverged`: the envelope's sender was shown a different history. That raises the directory
-    ///   alarm; pass the envelope to [`testify`](Self::testify), and reject it with
+    ///   alarm; pass the envelope to [`add_anchor_evidence`](Self::add_anchor_evidence), and reject it with
     ///   `directory_inconsistent`;
     /// - `directory_unavailable`: the directory did not answer. The ack is withheld, and no alarm
     ///   is raised;
     /// - `directory_inconsistent`: the directory's proof is invalid. That also raises the
     ///   directory's alarm.
-    pub fn settle(&mut self, step: &mut ClientStepContext<'_>, size: u64, root: Hash) {
+    pub fn check_anchor(&mut self, step: &mut ClientStepContext<'_>, size: u64, root: Hash) {
         let now = step.now.mono;
         let open = PendingAnchorCheck { since: now, by: now.plus(WAIT_MS), broken: false };
         self.anchors.0.entry((size, root)).or_insert(open);
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Adds an envelope with a diverged anchor to the evidence of the alarm that it raised, unless
     /// the evidence already has an envelope.
-    pub fn testify(
+    pub fn add_anchor_evidence(
         &mut self,
         step: &mut ClientStepContext<'_>,
         size: u64,
@@ -78,7 +78,7 @@ impl DirectoryClient {
     }
 
     /// Advances every open anchor check, and reports those that are settled.
-    pub(crate) fn tend_anchors(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn poll_anchors(&mut self, step: &mut ClientStepContext<'_>) {
         for ((size, root), open) in std::mem::take(&mut self.anchors.0) {
             match self.relation(step, size, root, &open) {
                 Some(outcome) => {
@@ -103,7 +103,7 @@ impl DirectoryClient {
         root: Hash,
         open: &PendingAnchorCheck,
     ) -> Option<Result<Relation, Failure>> {
-        let held = self.heads.held().map(|held| (held.sth.clone(), held.fetched));
+        let held = self.heads.adopted_head().map(|held| (held.sth.clone(), held.fetched));
         let relation = self.view.as_ref().map(|view| view.relate(&Anchor::Epoch { size, root }));
 
         match (relation, held) {
@@ -121,7 +121,7 @@ impl DirectoryClient {
             _ if open.broken => {
                 return Some(Err(Failure::new(Code::DirectoryInconsistent, "consistency")));
             }
-            _ if open.by <= step.now.mono || self.line.linked().is_none() => {
+            _ if open.by <= step.now.mono || self.line.authenticated_at().is_none() => {
                 return Some(Err(Failure::new(Code::DirectoryUnavailable, "directory")));
             }
             (Some(Relation::Unsettled), Some((sth, _))) => {
@@ -134,7 +134,7 @@ impl DirectoryClient {
                         epoch: Some(size.saturating_sub(1)),
                     };
                     let about = DirectoryRequestPurpose::Anchor(Box::new(AnchorProofRequest { size, root, at: sth }));
-                    self.line.ask(step, about, DirAsk::Sth(ask));
+                    self.line.try_send(step, about, DirAsk::Sth(ask));
                 }
             }
             _ => self.want_head(open.since),
@@ -144,7 +144,7 @@ impl DirectoryClient {
 
     /// Handles the directory's proofs for an anchor: that the log at the anchor's size is a prefix
     /// of the adopted log, and what the root was at that size.
-    pub(crate) fn anchor_came(
+    pub(crate) fn on_anchor_proof(
         &mut self,
         step: &mut ClientStepContext<'_>,
         asked: &AnchorProofRequest,

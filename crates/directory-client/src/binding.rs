@@ -11,7 +11,7 @@ use messaging_core::limits::{ATTEST_AFTER_MS, SELF_MONITOR_MS};
 use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Ms, Now};
 
-use crate::own_device::place_of;
+use crate::own_device::position_in;
 use crate::{
     ClientStepContext, DirectoryClient, DirectoryClientEffect, DirectoryClientEvent,
     DirectoryStoreRecord,
@@ -130,7 +130,7 @@ impl DirectoryClient {
     /// Returns this device's binding state.
     #[must_use]
     pub fn binding(&self) -> BindingState {
-        let place = self.place();
+        let place = self.binding_phase();
         let person = self.own.subject().cloned();
         if let (Some(replace), false) = (&self.own.replace, place == BindingPhase::Removed) {
             return BindingState::Replacing {
@@ -144,12 +144,12 @@ impl DirectoryClient {
             (BindingPhase::Unknown, Some(person)) => BindingState::Binding { person },
             (BindingPhase::Removed, Some(person)) => BindingState::Removed { person },
             (BindingPhase::Admitted | BindingPhase::Current, Some(person)) => {
-                BindingState::Bound(self.seat(person))
+                BindingState::Bound(self.bound_device_info(person))
             }
         }
     }
 
-    fn seat(&self, person: HostedPerson) -> BoundDeviceInfo {
+    fn bound_device_info(&self, person: HostedPerson) -> BoundDeviceInfo {
         let Some((state, bound)) = self.bound() else {
             return BoundDeviceInfo {
                 person,
@@ -160,7 +160,7 @@ impl DirectoryClient {
                 attest_due: None,
             };
         };
-        let (via, vouched) = how(state, &bound.device);
+        let (via, vouched) = vouch_info(state, &bound.device);
         BoundDeviceInfo {
             person,
             label: bound.label.clone(),
@@ -174,7 +174,7 @@ impl DirectoryClient {
     /// Whether the directory could be asked about this device within the last two hours.
     #[must_use]
     pub fn is_reachable(&self, now: Now) -> bool {
-        if !matches!(self.place(), BindingPhase::Current | BindingPhase::Admitted) {
+        if !matches!(self.binding_phase(), BindingPhase::Current | BindingPhase::Admitted) {
             return true;
         }
         let checked = self.own.subject().and_then(|person| self.persons.get(person));
@@ -184,7 +184,7 @@ impl DirectoryClient {
     }
 
     /// Returns this device's status according to its person's verified log.
-    pub(crate) fn place(&self) -> BindingPhase {
+    pub(crate) fn binding_phase(&self) -> BindingPhase {
         let (Some(device), Some(person)) = (&self.own.device, self.own.subject()) else {
             return BindingPhase::Unbound;
         };
@@ -227,23 +227,23 @@ impl DirectoryClient {
 
     /// Records entries before they are sent. An entry that was not recorded must have been signed
     /// by another copy of this home.
-    pub(crate) fn signs(&mut self, entries: impl IntoIterator<Item = Hash>) {
+    pub(crate) fn record_signed(&mut self, entries: impl IntoIterator<Item = Hash>) {
         let held = self.own.subject().and_then(|person| self.view.as_ref()?.person(person));
         for entry in entries {
-            self.own.signs(entry, |old| {
-                held.is_some_and(|held| place_of(&held.log, &[*old]).is_some())
+            self.own.record_signed(entry, |old| {
+                held.is_some_and(|held| position_in(&held.log, &[*old]).is_some())
             });
         }
     }
 
     /// Stores this device's own state.
-    pub(crate) fn keep_own(&self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn save_own(&self, step: &mut ClientStepContext<'_>) {
         step.out.push(DirectoryClientEffect::Keep(DirectoryStoreRecord::Own(self.own.row())));
     }
 
     /// Records which keys the step provides. Until this home is first bound, its keys may change
     /// between steps.
-    pub(crate) fn know_keys(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn update_keys(&mut self, step: &mut ClientStepContext<'_>) {
         let machine = step.keys.map(|keys| *keys.machine());
         if machine != self.machine {
             // The connection was made for the previous keys.
@@ -256,7 +256,7 @@ impl DirectoryClient {
         {
             self.own.device = Some(machine);
         }
-        self.see_replacement(step);
+        self.update_replacement(step);
     }
 
     /// Whether the provided keys are this device's.
@@ -265,18 +265,20 @@ impl DirectoryClient {
     }
 
     /// Updates state and emits events according to this device's current status in the log.
-    pub(crate) fn see_self(&mut self, step: &mut ClientStepContext<'_>) {
-        self.see_replacement(step);
-        let place = self.place();
+    pub(crate) fn apply_own_status(&mut self, step: &mut ClientStepContext<'_>) {
+        self.update_replacement(step);
+        let place = self.binding_phase();
         if matches!(place, BindingPhase::Current | BindingPhase::Removed) {
             self.admitted = None;
             if let Some(person) = self.own.trying.take() {
                 self.own.person = Some(person);
-                self.keep_own(step);
+                self.save_own(step);
             }
         }
         let held = self.own.person.as_ref().and_then(|person| self.view.as_ref()?.person(person));
-        if self.restored.is_none() && held.is_some_and(|state| self.own.has_twin(state)) {
+        if self.restored.is_none()
+            && held.is_some_and(|state| self.own.has_duplicate_instance(state))
+        {
             self.raise_restored(step);
         }
         let is_in = |place| matches!(place, BindingPhase::Admitted | BindingPhase::Current);
@@ -293,9 +295,9 @@ impl DirectoryClient {
 
     /// Starts checking the person's log after a hint that this device was removed. Only the log can
     /// confirm a removal.
-    pub(crate) fn doubt(&mut self, now: Mono) {
+    pub(crate) fn suspect_removal(&mut self, now: Mono) {
         self.question = Some(PendingBindingCheck { since: now, forbidden: false });
-        self.reads.precede();
+        self.reads.mark_before();
     }
 
     /// Records that the directory has no log containing this device. Returns whether a check was
@@ -309,10 +311,13 @@ impl DirectoryClient {
 
     /// Checks whether the directory has this device by reading its person's log, which a visitor
     /// may do with the device's key. Returns whether the check has just finished.
-    pub(crate) fn tend_question(&mut self, step: &mut ClientStepContext<'_>) -> bool {
+    pub(crate) fn poll_binding_check(&mut self, step: &mut ClientStepContext<'_>) -> bool {
         let now = step.now.mono;
-        if self.question.is_none() && self.place() == BindingPhase::Unknown && self.has_keys() {
-            self.doubt(now);
+        if self.question.is_none()
+            && self.binding_phase() == BindingPhase::Unknown
+            && self.has_keys()
+        {
+            self.suspect_removal(now);
         }
 
         let (Some(question), Some(person)) = (self.question, self.own.subject().cloned()) else {
@@ -322,7 +327,7 @@ impl DirectoryClient {
         let known = self.persons.get(&person);
         if known.is_some_and(|known| known.at.is_since(question.since)) {
             self.question = None;
-            if self.place() == BindingPhase::Unknown {
+            if self.binding_phase() == BindingPhase::Unknown {
                 // The read succeeded, and only a device that is in the log may read it. So the
                 // binding was accepted, even if this epoch does not commit it yet.
                 self.admitted = Some(now);
@@ -341,8 +346,8 @@ impl DirectoryClient {
             None => return false,
             Some(CommittedPerson::Erased { .. }) => {
                 let before = self.state_of(&person);
-                self.hold(step, &person, before.as_ref(), PersonState::Erased);
-                self.see_self(step);
+                self.cache_person(step, &person, before.as_ref(), PersonState::Erased);
+                self.apply_own_status(step);
             }
             Some(_) => {
                 // The binding did not arrive, or was dropped, so the new keys must be bound again.
@@ -351,7 +356,7 @@ impl DirectoryClient {
                 let replace = self.own.replace.as_mut();
                 let was_bound = replace.is_some_and(|replace| std::mem::take(&mut replace.bound));
                 if was_trying || was_bound {
-                    self.keep_own(step);
+                    self.save_own(step);
                 }
             }
         }
@@ -361,11 +366,11 @@ impl DirectoryClient {
     }
 
     /// Returns the purpose for which a connection is currently needed.
-    pub(crate) fn visits(&self) -> ConnectionNeed {
+    pub(crate) fn connection_need(&self) -> ConnectionNeed {
         if !self.has_keys() {
             return ConnectionNeed::Nothing;
         }
-        match self.place() {
+        match self.binding_phase() {
             BindingPhase::Removed => ConnectionNeed::Nothing,
             BindingPhase::Unbound if self.jobs.needs_visit() => ConnectionNeed::Visitor,
             BindingPhase::Unbound => ConnectionNeed::Nothing,
@@ -376,12 +381,12 @@ impl DirectoryClient {
 
     /// Sends `hello` as soon as this device is bound, and closes an unauthenticated connection
     /// before the relay times it out.
-    pub(crate) fn tend_visit(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn poll_visitor(&mut self, step: &mut ClientStepContext<'_>) {
         let Some(challenge) = self.line.challenge().cloned() else { return };
         let now = step.now;
-        match (self.visits(), self.own.subject().cloned(), step.keys) {
+        match (self.connection_need(), self.own.subject().cloned(), step.keys) {
             (ConnectionNeed::Device, Some(person), Some(keys)) => {
-                if !self.line.greets(now.mono) {
+                if !self.line.try_begin_hello(now.mono) {
                     return self.redial(step);
                 }
                 let realm = &self.pins.realm.realm;
@@ -390,17 +395,21 @@ impl DirectoryClient {
                     step.out.push(DirectoryClientEffect::Hello(hello));
                 }
             }
-            (ConnectionNeed::Visitor, ..) if !self.line.waits() => match self.line.visit_ends() {
-                Some(at) if at <= now.mono => self.redial(step),
-                at => self.wake_at_some(at),
-            },
+            (ConnectionNeed::Visitor, ..) if !self.line.waits() => {
+                match self.line.visitor_deadline() {
+                    Some(at) if at <= now.mono => self.redial(step),
+                    at => self.wake_at_some(at),
+                }
+            }
             _ => {}
         }
     }
 
     /// Schedules a read of this device's own person once per connection, and every hour.
     pub(crate) fn monitor(&mut self, now: Mono) {
-        let (Some(linked), Some(person)) = (self.line.linked(), self.own.subject().cloned()) else {
+        let (Some(linked), Some(person)) =
+            (self.line.authenticated_at(), self.own.subject().cloned())
+        else {
             return;
         };
         let checked = self.persons.get(&person).and_then(|known| known.at.mono);
@@ -410,8 +419,10 @@ impl DirectoryClient {
     }
 
     /// Reports, once per connection, that envelopes may flow.
-    pub(crate) fn tell_ready(&mut self, step: &mut ClientStepContext<'_>) {
-        let (Some(linked), Some(person)) = (self.line.linked(), self.own.subject().cloned()) else {
+    pub(crate) fn report_ready(&mut self, step: &mut ClientStepContext<'_>) {
+        let (Some(linked), Some(person)) =
+            (self.line.authenticated_at(), self.own.subject().cloned())
+        else {
             return;
         };
         let checked = self.persons.get(&person).map(|known| known.at);
@@ -436,7 +447,10 @@ impl DirectoryClient {
 }
 
 /// Returns how a device was added, and when the account service last vouched for it.
-fn how(state: &VerifiedPerson, device: &MachineId) -> (Option<DeviceBindMethod>, Option<Ms>) {
+fn vouch_info(
+    state: &VerifiedPerson,
+    device: &MachineId,
+) -> (Option<DeviceBindMethod>, Option<Ms>) {
     let about =
         |entry: &LogEntry| entry.device() == device && !matches!(entry.op(), LogOp::Unbind { .. });
     let mut entries = state.log.entries().iter().rev().filter(|logged| about(&logged.entry));

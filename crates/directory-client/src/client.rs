@@ -102,7 +102,7 @@ impl DirectoryClient {
         let alarm = kept.alarm.as_deref().map(DirectoryAlarm::read).transpose()?;
 
         let mut client = Self {
-            view: heads.held().map(|held| DirectoryView::new(&held.sth)),
+            view: heads.adopted_head().map(|held| DirectoryView::new(&held.sth)),
             persons: BTreeMap::new(),
             issuer: IssuerKeyCache::replay(kept.archive),
             restored: own.restored.map(restored),
@@ -132,7 +132,7 @@ impl DirectoryClient {
         for row in kept.persons {
             client.replay(&row);
         }
-        client.told = client.place();
+        client.told = client.binding_phase();
         Ok(client)
     }
 
@@ -172,7 +172,7 @@ impl DirectoryClient {
     /// The adopted tree head.
     #[must_use]
     pub fn head(&self) -> Option<&TreeHead> {
-        self.heads.held().map(|held| &held.sth)
+        self.heads.adopted_head().map(|held| &held.sth)
     }
 
     /// Returns the home's pinned realm settings.
@@ -205,25 +205,25 @@ impl DirectoryClient {
     pub fn challenged(&mut self, step: &mut ClientStepContext<'_>, challenge: &Challenge) {
         self.unlinked();
         if url::is_same_relay(self.pins.url.as_str(), &challenge.relay) {
-            self.line.visit(challenge.clone(), step.now.mono);
+            self.line.start_visitor(challenge.clone(), step.now.mono);
         } else {
             self.line.end();
         }
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Handles a message from the directory.
-    pub fn heard(&mut self, step: &mut ClientStepContext<'_>, reply: DirReply) {
+    pub fn on_message(&mut self, step: &mut ClientStepContext<'_>, reply: DirReply) {
         self.compare(step, &reply);
         match reply {
             DirReply::Welcome(sth) => {
-                self.precede(step.now.mono);
+                self.mark_before(step.now.mono);
                 if self.line.welcome(step.now.mono, sth.size.get()) {
                     self.question = None;
                 }
             }
             DirReply::Changed(ChangedPersons { persons, .. }) => {
-                self.precede(step.now.mono);
+                self.mark_before(step.now.mono);
                 for person in persons {
                     self.changed(step, &person);
                 }
@@ -233,7 +233,7 @@ impl DirectoryClient {
                 // If the notice repeats, check the log without reconnecting.
                 let now = step.now.mono;
                 let is_new = self.doubted.is_none_or(|at| now.since(at) >= DOUBT_MS);
-                self.doubt(now);
+                self.suspect_removal(now);
                 if is_new {
                     self.doubted = Some(now);
                     self.redial(step);
@@ -245,7 +245,7 @@ impl DirectoryClient {
                 }
             }
         }
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Handles a refusal. Returns whether it answers one of this client's requests; if not, the
@@ -259,24 +259,24 @@ impl DirectoryClient {
             nack.retry_after_ms.map(|ms| ms.clamp(RETRY_DELAY_RANGE_MS.0, RETRY_DELAY_RANGE_MS.1));
         let refused = DirectoryOpError { failure, retry_after_ms };
         self.refuse(step, &about, refused);
-        self.tend(step);
+        self.run_pending(step);
         true
     }
 
     /// Handles the relay's rejection of the `hello` with this code. The relay closes the
     /// connection.
-    pub fn turned_away(&mut self, step: &mut ClientStepContext<'_>, code: Code) {
+    pub fn on_hello_rejected(&mut self, step: &mut ClientStepContext<'_>, code: Code) {
         if code == Code::UnknownDevice && self.line.is_greeting() {
-            self.doubt(step.now.mono);
+            self.suspect_removal(step.now.mono);
         }
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Handles a closed connection.
     pub fn closed(&mut self, step: &mut ClientStepContext<'_>) {
         self.line.end();
         self.unlinked();
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Handles the account service's answer. `None` means that the service was unreachable, or its
@@ -288,38 +288,38 @@ impl DirectoryClient {
         answer: Option<IssuerHttpResponse>,
     ) {
         self.web_answered(step, id, answer);
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Runs any work that is due. Safe to call at any time.
     pub fn tick(&mut self, step: &mut ClientStepContext<'_>) {
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Runs all pending work. Each part that has to wait registers its deadline.
-    pub(crate) fn tend(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn run_pending(&mut self, step: &mut ClientStepContext<'_>) {
         self.wake = None;
-        self.know_keys(step);
-        self.give_up(step);
-        self.judge(step);
-        self.see_self(step);
-        self.tend_jobs(step);
-        self.see_self(step);
-        if self.tend_question(step) {
+        self.update_keys(step);
+        self.time_out_requests(step);
+        self.verify_views(step);
+        self.apply_own_status(step);
+        self.poll_jobs(step);
+        self.apply_own_status(step);
+        if self.poll_binding_check(step) {
             // A binding may have been waiting for this check.
-            self.tend_jobs(step);
-            self.see_self(step);
+            self.poll_jobs(step);
+            self.apply_own_status(step);
         }
-        self.tend_visit(step);
-        self.tend_statement(step);
-        self.tend_watches(step);
-        self.tend_discoverable(step);
+        self.poll_visitor(step);
+        self.poll_statement(step);
+        self.poll_watches(step);
+        self.poll_discoverable(step);
         self.monitor(step.now.mono);
-        self.tend_anchors(step);
-        self.tend_reads(step);
-        self.tell_ready(step);
-        self.issuer.keep(step);
-        self.visit = self.visits();
+        self.poll_anchors(step);
+        self.poll_reads(step);
+        self.report_ready(step);
+        self.issuer.save_if_changed(step);
+        self.visit = self.connection_need();
     }
 
     /// Requests a tick at this time.
@@ -334,7 +334,7 @@ impl DirectoryClient {
     }
 
     /// Times out overdue requests. Reconnects if the relay does not answer.
-    fn give_up(&mut self, step: &mut ClientStepContext<'_>) {
+    fn time_out_requests(&mut self, step: &mut ClientStepContext<'_>) {
         let now = step.now.mono;
         if self.line.overdue_at().is_some_and(|by| by <= now) {
             self.redial(step);
@@ -376,9 +376,9 @@ impl DirectoryClient {
     }
 
     /// Marks everything read so far as older than `now`, even if the clock has not advanced.
-    pub(crate) fn precede(&mut self, now: Mono) {
-        self.heads.precede(now);
-        self.persons.values_mut().for_each(|known| known.at.precede(now));
+    pub(crate) fn mark_before(&mut self, now: Mono) {
+        self.heads.mark_before(now);
+        self.persons.values_mut().for_each(|known| known.at.mark_before(now));
     }
 
     /// Schedules a read of a changed person, at a tree head at least as new as the change
@@ -401,26 +401,28 @@ impl DirectoryClient {
     ) {
         match (about, reply) {
             (DirectoryRequestPurpose::Head(asked), DirReply::SthIs(is)) => {
-                self.head_came(step, asked, &is)
+                self.on_head(step, asked, &is)
             }
             (DirectoryRequestPurpose::Views, DirReply::Persons(reply)) => {
-                self.views_came(step, reply)
+                self.on_views(step, reply)
             }
             (DirectoryRequestPurpose::PersonHead { person, asked }, DirReply::HeadsAre(reply)) => {
-                self.person_head_came(step, person, asked, &reply);
+                self.on_person_head(step, person, asked, &reply);
             }
             (DirectoryRequestPurpose::Job(job), reply) => self.job_answered(step, job, reply),
-            (DirectoryRequestPurpose::Statement, DirReply::Ok(_)) => self.statement_taken(step),
-            (DirectoryRequestPurpose::Watch, DirReply::Ok(_)) => self.watches.taken(),
+            (DirectoryRequestPurpose::Statement, DirReply::Ok(_)) => {
+                self.on_statement_accepted(step)
+            }
+            (DirectoryRequestPurpose::Watch, DirReply::Ok(_)) => self.watches.on_accepted(),
             (DirectoryRequestPurpose::WatchPresence, DirReply::Ok(_)) => {}
             (DirectoryRequestPurpose::Owner, DirReply::HeadsAre(reply)) => {
-                self.owner_came(step, &reply)
+                self.on_owner_response(step, &reply)
             }
             (DirectoryRequestPurpose::Anchor(asked), DirReply::SthIs(is)) => {
-                self.anchor_came(step, &asked, &is)
+                self.on_anchor_proof(step, &asked, &is)
             }
             (DirectoryRequestPurpose::Discoverable(said), DirReply::Ok(_)) => {
-                self.discoverable.taken(said)
+                self.discoverable.on_accepted(said)
             }
             // Treat an answer of the wrong kind as a refusal.
             (about, _) => {

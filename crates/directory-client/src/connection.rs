@@ -79,7 +79,7 @@ pub(crate) enum DirectoryRequestPurpose {
 
 impl DirectoryConnection {
     /// Starts a visitor connection once the relay has sent its challenge.
-    pub(crate) fn visit(&mut self, challenge: Challenge, since: Mono) {
+    pub(crate) fn start_visitor(&mut self, challenge: Challenge, since: Mono) {
         self.end();
         self.phase = DirectoryConnPhase::Visiting(VisitorConnection { challenge, since, said: 0 });
     }
@@ -108,7 +108,7 @@ impl DirectoryConnection {
     }
 
     /// Returns when this device's connection was authenticated.
-    pub(crate) fn linked(&self) -> Option<Mono> {
+    pub(crate) fn authenticated_at(&self) -> Option<Mono> {
         match self.phase {
             DirectoryConnPhase::Linked { since, .. } => Some(since),
             _ => None,
@@ -134,7 +134,7 @@ impl DirectoryConnection {
     }
 
     /// Returns when to close an idle visitor connection, before the relay does.
-    pub(crate) fn visit_ends(&self) -> Option<Mono> {
+    pub(crate) fn visitor_deadline(&self) -> Option<Mono> {
         match &self.phase {
             DirectoryConnPhase::Visiting(visit) => Some(visit.since.plus(VISIT_MS)),
             _ => None,
@@ -163,7 +163,7 @@ impl DirectoryConnection {
 
     /// Sends a request, and returns whether it was sent. If it would exceed a visitor's limits,
     /// requests a reconnect instead; the caller tries again in a later step.
-    pub(crate) fn ask(
+    pub(crate) fn try_send(
         &mut self,
         step: &mut ClientStepContext<'_>,
         about: DirectoryRequestPurpose,
@@ -192,7 +192,7 @@ impl DirectoryConnection {
     }
 
     /// Returns whether there is still time to send a `hello` and, if so, marks it as sent.
-    pub(crate) fn greets(&mut self, now: Mono) -> bool {
+    pub(crate) fn try_begin_hello(&mut self, now: Mono) -> bool {
         let can = match &self.phase {
             DirectoryConnPhase::Visiting(visit) => now.since(visit.since) < GREET_MS,
             _ => false,

@@ -29,16 +29,16 @@ const REFUSED_MS: u64 = 60_000;
 
 impl DirectoryClient {
     /// Sends the setting once per connection, and whenever it changes.
-    pub(crate) fn tend_discoverable(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn poll_discoverable(&mut self, step: &mut ClientStepContext<'_>) {
         let DiscoverabilitySync { wanted, is_due, rest_until, .. } = self.discoverable;
-        if !is_due || self.line.linked().is_none() {
+        if !is_due || self.line.authenticated_at().is_none() {
             return;
         }
         if rest_until > step.now.mono {
             return self.wake_at(rest_until);
         }
         self.discoverable.is_due = false;
-        self.line.ask(
+        self.line.try_send(
             step,
             DirectoryRequestPurpose::Discoverable(wanted),
             DirAsk::Discoverable(wanted),
@@ -57,7 +57,7 @@ impl DiscoverabilitySync {
         self.is_due = true;
     }
 
-    pub(crate) fn taken(&mut self, said: bool) {
+    pub(crate) fn on_accepted(&mut self, said: bool) {
         self.taken = Some(said);
     }
 

@@ -25,8 +25,8 @@ impl DirectoryClient {
     }
 
     /// Compares a newly adopted head with the head that the directory announced earlier.
-    pub(crate) fn compare_told(&mut self, step: &mut ClientStepContext<'_>) {
-        if let Some(told) = self.heads.reached() {
+    pub(crate) fn compare_announced(&mut self, step: &mut ClientStepContext<'_>) {
+        if let Some(told) = self.heads.take_reached_head() {
             self.compare_head(step, &told);
         }
     }

@@ -114,14 +114,14 @@ impl TrustedTreeHeads {
     }
 
     /// The adopted head.
-    pub(crate) fn held(&self) -> Option<&AdoptedTreeHead> {
+    pub(crate) fn adopted_head(&self) -> Option<&AdoptedTreeHead> {
         self.held.as_ref()
     }
 
     /// Marks the adopted head as older than `now`, even if the clock has not advanced.
-    pub(crate) fn precede(&mut self, now: Mono) {
+    pub(crate) fn mark_before(&mut self, now: Mono) {
         if let Some(held) = &mut self.held {
-            held.fetched.precede(now);
+            held.fetched.mark_before(now);
         }
     }
 
@@ -147,7 +147,7 @@ impl TrustedTreeHeads {
 
     /// Adopts a tree head that was requested at time `asked`.
     ///
-    /// Errors: `directory_inconsistent`. The state is then unchanged, and [`lie`](Self::lie)
+    /// Errors: `directory_inconsistent`. The state is then unchanged, and [`contradiction_evidence`](Self::contradiction_evidence)
     /// returns the evidence.
     pub(crate) fn adopt(
         &mut self,
@@ -215,16 +215,21 @@ impl TrustedTreeHeads {
 
     /// Takes the largest head that the directory announced, once the adopted head is at least as
     /// large.
-    pub(crate) fn reached(&mut self) -> Option<TreeHead> {
+    pub(crate) fn take_reached_head(&mut self) -> Option<TreeHead> {
         let size = self.size();
         self.told.take_if(|told| told.size.get() <= size)
     }
 
     /// Returns evidence that a rejected head contradicts the trusted state.
-    pub(crate) fn lie(&self, pins: &DirectoryPins, is: &SthIs, now: Ms) -> Value {
+    pub(crate) fn contradiction_evidence(
+        &self,
+        pins: &DirectoryPins,
+        is: &SthIs,
+        now: Ms,
+    ) -> Value {
         let mut told = self.clone();
-        told.follow(pins, is.all_rotations());
-        let (kind, parts) = evidence::shown(&told, pins, is);
+        told.apply_rotations(pins, is.all_rotations());
+        let (kind, parts) = evidence::classify_misbehavior(&told, pins, is);
         // If there are two conflicting rotations of the same key, only the keys up to that point
         // are undisputed.
         let served = is.all_rotations();
@@ -239,7 +244,7 @@ impl TrustedTreeHeads {
 
     /// Applies key rotations as far as they are valid. Used only to build evidence, since no head
     /// was adopted with them.
-    fn follow(&mut self, pins: &DirectoryPins, rotations: &[KeyRotation]) {
+    fn apply_rotations(&mut self, pins: &DirectoryPins, rotations: &[KeyRotation]) {
         for rotation in rotations {
             let above = self.rotations.last().map_or(0, |last| last.from_size);
             let goes_on = Some(&rotation.old) == self.trusted()

@@ -88,7 +88,7 @@ impl IssuerKeyCache {
     }
 
     /// Stores the archive if it has changed.
-    pub(crate) fn keep(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn save_if_changed(&mut self, step: &mut ClientStepContext<'_>) {
         let rows: Vec<IssuerKeyRow> =
             self.keys.archive().map(|(kid, held)| IssuerKeyRow::of(kid, held)).collect();
         let text = messaging_wire::directory::text::json(&rows);
@@ -99,7 +99,7 @@ impl IssuerKeyCache {
     }
 
     /// Sends a request to the account service.
-    pub(crate) fn ask(
+    pub(crate) fn send_request(
         &mut self,
         step: &mut ClientStepContext<'_>,
         errand: IssuerRequest,
@@ -153,7 +153,7 @@ impl IssuerKeyCache {
                 ready = false;
                 let errand = IssuerRequest::Keys(document);
                 if !self.open.values().any(|(open, _)| *open == errand) {
-                    self.ask(
+                    self.send_request(
                         step,
                         errand,
                         IssuerHttpRequest { url: document.url(issuer), form: None },

@@ -116,7 +116,7 @@ impl DirectoryClient {
         step: &mut ClientStepContext<'_>,
         act: DirectoryOp,
     ) -> Result<JobId, DirectoryOpError> {
-        self.know_keys(step);
+        self.update_keys(step);
         let doing = match act {
             DirectoryOp::Bind { token, label, kind } if self.own.replace.is_some() => {
                 self.begin_replace(step, Some(token), label, kind)?
@@ -137,25 +137,25 @@ impl DirectoryClient {
             }
             DirectoryOp::Erase { token } => self.begin_erase(step, token)?,
             DirectoryOp::Publish { enc } => {
-                self.seated()?;
+                self.require_bound()?;
                 if self.restored.is_some() {
                     return Err(refused(Code::InvalidState, "restored"));
                 }
                 DirectoryJobState::Publish(enc)
             }
             DirectoryOp::Resolve(resolve) => {
-                self.seated()?;
+                self.require_bound()?;
                 DirectoryJobState::Ask(DirAsk::Resolve(resolve))
             }
             DirectoryOp::Search(search) => {
-                self.seated()?;
+                self.require_bound()?;
                 DirectoryJobState::Ask(DirAsk::Search(search))
             }
             DirectoryOp::Discoverable(discoverable) => {
                 self.discoverable.set(discoverable);
                 DirectoryJobState::Over(DirectoryOpOutput::Said)
             }
-            DirectoryOp::Arm(_) | DirectoryOp::Disarm if self.line.linked().is_none() => {
+            DirectoryOp::Arm(_) | DirectoryOp::Disarm if self.line.authenticated_at().is_none() => {
                 return Err(refused(Code::RelayUnavailable, "relay"));
             }
             DirectoryOp::Arm(arm) => DirectoryJobState::Ask(DirAsk::Arm(arm)),
@@ -163,7 +163,7 @@ impl DirectoryClient {
         };
 
         let id = self.add_job(step, doing);
-        self.tend(step);
+        self.run_pending(step);
         Ok(id)
     }
 
@@ -176,7 +176,7 @@ impl DirectoryClient {
         } else {
             self.jobs.all.retain(|other| other.id != job);
         }
-        self.tend(step);
+        self.run_pending(step);
     }
 
     fn add_job(&mut self, step: &ClientStepContext<'_>, doing: DirectoryJobState) -> JobId {
@@ -197,9 +197,9 @@ impl DirectoryClient {
     /// Checks that this device can act for its person.
     ///
     /// Errors: `no_identity`, `unknown_device`, `directory_inconsistent`.
-    pub(crate) fn seated(&self) -> Result<(), DirectoryOpError> {
-        self.unfrozen()?;
-        match self.place() {
+    pub(crate) fn require_bound(&self) -> Result<(), DirectoryOpError> {
+        self.require_no_alarm()?;
+        match self.binding_phase() {
             BindingPhase::Removed => Err(refused(Code::UnknownDevice, "device")),
             _ if !self.has_keys() => Err(refused(Code::NoIdentity, "keys")),
             BindingPhase::Current | BindingPhase::Admitted => Ok(()),
@@ -211,12 +211,12 @@ impl DirectoryClient {
 
     /// Errors: `directory_inconsistent` while the directory alarm is active, since the current log
     /// cannot be trusted and so no entry can be appended to it.
-    fn unfrozen(&self) -> Result<(), DirectoryOpError> {
+    fn require_no_alarm(&self) -> Result<(), DirectoryOpError> {
         if self.is_frozen() { Err(refused(Code::DirectoryInconsistent, "alarm")) } else { Ok(()) }
     }
 
     /// Advances every job, and reports those that have ended.
-    pub(crate) fn tend_jobs(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn poll_jobs(&mut self, step: &mut ClientStepContext<'_>) {
         let now = step.now.mono;
         // One entry at a time: each extends the one before.
         let mut is_free = true;
@@ -224,7 +224,7 @@ impl DirectoryClient {
             let end = match job.end.take() {
                 Some(end) => Some(end),
                 None if job.by <= now => Some(Err(job.too_late())),
-                None => self.go_on(step, &mut job, &mut is_free),
+                None => self.advance_job(step, &mut job, &mut is_free),
             };
             match end {
                 Some(outcome) => self.end_job(step, job.id, outcome),
@@ -249,7 +249,7 @@ impl DirectoryClient {
         step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Ended { job, outcome }));
     }
 
-    fn go_on(
+    fn advance_job(
         &mut self,
         step: &mut ClientStepContext<'_>,
         job: &mut DirectoryJob,
@@ -268,15 +268,15 @@ impl DirectoryClient {
 
             let next = match &mut job.doing {
                 DirectoryJobState::Over(done) => DirectoryJobStep::End(Ok(done.clone())),
-                DirectoryJobState::Bind(bind) => self.go_on_with_bind(step, job.id, bind),
-                DirectoryJobState::Entry(entry) => self.go_on_with_entry(step, job.id, entry),
+                DirectoryJobState::Bind(bind) => self.advance_bind(step, job.id, bind),
+                DirectoryJobState::Entry(entry) => self.advance_entry(step, job.id, entry),
                 DirectoryJobState::Publish(enc) => {
                     let enc = *enc;
                     self.publish(step, &enc).map_or(DirectoryJobStep::Wait, DirectoryJobStep::End)
                 }
-                DirectoryJobState::Login(login) => self.go_on_with_login(step, login),
-                DirectoryJobState::Link(linking) => self.go_on_with_link(step, linking),
-                DirectoryJobState::Ask(ask) => self.go_on_with_ask(step, job.id, ask),
+                DirectoryJobState::Login(login) => self.advance_login(step, login),
+                DirectoryJobState::Link(linking) => self.advance_link(step, linking),
+                DirectoryJobState::Ask(ask) => self.advance_request(step, job.id, ask),
             };
 
             match next {
@@ -293,13 +293,13 @@ impl DirectoryClient {
         }
     }
 
-    fn go_on_with_ask(
+    fn advance_request(
         &mut self,
         step: &mut ClientStepContext<'_>,
         id: JobId,
         ask: &DirAsk,
     ) -> DirectoryJobStep {
-        if self.line.linked().is_none() {
+        if self.line.authenticated_at().is_none() {
             // Fail instead of waiting: the host application is responsible for submitting a wake
             // ticket again.
             return match ask {
@@ -310,7 +310,7 @@ impl DirectoryClient {
             };
         }
         if !self.line.waits_for(|about| *about == DirectoryRequestPurpose::Job(id)) {
-            self.line.ask(step, DirectoryRequestPurpose::Job(id), ask.clone());
+            self.line.try_send(step, DirectoryRequestPurpose::Job(id), ask.clone());
         }
         DirectoryJobStep::Wait
     }
@@ -358,7 +358,7 @@ impl DirectoryClient {
         // in no epoch yet, so we could not read it, and ours conflicts with it. An entry that the
         // directory reported failing to store may still have taken effect.
         let is_behind = matches!(code, Code::LogConflict | Code::Internal);
-        if is_behind && newer.is_some_and(|newer| newer.again(now, size)) {
+        if is_behind && newer.is_some_and(|newer| newer.retry_after_conflict(now, size)) {
             job.by = job.by.max(now.plus(CONFLICT_MS));
         } else if let (DirectoryJobState::Bind(bind), Code::BindingInvalid) = (&mut job.doing, code)
         {
@@ -368,13 +368,13 @@ impl DirectoryClient {
             job.end = Some(Err(refused));
         }
         if is_bind && !matches!(code, Code::BindingInvalid | Code::Internal) {
-            self.not_bound(step);
+            self.clear_bind_attempt(step);
         }
     }
 
     /// Whether the adopted tree head satisfies `newer`. If not, requests a newer one.
     fn has_newer_head(&mut self, now: Mono, newer: &mut NewerTreeHeadWait) -> bool {
-        let fetched = self.heads.held().map(|held| held.fetched);
+        let fetched = self.heads.adopted_head().map(|held| held.fetched);
         if fetched.is_some_and(|at| at.is_since(newer.since)) {
             if self.heads.size() > newer.beyond {
                 return true;
@@ -406,7 +406,7 @@ impl NewerTreeHeadWait {
 
     /// Records a log conflict, so that the next attempt extends a later epoch. Returns whether to
     /// retry.
-    fn again(&mut self, now: Mono, size: u64) -> bool {
+    fn retry_after_conflict(&mut self, now: Mono, size: u64) -> bool {
         let until = *self.until.get_or_insert(now.plus(CONFLICT_MS));
         *self = Self { since: now.plus(LOOK_MS), beyond: size, until: Some(until) };
         now < until

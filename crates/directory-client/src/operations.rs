@@ -238,14 +238,14 @@ pub enum DirectoryClientEvent {
     /// A requested read has finished.
     Read {
         /// The check of an envelope's anchor (the tree head that its sender saw) finished or
-        /// failed: see [`settle`](crate::DirectoryClient::settle).
+        /// failed: see [`check_anchor`](crate::DirectoryClient::check_anchor).
         person: HostedPerson,
         /// Fails with `directory_unavailable` if the directory did not answer, could not serve the
         /// person, or has no recent enough tree head; with `directory_inconsistent`; or with an
         /// error from verifying the person's log.
         outcome: Result<(), Failure>,
     },
-    /// An anchor was settled, or could not be: see [`settle`](crate::DirectoryClient::settle).
+    /// An anchor was settled, or could not be: see [`check_anchor`](crate::DirectoryClient::check_anchor).
     Settled {
         /// Its size.
         size: u64,

@@ -125,7 +125,7 @@ impl OwnDeviceState {
 
     /// Records an entry before it is sent. `is_logged` says whether an older entry is in the cached
     /// log; such entries are never forgotten.
-    pub(crate) fn signs(&mut self, entry: Hash, is_logged: impl Fn(&Hash) -> bool) {
+    pub(crate) fn record_signed(&mut self, entry: Hash, is_logged: impl Fn(&Hash) -> bool) {
         self.entries.insert(entry);
         self.recent.push(entry);
         let surplus = self.recent.len().saturating_sub(RECENT);
@@ -137,7 +137,7 @@ impl OwnDeviceState {
     }
 
     /// Records a keys statement before it is sent.
-    pub(crate) fn says_key(&mut self, statement: &KeysStatement) {
+    pub(crate) fn record_statement(&mut self, statement: &KeysStatement) {
         self.keys_seq = statement.seq.0;
         let surplus = self.statements.len().saturating_add(1).saturating_sub(STATEMENTS);
         self.statements.drain(..surplus);
@@ -145,41 +145,44 @@ impl OwnDeviceState {
     }
 
     /// Whether this device signed a keys statement, as far as it can know.
-    fn said(&self, statement: &KeysStatement) -> bool {
+    fn signed_statement(&self, statement: &KeysStatement) -> bool {
         let KeysStatement { seq, sig, .. } = statement;
         let own = self.statements.iter().find(|(number, _)| *number == seq.0);
         own.map_or(seq.0 <= self.keys_seq, |(_, own)| own == sig)
     }
 
     /// Records a link request before it is shown.
-    pub(crate) fn asked_in(&mut self, request: &LinkRequest) {
+    pub(crate) fn record_link_request(&mut self, request: &LinkRequest) {
         let surplus = self.links.len().saturating_add(1).saturating_sub(LINKS);
         self.links.drain(..surplus);
         self.links.push(request.sig);
     }
 
     /// Whether an entry approves one of this device's own link requests.
-    fn asked_for(&self, entry: &LogEntry) -> bool {
+    fn approves_own_request(&self, entry: &LogEntry) -> bool {
         matches!(entry.authority(), Authority::Device { link, .. } if self.links.contains(&link.sig))
     }
 
     /// Whether another copy of this home signed something: an unrecorded entry by or about this
     /// device, or an unrecorded keys statement. A removal by another device does not count, nor
     /// does the approval of this device's own request. Spec: §15.9
-    pub(crate) fn has_twin(&self, state: &VerifiedPerson) -> bool {
+    pub(crate) fn has_duplicate_instance(&self, state: &VerifiedPerson) -> bool {
         let Some(device) = self.device else { return false };
         let is_foreign = |entry: &LogEntry| {
             let concerns = *entry.by() == device || *entry.device() == device;
             let removes = matches!(entry.op(), LogOp::Unbind { .. }) && *entry.by() != device;
-            concerns && !removes && !self.entries.contains(entry.hash()) && !self.asked_for(entry)
+            concerns
+                && !removes
+                && !self.entries.contains(entry.hash())
+                && !self.approves_own_request(entry)
         };
         state.log.entries().iter().any(|logged| is_foreign(&logged.entry))
-            || state.keys.get(&device).is_some_and(|statement| !self.said(statement))
+            || state.keys.get(&device).is_some_and(|statement| !self.signed_statement(statement))
     }
 }
 
 /// Finds one of these entries in a log.
-pub(crate) fn place_of(log: &DeviceLog, sent: &[Hash]) -> Option<LogSeq> {
+pub(crate) fn position_in(log: &DeviceLog, sent: &[Hash]) -> Option<LogSeq> {
     let entries = log.entries().iter().rev().map(|logged| &logged.entry);
     entries.into_iter().find(|entry| sent.contains(entry.hash())).map(LogEntry::seq)
 }
@@ -198,7 +201,7 @@ mod tests {
         let logged = hash(7);
         let mut own = OwnDeviceState::default();
         for number in 0..20_000 {
-            own.signs(hash(number), |old| *old == logged);
+            own.record_signed(hash(number), |old| *old == logged);
         }
         assert!(own.row().len() < ROW_BYTES / 4);
         assert!(own.entries.contains(&logged), "a log has it");

@@ -111,7 +111,7 @@ impl DirectoryClient {
             want.asked = Some((before.max(fresh), now.plus(WAIT_MS)));
             want.not_before = Mono(0);
         }
-        self.tend(step);
+        self.run_pending(step);
     }
 
     /// Whether a cached person is fresh enough to encrypt to. They must have been verified within
@@ -164,7 +164,7 @@ impl DirectoryClient {
                 asked: step.now.mono,
             };
             let size = Some(self.heads.size());
-            self.line.ask(step, about, DirAsk::Heads(HeadsAsk { persons, size }));
+            self.line.try_send(step, about, DirAsk::Heads(HeadsAsk { persons, size }));
         }
         None
     }
@@ -207,7 +207,7 @@ impl DirectoryClient {
     }
 
     /// Sends the next needed request.
-    pub(crate) fn tend_reads(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn poll_reads(&mut self, step: &mut ClientStepContext<'_>) {
         if self.is_frozen() {
             // Nothing is adopted after a contradiction.
             let failure = Failure::new(Code::DirectoryInconsistent, "alarm");
@@ -232,7 +232,7 @@ impl DirectoryClient {
         let persons = self.next_persons(step.now);
         let wanted = persons.iter().filter_map(|person| self.reads.wants.get(person));
         let since = wanted.map(|want| want.since).max();
-        let fetched = self.heads.held().map(|held| held.fetched);
+        let fetched = self.heads.adopted_head().map(|held| held.fetched);
         let is_latest = |since| fetched.is_some_and(|at| at.is_since(since));
         // A head fetched before the clock was set back cannot make a person fresh.
         let has_age = fetched.is_some_and(|at| at.age(step.now).is_some());
@@ -249,14 +249,14 @@ impl DirectoryClient {
     }
 
     fn ask_head(&mut self, step: &mut ClientStepContext<'_>) {
-        let held = if self.reads.bare { None } else { self.heads.held() };
+        let held = if self.reads.bare { None } else { self.heads.adopted_head() };
         let ask = SthAsk {
             size: None,
             from: held.map(|held| held.sth.size.get()),
             // If the two heads belong to different logs, this proof shows it to anyone.
             epoch: held.map(|held| held.sth.last_epoch()),
         };
-        self.line.ask(step, DirectoryRequestPurpose::Head(step.now), DirAsk::Sth(ask));
+        self.line.try_send(step, DirectoryRequestPurpose::Head(step.now), DirAsk::Sth(ask));
     }
 
     fn ask_views(&mut self, step: &mut ClientStepContext<'_>, persons: Vec<HostedPerson>) {
@@ -276,7 +276,7 @@ impl DirectoryClient {
         });
         let Ok(asked) = List::new(asked.collect()) else { return };
         let ask = Lookup { persons: asked, size: Some(self.heads.size()), proof };
-        if self.line.ask(step, DirectoryRequestPurpose::Views, DirAsk::Lookup(ask)) {
+        if self.line.try_send(step, DirectoryRequestPurpose::Views, DirAsk::Lookup(ask)) {
             self.reads.round = Some(PersonReadBatch { persons, served: None, is_old: false });
         }
     }
@@ -338,7 +338,7 @@ impl PersonReadQueue {
     }
 
     /// Marks the request in flight as older than whatever happens next.
-    pub(crate) fn precede(&mut self) {
+    pub(crate) fn mark_before(&mut self) {
         if let Some(round) = &mut self.round {
             round.is_old = true;
         }
@@ -349,7 +349,7 @@ impl PersonReadQueue {
     }
 
     /// Pauses requests until the given time.
-    fn rest(&mut self, until: Mono) {
+    fn pause_until(&mut self, until: Mono) {
         self.rest_until = self.rest_until.max(until);
     }
 

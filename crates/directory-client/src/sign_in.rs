@@ -60,7 +60,7 @@ pub struct SignInPrompt {
 pub(crate) enum SignInStep {
     /// Send this request.
     Ask(IssuerHttpRequest),
-    /// The code is available from [`SignIn::shown`].
+    /// The code is available from [`SignIn::prompt`].
     Shown,
     /// Wait until [`SignIn::deadline`].
     Wait,
@@ -148,7 +148,7 @@ impl SignIn {
 
     /// Returns the details to show the person while the code is pending.
     #[must_use]
-    pub(crate) fn shown(&self) -> Option<&SignInPrompt> {
+    pub(crate) fn prompt(&self) -> Option<&SignInPrompt> {
         self.pending().map(|pending| &pending.shown)
     }
 
@@ -184,7 +184,7 @@ impl SignIn {
         now: Now,
     ) -> Result<(SignInStage, SignInStep), Failure> {
         let DeviceAuthorization { device_code, user_code, verification_uri, life_s, interval_s } =
-            answers::offer(answer, &self.issuer)?;
+            answers::device_authorization(answer, &self.issuer)?;
         let life_ms = life_s.saturating_mul(1_000);
         let interval_ms = interval_s.saturating_mul(1_000);
         let form = vec![

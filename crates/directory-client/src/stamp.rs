@@ -35,7 +35,7 @@ impl DualClockTime {
 
 impl DualClockTime {
     /// Moves the stamp to before `now`, even if the clock has not advanced.
-    pub(crate) fn precede(&mut self, now: Mono) {
+    pub(crate) fn mark_before(&mut self, now: Mono) {
         if self.is_since(now) {
             self.mono = now.0.checked_sub(1).map(Mono);
         }
@@ -69,7 +69,7 @@ mod tests {
         for mono in [0, 1, 700] {
             let mut stamp = DualClockTime::from(Now { wall: Ms(1_000_000), mono: Mono(mono) });
             assert!(stamp.is_since(Mono(mono)));
-            stamp.precede(Mono(mono));
+            stamp.mark_before(Mono(mono));
             assert!(!stamp.is_since(Mono(mono)));
         }
     }

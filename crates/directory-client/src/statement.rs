@@ -30,14 +30,17 @@ const REFUSED_MS: u64 = 60_000;
 impl DirectoryClient {
     /// Publishes this device's key unless the directory already has one. A device is unusable
     /// without a statement.
-    pub(crate) fn tend_statement(&mut self, step: &mut ClientStepContext<'_>) {
-        let (Some(keys), Some(_)) = (step.keys, self.line.linked()) else { return };
-        if self.place() != BindingPhase::Current || self.restored.is_some() || self.is_frozen() {
+    pub(crate) fn poll_statement(&mut self, step: &mut ClientStepContext<'_>) {
+        let (Some(keys), Some(_)) = (step.keys, self.line.authenticated_at()) else { return };
+        if self.binding_phase() != BindingPhase::Current
+            || self.restored.is_some()
+            || self.is_frozen()
+        {
             return;
         }
         let enc = *keys.enc.public();
         if self.published().is_none() && self.may_publish(step) {
-            self.say_key(step, &enc);
+            self.send_statement(step, &enc);
         }
     }
 
@@ -62,8 +65,8 @@ impl DirectoryClient {
             }
             _ => {}
         }
-        if self.line.linked().is_some() && self.may_publish(step) {
-            self.say_key(step, enc);
+        if self.line.authenticated_at().is_some() && self.may_publish(step) {
+            self.send_statement(step, enc);
         }
         None
     }
@@ -77,7 +80,8 @@ impl DirectoryClient {
     /// Whether the directory's current state is known. If not, schedules a read.
     fn may_publish(&mut self, step: &ClientStepContext<'_>) -> bool {
         let now = step.now.mono;
-        let (Some(linked), Some(person)) = (self.line.linked(), self.own.person.clone()) else {
+        let (Some(linked), Some(person)) = (self.line.authenticated_at(), self.own.person.clone())
+        else {
             return false;
         };
         if self.line.waits_for(|about| *about == DirectoryRequestPurpose::Statement)
@@ -97,7 +101,7 @@ impl DirectoryClient {
         is_known
     }
 
-    fn say_key(&mut self, step: &mut ClientStepContext<'_>, enc: &EncKey) {
+    fn send_statement(&mut self, step: &mut ClientStepContext<'_>, enc: &EncKey) {
         let (Some(keys), Some(person)) = (step.keys, self.own.person.clone()) else { return };
         let held = self.published().map_or(0, |(_, KeysSeq(seq))| seq);
         let seq = self.own.keys_seq.max(held).saturating_add(1);
@@ -112,9 +116,9 @@ impl DirectoryClient {
         let Ok(statement) = messaging_core::jcs::to_value(&signed) else { return };
         // Record the statement before sending it: a lost answer must not look like another copy of
         // this home.
-        self.own.says_key(&signed);
-        self.keep_own(step);
-        if self.line.ask(step, DirectoryRequestPurpose::Statement, DirAsk::Keys(statement)) {
+        self.own.record_statement(&signed);
+        self.save_own(step);
+        if self.line.try_send(step, DirectoryRequestPurpose::Statement, DirAsk::Keys(statement)) {
             self.statement.sent = Some((*enc, KeysSeq(seq)));
             self.statement.end = None;
             self.statement.after = step.now.mono.plus(COMMITTED_MS);
@@ -122,7 +126,7 @@ impl DirectoryClient {
     }
 
     /// Records that the directory accepted the statement. The next epoch commits it.
-    pub(crate) fn statement_taken(&mut self, step: &ClientStepContext<'_>) {
+    pub(crate) fn on_statement_accepted(&mut self, step: &ClientStepContext<'_>) {
         self.statement.end = Some(Ok(()));
         self.statement.after = step.now.mono.plus(COMMITTED_MS);
     }

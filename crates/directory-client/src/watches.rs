@@ -33,9 +33,9 @@ impl DirectoryClient {
     /// Newly watched persons are read after the list is sent, because earlier changes trigger no
     /// notification. The relay handles frames in order, so a tree head requested after the list is
     /// new enough.
-    pub(crate) fn tend_watches(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn poll_watches(&mut self, step: &mut ClientStepContext<'_>) {
         let now = step.now.mono;
-        if self.line.linked().is_none() || self.watches.asked.is_some() {
+        if self.line.authenticated_at().is_none() || self.watches.asked.is_some() {
             return;
         }
         let persons = self.watched();
@@ -46,13 +46,13 @@ impl DirectoryClient {
             return self.wake_at(self.watches.rest_until);
         }
         self.watches.rest_until = now.plus(BETWEEN_MS);
-        self.line.ask(step, DirectoryRequestPurpose::Watch, DirAsk::Watch(persons.clone()));
-        self.line.ask(
+        self.line.try_send(step, DirectoryRequestPurpose::Watch, DirAsk::Watch(persons.clone()));
+        self.line.try_send(
             step,
             DirectoryRequestPurpose::WatchPresence,
             DirAsk::WatchPresence(persons.clone()),
         );
-        self.precede(now);
+        self.mark_before(now);
         let new: Vec<HostedPerson> = persons.difference(&self.watches.list).cloned().collect();
         new.iter().for_each(|person| self.want(person, now));
         self.watches.asked = Some(persons);
@@ -77,7 +77,7 @@ impl DirectoryClient {
 
     /// Records a message to or from a person. With more than 500 persons, those with the most
     /// recent interactions are watched.
-    pub fn deal(&mut self, person: &HostedPerson, at: Ms) {
+    pub fn record_contact(&mut self, person: &HostedPerson, at: Ms) {
         if let Some(known) = self.persons.get_mut(person) {
             known.dealt = known.dealt.max(at);
         }
@@ -91,7 +91,7 @@ impl PersonWatchList {
     }
 
     /// Records that the directory accepted the list.
-    pub(crate) fn taken(&mut self) {
+    pub(crate) fn on_accepted(&mut self) {
         if let Some(asked) = self.asked.take() {
             self.list = asked;
         }

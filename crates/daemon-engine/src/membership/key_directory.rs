@@ -314,7 +314,7 @@ pub(crate) fn start_lookup(
 ) -> Result<(), StoreError> {
     drive(engine, cx, |client, step| match need {
         RequiredLookup::Person(person) => client.read(step, [person], RequiredFreshness::Latest),
-        RequiredLookup::Anchor(size, root) => client.settle(step, size, root),
+        RequiredLookup::Anchor(size, root) => client.check_anchor(step, size, root),
     })
     .map(drop)
 }
@@ -327,7 +327,8 @@ pub(crate) fn report_divergence(
     root: &Hash,
     envelope: &Value,
 ) -> Result<(), StoreError> {
-    drive(engine, cx, |client, step| client.testify(step, size, root, envelope)).map(drop)
+    drive(engine, cx, |client, step| client.add_anchor_evidence(step, size, root, envelope))
+        .map(drop)
 }
 
 /// Handles this device's removal.
@@ -353,7 +354,7 @@ pub(crate) fn on_reply(
     cx: &mut TurnContext<'_, '_>,
     reply: DirReply,
 ) -> Result<(), StoreError> {
-    drive(engine, cx, |client, step| client.heard(step, reply)).map(drop)
+    drive(engine, cx, |client, step| client.on_message(step, reply)).map(drop)
 }
 
 /// Handles a nack. Returns whether it was for the client.
@@ -372,7 +373,7 @@ pub(crate) fn on_hello_refused(
     cx: &mut TurnContext<'_, '_>,
     code: Code,
 ) -> Result<(), StoreError> {
-    drive(engine, cx, |client, step| client.turned_away(step, code)).map(drop)
+    drive(engine, cx, |client, step| client.on_hello_rejected(step, code)).map(drop)
 }
 
 /// Handles the account service's response, or its absence.

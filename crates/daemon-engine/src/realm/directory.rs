@@ -270,7 +270,7 @@ pub(crate) fn note_contact(realm: &mut RealmState, cx: &TurnContext<'_, '_>, per
     if let Some(directory) = realm.directory_mut()
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
-        directory.client.deal(&person, cx.wall());
+        directory.client.record_contact(&person, cx.wall());
     }
 }
 

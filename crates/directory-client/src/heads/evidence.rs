@@ -9,7 +9,7 @@ use super::{AdoptedTreeHead, TrustedTreeHeads};
 use crate::DirectoryPins;
 
 /// Classifies a rejected head. Returns the kind of misbehaviour and the parts of the evidence.
-pub(super) fn shown(
+pub(super) fn classify_misbehavior(
     heads: &TrustedTreeHeads,
     pins: &DirectoryPins,
     is: &SthIs,

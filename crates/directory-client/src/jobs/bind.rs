@@ -16,7 +16,7 @@ use super::{AccountToken, DirectoryJobState, DirectoryJobStep, LogEntryJob, Newe
 use crate::binding::BindingPhase;
 use crate::connection::DirectoryRequestPurpose;
 use crate::operations::refused;
-use crate::own_device::place_of;
+use crate::own_device::position_in;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, JobId};
 
 /// A binding in progress.
@@ -42,7 +42,7 @@ impl DirectoryClient {
         kind: Option<DeviceKind>,
     ) -> Result<DirectoryJobState, DirectoryOpError> {
         self.may_be_bound()?;
-        let token = AccountToken::look(self, token)?;
+        let token = AccountToken::precheck(self, token)?;
         let newer = NewerTreeHeadWait::than(step.now.mono);
         Ok(DirectoryJobState::Bind(DeviceBindJob {
             token,
@@ -59,8 +59,8 @@ impl DirectoryClient {
     /// Errors: `no_identity` without keys; `invalid_state` for a removed device, and for one
     /// restored from a backup, which must be replaced first.
     pub(super) fn may_be_bound(&self) -> Result<(), DirectoryOpError> {
-        self.unfrozen()?;
-        if self.place() == BindingPhase::Removed {
+        self.require_no_alarm()?;
+        if self.binding_phase() == BindingPhase::Removed {
             return Err(refused(Code::InvalidState, "removed"));
         }
         if self.restored.is_some() {
@@ -69,27 +69,27 @@ impl DirectoryClient {
         if self.has_keys() { Ok(()) } else { Err(refused(Code::NoIdentity, "keys")) }
     }
 
-    pub(super) fn go_on_with_bind(
+    pub(super) fn advance_bind(
         &mut self,
         step: &mut ClientStepContext<'_>,
         id: JobId,
         bind: &mut DeviceBindJob,
     ) -> DirectoryJobStep {
-        match (self.place(), bind.sent) {
+        match (self.binding_phase(), bind.sent) {
             (BindingPhase::Removed, _) => {
                 return DirectoryJobStep::End(Err(refused(Code::InvalidState, "removed")));
             }
             // The directory confirmed the binding, or its answer was lost but it has this device
             // anyway.
-            (BindingPhase::Admitted, Some(sent)) => return self.was_bound(step, bind, sent.seq),
+            (BindingPhase::Admitted, Some(sent)) => return self.on_bound(step, bind, sent.seq),
             (BindingPhase::Current, _) if self.restored.is_some() => {
                 return DirectoryJobStep::End(Err(refused(Code::InvalidState, "restored")));
             }
             (BindingPhase::Current, sent) => {
                 let log = self.bound().map(|(state, _)| &state.log);
                 let hashes: Vec<_> = sent.iter().map(|sent| sent.hash).collect();
-                if let Some(seq) = log.and_then(|log| place_of(log, &hashes)) {
-                    return self.was_bound(step, bind, seq);
+                if let Some(seq) = log.and_then(|log| position_in(log, &hashes)) {
+                    return self.on_bound(step, bind, seq);
                 }
                 let DeviceBindJob { token, label, kind, .. } = bind;
                 let entry = LogEntryJob::attest(token.clone(), label.take(), *kind, step.now.mono);
@@ -105,7 +105,7 @@ impl DirectoryClient {
             return DirectoryJobStep::Wait;
         }
 
-        let judged = self.judge_token(step, &bind.token);
+        let judged = self.verify_token(step, &bind.token);
         let (claims, person) =
             match judged.map(|judged| judged.and_then(|claims| Ok((claims.person()?, claims)))) {
                 None => return DirectoryJobStep::Wait,
@@ -143,7 +143,7 @@ impl DirectoryClient {
         head: Option<&LogHead>,
     ) -> Result<(), DirectoryOpError> {
         let Some(keys) = step.keys else { return Ok(()) };
-        let (label, kind) = self.called(bind.label.take(), bind.kind);
+        let (label, kind) = self.label_and_kind(bind.label.take(), bind.kind);
         let op = LogOp::Bind { label: label.clone(), kind };
         let authority = Authority::Jelly { token: bind.token.0.clone() };
         let realm = &self.pins.realm.realm;
@@ -153,22 +153,22 @@ impl DirectoryClient {
         let ask = DirAsk::Bind(entry.to_value()?);
         // Record the entry before sending it, so that this device knows that it signed it, whatever
         // the outcome.
-        self.signs([*entry.hash()]);
+        self.record_signed([*entry.hash()]);
         self.own.trying = Some(person.clone());
         self.own.label = Some(label);
         self.own.kind = Some(kind);
-        self.keep_own(step);
-        if self.line.ask(step, DirectoryRequestPurpose::Job(id), ask) {
+        self.save_own(step);
+        if self.line.try_send(step, DirectoryRequestPurpose::Job(id), ask) {
             bind.sent = Some(entry.head());
         } else {
-            self.not_bound(step);
+            self.clear_bind_attempt(step);
         }
         Ok(())
     }
 
     /// Returns this device's name and kind: the requested values, else the previous ones, else the
     /// defaults.
-    pub(super) fn called(
+    pub(super) fn label_and_kind(
         &self,
         label: Option<Label>,
         kind: Option<DeviceKind>,
@@ -179,7 +179,7 @@ impl DirectoryClient {
     }
 
     /// Records that this device is now bound to its person.
-    fn was_bound(
+    fn on_bound(
         &mut self,
         step: &mut ClientStepContext<'_>,
         bind: &DeviceBindJob,
@@ -189,7 +189,7 @@ impl DirectoryClient {
             return DirectoryJobStep::Wait;
         };
         self.own.person = Some(person.clone());
-        self.keep_own(step);
+        self.save_own(step);
         match self.replaces_next(step, &bind.token) {
             Some(next) => next,
             None => DirectoryJobStep::End(Ok(DirectoryOpOutput::Entry { person, device, seq })),
@@ -197,9 +197,9 @@ impl DirectoryClient {
     }
 
     /// Clears the record of a binding that did not arrive.
-    pub(super) fn not_bound(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(super) fn clear_bind_attempt(&mut self, step: &mut ClientStepContext<'_>) {
         if self.own.trying.take().is_some() {
-            self.keep_own(step);
+            self.save_own(step);
         }
     }
 }

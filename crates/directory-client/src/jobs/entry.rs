@@ -16,7 +16,7 @@ use super::{AccountToken, DirectoryJobState, DirectoryJobStep, LOOK_MS, NewerTre
 use crate::binding::BindingPhase;
 use crate::connection::DirectoryRequestPurpose;
 use crate::operations::refused;
-use crate::own_device::place_of;
+use crate::own_device::position_in;
 use crate::{ClientStepContext, DirectoryClient, DirectoryOpError, DirectoryOpOutput, JobId};
 
 /// A pending log entry. An erasure sends several.
@@ -81,7 +81,7 @@ impl DirectoryClient {
             (UnbindReason::Itself, Some(_)) | (_, None) => {
                 return Err(refused(Code::InvalidRequest, "token"));
             }
-            (_, Some(token)) => Some(AccountToken::look(self, token)?),
+            (_, Some(token)) => Some(AccountToken::precheck(self, token)?),
         };
         let entry =
             LogEntryJob::new(LogEntryJobKind::Unbind { device, reason }, token, step.now.mono);
@@ -90,14 +90,14 @@ impl DirectoryClient {
 
     /// Checks that this device may remove `device`.
     ///
-    /// Errors: as [`seated`](Self::seated); `invalid_request` for an unsuitable reason, `not_found`
+    /// Errors: as [`require_bound`](Self::require_bound); `invalid_request` for an unsuitable reason, `not_found`
     /// for a device that is not current, `forbidden` if this device was approved by another device.
     pub(super) fn may_remove(
         &self,
         device: &MachineId,
         reason: UnbindReason,
     ) -> Result<(), DirectoryOpError> {
-        self.seated()?;
+        self.require_bound()?;
         let is_own = self.own.device.as_ref() == Some(device);
         let fits = match reason {
             UnbindReason::Itself => is_own,
@@ -118,7 +118,7 @@ impl DirectoryClient {
         }
     }
 
-    pub(super) fn go_on_with_entry(
+    pub(super) fn advance_entry(
         &mut self,
         step: &mut ClientStepContext<'_>,
         id: JobId,
@@ -132,7 +132,7 @@ impl DirectoryClient {
         if let Some(seq) = said.or_else(|| self.is_logged(entry)) {
             return self.done(step, entry, seq);
         }
-        if self.place() == BindingPhase::Removed {
+        if self.binding_phase() == BindingPhase::Removed {
             return DirectoryJobStep::End(Err(refused(Code::UnknownDevice, "device")));
         }
         if self.restored.is_some()
@@ -148,7 +148,7 @@ impl DirectoryClient {
             return next;
         }
         if let Some(token) = &entry.token {
-            match self.judge_token(step, token) {
+            match self.verify_token(step, token) {
                 None => return DirectoryJobStep::Wait,
                 Some(Err(failure)) => {
                     return DirectoryJobStep::End(Err(DirectoryOpError::from(failure)));
@@ -172,7 +172,7 @@ impl DirectoryClient {
         let LogEntryJobKind::Unbind { device, reason: UnbindReason::Replaced } = &entry.what else {
             return None;
         };
-        if let Some(done) = self.pass_removed(step) {
+        if let Some(done) = self.skip_removed(step) {
             return Some(DirectoryJobStep::End(Ok(done)));
         }
         let next = self.own.replace.as_ref()?.next();
@@ -191,13 +191,13 @@ impl DirectoryClient {
         if self.is_erased(person) {
             return entry.last;
         }
-        place_of(&self.view.as_ref()?.person(person)?.log, &entry.sent)
+        position_in(&self.view.as_ref()?.person(person)?.log, &entry.sent)
     }
 
     /// Whether this person's log was read on the current connection and satisfies `newer`. If not,
     /// schedules a read.
     fn has_newer_log(&mut self, now: Mono, newer: &mut NewerTreeHeadWait) -> bool {
-        let (Some(linked), Some((state, _))) = (self.line.linked(), self.bound()) else {
+        let (Some(linked), Some((state, _))) = (self.line.authenticated_at(), self.bound()) else {
             return false;
         };
         let person = state.log.person().clone();
@@ -224,7 +224,7 @@ impl DirectoryClient {
         entry: &mut LogEntryJob,
     ) -> Result<(), DirectoryOpError> {
         let (Some(keys), Some((state, _))) = (step.keys, self.bound()) else { return Ok(()) };
-        let acts = entry.acts(&state.log, keys.machine())?;
+        let acts = entry.ops_to_sign(&state.log, keys.machine())?;
         let signed = self.sign(&state.log, acts, step.now.wall, keys)?;
         let values: Result<Vec<_>, _> = signed.iter().map(LogEntry::to_value).collect();
         let mut values = values?;
@@ -236,9 +236,9 @@ impl DirectoryClient {
         };
         // Record the entries before sending them: a lost answer must not look like another copy of
         // this home.
-        self.signs(signed.iter().map(|entry| *entry.hash()));
-        self.keep_own(step);
-        if self.line.ask(step, DirectoryRequestPurpose::Job(id), ask) {
+        self.record_signed(signed.iter().map(|entry| *entry.hash()));
+        self.save_own(step);
+        if self.line.try_send(step, DirectoryRequestPurpose::Job(id), ask) {
             entry.sent.extend(signed.iter().map(LogEntry::hash));
             entry.last = signed.last().map(LogEntry::seq);
         }
@@ -312,7 +312,7 @@ impl DirectoryClient {
 
 impl LogEntryJob {
     /// Returns the operations to sign, given this log.
-    fn acts(
+    fn ops_to_sign(
         &self,
         log: &DeviceLog,
         own: &MachineId,

@@ -16,7 +16,7 @@ impl DirectoryClient {
         token: String,
     ) -> Result<DirectoryJobState, DirectoryOpError> {
         self.may_erase()?;
-        let token = AccountToken::look(self, token)?;
+        let token = AccountToken::precheck(self, token)?;
         Ok(DirectoryJobState::Entry(LogEntryJob::new(
             LogEntryJobKind::Erase,
             Some(token),
@@ -26,10 +26,10 @@ impl DirectoryClient {
 
     /// Checks that this device may erase its person.
     ///
-    /// Errors: as [`seated`](Self::seated); `forbidden` if this device was approved by another
+    /// Errors: as [`require_bound`](Self::require_bound); `forbidden` if this device was approved by another
     /// device.
     pub(super) fn may_erase(&self) -> Result<(), DirectoryOpError> {
-        self.seated()?;
+        self.require_bound()?;
         match self.bound() {
             Some((_, own)) if own.vouch != Vouch::Jelly => Err(refused(Code::Forbidden, "vouch")),
             _ => Ok(()),

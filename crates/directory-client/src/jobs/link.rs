@@ -80,8 +80,10 @@ impl DirectoryClient {
         label: Option<Label>,
         kind: Option<DeviceKind>,
     ) -> Result<DirectoryJobState, DirectoryOpError> {
-        self.unfrozen()?;
-        if self.place() != BindingPhase::Unbound || self.own.replace.is_some() || self.is_restored()
+        self.require_no_alarm()?;
+        if self.binding_phase() != BindingPhase::Unbound
+            || self.own.replace.is_some()
+            || self.is_restored()
         {
             return Err(refused(Code::InvalidState, "device"));
         }
@@ -89,7 +91,7 @@ impl DirectoryClient {
         let Some(keys) = keys else {
             return Err(refused(Code::NoIdentity, "keys"));
         };
-        let (label, kind) = self.called(label, kind);
+        let (label, kind) = self.label_and_kind(label, kind);
         let draft = LinkDraft {
             realm: self.pins.realm.realm,
             enc: *keys.enc.public(),
@@ -101,8 +103,8 @@ impl DirectoryClient {
         let request = draft.sign(&keys.signing)?;
         // Record the request before showing it, so that an approval never looks like another copy
         // of this home.
-        self.own.asked_in(&request);
-        self.keep_own(step);
+        self.own.record_link_request(&request);
+        self.save_own(step);
         // End the previous link job: an approval of its request would no longer be accepted.
         let now = step.now.mono;
         for job in &mut self.jobs.all {
@@ -145,7 +147,7 @@ impl DirectoryClient {
         self.linking()?.found.as_ref().map(|(person, _)| person)
     }
 
-    pub(super) fn go_on_with_link(
+    pub(super) fn advance_link(
         &mut self,
         step: &mut ClientStepContext<'_>,
         linking: &mut DeviceLinkJob,
@@ -155,7 +157,7 @@ impl DirectoryClient {
             return DirectoryJobStep::End(Err(refused(Code::Expired, "link")));
         }
         self.wake_at(linking.until);
-        if self.place() != BindingPhase::Unbound {
+        if self.binding_phase() != BindingPhase::Unbound {
             return DirectoryJobStep::End(Err(refused(Code::InvalidState, "device")));
         }
         let Some((person, since)) = &linking.found else {
@@ -164,7 +166,7 @@ impl DirectoryClient {
                 self.wake_at(linking.poll_at);
             } else if self.line.challenge().is_some() && !asks {
                 let ask = DirAsk::Device(linking.request.device);
-                if self.line.ask(step, DirectoryRequestPurpose::Owner, ask) {
+                if self.line.try_send(step, DirectoryRequestPurpose::Owner, ask) {
                     linking.poll_at = now.plus(POLL_MS);
                 }
             }
@@ -176,7 +178,7 @@ impl DirectoryClient {
         }
         let person = person.clone();
         match self.approval(&person, &linking.request) {
-            Some(entry) => self.let_in(step, person, &entry, &linking.request),
+            Some(entry) => self.on_link_approved(step, person, &entry, &linking.request),
             // The log has no approval of this request, so some other request was approved.
             None => DirectoryJobStep::End(Err(refused(Code::BindingInvalid, "link"))),
         }
@@ -196,7 +198,7 @@ impl DirectoryClient {
 
     /// Records the entry as this device's own, so that it is not attributed to another copy of this
     /// home.
-    fn let_in(
+    fn on_link_approved(
         &mut self,
         step: &mut ClientStepContext<'_>,
         person: HostedPerson,
@@ -207,7 +209,7 @@ impl DirectoryClient {
         self.own.person = Some(person.clone());
         self.own.label = Some(request.label.clone());
         self.own.kind = Some(request.kind);
-        self.keep_own(step);
+        self.save_own(step);
         let device = request.device;
         let seq = entry.seq();
         DirectoryJobStep::End(Ok(DirectoryOpOutput::Entry { person, device, seq }))
@@ -215,7 +217,7 @@ impl DirectoryClient {
 
     /// Handles the directory's answer about who owns this device. The answer is empty until the
     /// device is approved.
-    pub(crate) fn owner_came(&mut self, step: &ClientStepContext<'_>, reply: &PersonsAt) {
+    pub(crate) fn on_owner_response(&mut self, step: &ClientStepContext<'_>, reply: &PersonsAt) {
         let named = reply.persons.first().and_then(|head| head.get("person"));
         let person = named.and_then(Value::as_str).and_then(|text| HostedPerson::parse(text).ok());
         for job in &mut self.jobs.all {
@@ -250,7 +252,7 @@ impl DirectoryClient {
         link: &LinkRequest,
         now: Ms,
     ) -> Result<DeviceToApprove, DirectoryOpError> {
-        self.seated()?;
+        self.require_bound()?;
         if self.is_restored() {
             return Err(refused(Code::InvalidState, "restored"));
         }

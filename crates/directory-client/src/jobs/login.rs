@@ -44,7 +44,7 @@ impl DirectoryClient {
             // refused.
             PostLoginAction::Bind => {
                 self.may_be_bound()?;
-                if self.place() == BindingPhase::Unbound {
+                if self.binding_phase() == BindingPhase::Unbound {
                     LoginPurpose::Bind
                 } else {
                     LoginPurpose::Attest
@@ -65,7 +65,7 @@ impl DirectoryClient {
                     // There are no new keys yet for a token to name.
                     return self.begin_replace(step, None, label, kind);
                 }
-                self.unfrozen()?;
+                self.require_no_alarm()?;
                 LoginPurpose::Replace
             }
         };
@@ -75,7 +75,7 @@ impl DirectoryClient {
         };
 
         self.cancel_login(step);
-        let called = self.called(label.clone(), kind);
+        let called = self.label_and_kind(label.clone(), kind);
         let (sign_in, ask) = SignIn::begin(&self.pins.realm, &device, called.0, called.1);
         self.login_is(step, LoginState::Starting { purpose: name });
 
@@ -112,7 +112,7 @@ impl DirectoryClient {
         step.out.push(DirectoryClientEffect::Told(DirectoryClientEvent::Ended { job, outcome }));
     }
 
-    pub(super) fn go_on_with_login(
+    pub(super) fn advance_login(
         &mut self,
         step: &mut ClientStepContext<'_>,
         login: &mut BrowserLoginJob,
@@ -142,7 +142,7 @@ impl DirectoryClient {
         if login.web.is_none()
             && let Some(ask) = login.ask.take().or_else(|| login.sign_in.tick(step.now))
         {
-            login.web = Some(self.issuer.ask(step, IssuerRequest::SignIn, ask));
+            login.web = Some(self.issuer.send_request(step, IssuerRequest::SignIn, ask));
         }
         self.wake_at_some(login.sign_in.deadline());
         DirectoryJobStep::Wait
@@ -164,7 +164,7 @@ impl DirectoryClient {
             login.web = None;
             match login.sign_in.answered(answer, step.now) {
                 sign_in::SignInStep::Ask(ask) => login.ask = Some(ask),
-                sign_in::SignInStep::Shown => shown = login.sign_in.shown().cloned(),
+                sign_in::SignInStep::Shown => shown = login.sign_in.prompt().cloned(),
                 sign_in::SignInStep::Wait => {}
                 sign_in::SignInStep::Token(token) => login.end = Some(Ok(AccountToken(token))),
                 sign_in::SignInStep::Failed(failure) => login.end = Some(Err(failure)),

@@ -33,7 +33,7 @@ impl DirectoryClient {
         label: Option<Label>,
         kind: Option<DeviceKind>,
     ) -> Result<DirectoryJobState, DirectoryOpError> {
-        self.unfrozen()?;
+        self.require_no_alarm()?;
         // If the new keys were lost after being bound, start a new replacement for them. If they
         // were lost before, just generate them again.
         let goes_on = |replace: &DeviceReplacement| self.has_keys() || !replace.bound;
@@ -53,7 +53,7 @@ impl DirectoryClient {
                 bound: false,
                 unbound: false,
             });
-            self.keep_own(step);
+            self.save_own(step);
             return Ok(DirectoryJobState::Over(DirectoryOpOutput::Replacing(
                 ReplacementProgress::MakeKeys,
             )));
@@ -66,7 +66,7 @@ impl DirectoryClient {
             )));
         };
         if replace.bound
-            && let Some(done) = self.pass_removed(step)
+            && let Some(done) = self.skip_removed(step)
         {
             // The directory accepted the removal but its answer was lost, or another device removed
             // the predecessor.
@@ -78,7 +78,7 @@ impl DirectoryClient {
             return Ok(DirectoryJobState::Over(DirectoryOpOutput::Replacing(wanted)));
         };
         if replace.bound {
-            let token = AccountToken::look(self, token)?;
+            let token = AccountToken::precheck(self, token)?;
             // `pass_removed` may just have skipped some devices.
             let next = self.own.replace.as_ref().unwrap_or(&replace).next();
             return Ok(Self::unbind_replaced(step, next, token));
@@ -94,7 +94,7 @@ impl DirectoryClient {
         let (Some(device), Some(person)) = (self.own.device, self.own.person.as_ref()) else {
             return Err(refused(Code::NoIdentity, "device"));
         };
-        if self.place() == BindingPhase::Removed {
+        if self.binding_phase() == BindingPhase::Removed {
             return Err(refused(Code::InvalidState, "removed"));
         }
         let log = self.view.as_ref().and_then(|view| view.person(person)).map(|state| &state.log);
@@ -108,9 +108,9 @@ impl DirectoryClient {
     }
 
     /// Updates a replacement's progress from the provided keys and the directory's state.
-    pub(crate) fn see_replacement(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn update_replacement(&mut self, step: &mut ClientStepContext<'_>) {
         let Some(machine) = self.machine else { return };
-        let place = self.place();
+        let place = self.binding_phase();
         let Some(replace) = &mut self.own.replace else { return };
         if !replace.bound && replace.device != Some(machine) && replace.predecessor != machine {
             // A request to bind the previous keys may have reached the directory. Only this home
@@ -128,13 +128,13 @@ impl DirectoryClient {
             self.restored = None;
             self.admitted = None;
             self.question = None;
-            self.keep_own(step);
+            self.save_own(step);
         } else if !replace.bound
             && replace.device == Some(machine)
             && matches!(place, BindingPhase::Admitted | BindingPhase::Current)
         {
             replace.bound = true;
-            self.keep_own(step);
+            self.save_own(step);
         }
     }
 
@@ -169,7 +169,7 @@ impl DirectoryClient {
     /// Skips devices that were never in the log, or that it shows as removed (the directory's
     /// answer was lost, or another device removed them). Returns the result if no device is left to
     /// remove.
-    pub(super) fn pass_removed(
+    pub(super) fn skip_removed(
         &mut self,
         step: &mut ClientStepContext<'_>,
     ) -> Option<DirectoryOpOutput> {
@@ -201,13 +201,13 @@ impl DirectoryClient {
         let replace = self.own.replace.as_mut()?;
         if !replace.earlier.is_empty() {
             replace.earlier.retain(|earlier| *earlier != predecessor);
-            self.keep_own(step);
+            self.save_own(step);
             return None;
         }
         let person = self.own.person.clone()?;
         let device = self.own.device?;
         self.own.replace = None;
-        self.keep_own(step);
+        self.save_own(step);
         Some(DirectoryOpOutput::Replacing(ReplacementProgress::Done {
             person,
             device,

@@ -24,7 +24,7 @@ impl AccountToken {
     /// home's account.
     ///
     /// Errors: `binding_invalid`.
-    pub(super) fn look(client: &DirectoryClient, token: String) -> Result<Self, Failure> {
+    pub(super) fn precheck(client: &DirectoryClient, token: String) -> Result<Self, Failure> {
         let read = JellyToken::decode(&token)?;
         client.check_claims(read.claims())?;
         Ok(Self(token))
@@ -35,7 +35,7 @@ impl DirectoryClient {
     /// Verifies a token for use now. Returns `None` while its signing key is being fetched.
     ///
     /// Errors: `binding_invalid`, `jelly_unavailable`.
-    pub(super) fn judge_token(
+    pub(super) fn verify_token(
         &mut self,
         step: &mut ClientStepContext<'_>,
         token: &AccountToken,

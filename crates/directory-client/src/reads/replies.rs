@@ -28,17 +28,17 @@ const LEFT_OUT_MS: u64 = EPOCH_MIN_MS + 1_000;
 
 impl DirectoryClient {
     /// Adopts a received tree head, or raises the alarm if the directory contradicted itself.
-    pub(crate) fn head_came(&mut self, step: &mut ClientStepContext<'_>, asked: Now, is: &SthIs) {
+    pub(crate) fn on_head(&mut self, step: &mut ClientStepContext<'_>, asked: Now, is: &SthIs) {
         let held = self.heads.size();
         if self.reads.bare && is.sth.size.get() > held && held > 0 {
             // We asked without a consistency proof because the directory's log seemed shorter than
             // ours. It is longer after all, so ask again with one.
             self.reads.bare = false;
-            return self.reads.rest(step.now.mono.plus(REST_MS));
+            return self.reads.pause_until(step.now.mono.plus(REST_MS));
         }
         match self.heads.adopt(&self.pins, is, asked) {
             Ok(()) => {
-                self.compare_told(step);
+                self.compare_announced(step);
                 self.reads.bare = false;
                 self.reads.is_head_stale = false;
                 match &mut self.view {
@@ -55,14 +55,14 @@ impl DirectoryClient {
                 }
             }
             Err(_) => {
-                let evidence = self.heads.lie(&self.pins, is, step.now.wall);
+                let evidence = self.heads.contradiction_evidence(&self.pins, is, step.now.wall);
                 self.raise(step, evidence);
             }
         }
     }
 
     /// Handles received views. They are verified once the account service's keys are available.
-    pub(crate) fn views_came(&mut self, step: &mut ClientStepContext<'_>, reply: PersonsAt) {
+    pub(crate) fn on_views(&mut self, step: &mut ClientStepContext<'_>, reply: PersonsAt) {
         let Some(round) = self.reads.round.take() else { return };
         if !self.is_adopted(&reply) {
             let failure = Failure::new(Code::DirectoryInconsistent, "view.sth");
@@ -113,7 +113,7 @@ impl DirectoryClient {
 
     /// Handles a received person head: the value that the directory's Merkle map commits to for a
     /// person.
-    pub(crate) fn person_head_came(
+    pub(crate) fn on_person_head(
         &mut self,
         step: &mut ClientStepContext<'_>,
         person: HostedPerson,
@@ -123,10 +123,10 @@ impl DirectoryClient {
         let head = reply.persons.first().map(PersonHead::read);
         let (Some(Ok(head)), Some(at), true) = (head, self.heads.at(), self.is_adopted(reply))
         else {
-            return self.reads.rest(step.now.mono.plus(REST_MS));
+            return self.reads.pause_until(step.now.mono.plus(REST_MS));
         };
         if head.person != person {
-            return self.reads.rest(step.now.mono.plus(REST_MS));
+            return self.reads.pause_until(step.now.mono.plus(REST_MS));
         }
         if verify_person_head(&head, at).is_err() {
             let parts = json!({
@@ -168,7 +168,7 @@ impl DirectoryClient {
             }
             (Code::InvalidRequest, DirectoryRequestPurpose::PersonHead { .. }) => {
                 self.reads.is_head_stale = true;
-                self.reads.rest(now.plus(REST_MS));
+                self.reads.pause_until(now.plus(REST_MS));
             }
             (Code::InvalidRequest, DirectoryRequestPurpose::Views) => {
                 self.reads.again = false;
@@ -178,7 +178,7 @@ impl DirectoryClient {
             (Code::Forbidden, DirectoryRequestPurpose::Views) => {
                 // This device was never in that log, or its person was erased.
                 if !is_old && !self.was_forbidden() {
-                    self.reads.rest(now.plus(REST_MS));
+                    self.reads.pause_until(now.plus(REST_MS));
                 }
                 self.reads.wants.retain(|person, _| !persons.contains(person));
             }
@@ -187,7 +187,9 @@ impl DirectoryClient {
                     self.put_off(step, person, failure);
                 }
             }
-            _ => self.reads.rest(now.plus(retry_after_ms.unwrap_or(REST_MS).min(LONGEST_REST_MS))),
+            _ => self
+                .reads
+                .pause_until(now.plus(retry_after_ms.unwrap_or(REST_MS).min(LONGEST_REST_MS))),
         }
     }
 
@@ -221,7 +223,7 @@ impl DirectoryClient {
 
     /// Whether an answer was served at exactly the adopted head.
     fn is_adopted(&self, reply: &PersonsAt) -> bool {
-        let held = self.heads.held();
+        let held = self.heads.adopted_head();
         held.is_some_and(|held| held.sth == reply.sth && held.head == reply.head)
     }
 }

@@ -23,7 +23,7 @@ const PERSONS: usize = 8_192;
 
 impl DirectoryClient {
     /// Verifies the received views, once every key that they need has been looked up.
-    pub(crate) fn judge(&mut self, step: &mut ClientStepContext<'_>) {
+    pub(crate) fn verify_views(&mut self, step: &mut ClientStepContext<'_>) {
         let Some(PersonReadBatch { served: Some(served), .. }) = &self.reads.round else { return };
         let entries = served.iter().flat_map(|view| &view.log);
         let kids: BTreeSet<String> = entries.filter_map(kid_of).collect();
@@ -37,7 +37,7 @@ impl DirectoryClient {
         };
         for view in served {
             if persons.contains(&view.person) {
-                self.judge_view(step, &view);
+                self.verify_served_view(step, &view);
             }
         }
         // Report finished reads last, once all persons are known: work that waits for one person
@@ -47,7 +47,7 @@ impl DirectoryClient {
         });
     }
 
-    fn judge_view(&mut self, step: &mut ClientStepContext<'_>, view: &PersonView) {
+    fn verify_served_view(&mut self, step: &mut ClientStepContext<'_>, view: &PersonView) {
         let person = &view.person;
         let held = self.state_of(person);
         let Some(at) = self.heads.at() else { return };
@@ -57,14 +57,14 @@ impl DirectoryClient {
             epoch_keys: self.heads.keys(),
         };
         match verify_person_view(view, person, at, held.as_ref(), &rules) {
-            Ok(state) => self.hold(step, person, held.as_ref(), state),
+            Ok(state) => self.cache_person(step, person, held.as_ref(), state),
             Err(refused) => {
                 if let Some(evidence) = refused.evidence {
                     let sth = at.sth;
                     let head = at.head;
                     let (kind, parts) = match *evidence {
                         Evidence::Uncommitted { .. } => {
-                            let view = view_as_believed(view, held.as_ref());
+                            let view = view_for_evidence(view, held.as_ref());
                             let parts =
                                 json!({"asked": person, "sth": sth, "head": head, "view": view});
                             ("uncommitted", parts)
@@ -87,14 +87,14 @@ impl DirectoryClient {
     }
 
     /// Caches a person's state that was verified at the adopted head.
-    pub(crate) fn hold(
+    pub(crate) fn cache_person(
         &mut self,
         step: &mut ClientStepContext<'_>,
         person: &HostedPerson,
         before: Option<&PersonState>,
         state: PersonState,
     ) {
-        let Some(at) = self.heads.held().map(|held| held.fetched) else { return };
+        let Some(at) = self.heads.adopted_head().map(|held| held.fetched) else { return };
         let size = self.heads.size();
         let erased = state == PersonState::Erased;
         let known = self.persons.get(person);
@@ -123,7 +123,7 @@ impl DirectoryClient {
     /// Completes a caller's read of a person, if the head is as new as requested.
     fn answer_read(&mut self, step: &mut ClientStepContext<'_>, person: &HostedPerson) {
         let Some(want) = self.reads.wants.get(person).copied() else { return };
-        let held = self.heads.held().map(|held| held.fetched);
+        let held = self.heads.adopted_head().map(|held| held.fetched);
         if !held.is_some_and(|at| at.is_since(want.since)) {
             return;
         }
@@ -164,7 +164,7 @@ impl DirectoryClient {
 /// Returns a served view including its last entry, even if that entry was already cached. Anyone
 /// who checks the evidence needs that entry and the keys statements to compute the value expected
 /// in the Merkle map.
-fn view_as_believed(view: &PersonView, held: Option<&PersonState>) -> Value {
+fn view_for_evidence(view: &PersonView, held: Option<&PersonState>) -> Value {
     let mut view = view.clone();
     if let (true, Some(PersonState::Live(held))) = (view.log.is_empty(), held) {
         view.log.extend(held.log.entries().last().map(|last| last.entry.clone()));

@@ -74,7 +74,7 @@ pub(super) fn routes(
 ///
 /// Errors: `jelly_unavailable`, also for a URL that is unsafe to show; `rate_limited`;
 /// `login_unsupported`.
-pub(super) fn offer(
+pub(super) fn device_authorization(
     answer: Option<&IssuerHttpResponse>,
     issuer: &str,
 ) -> Result<DeviceAuthorization, Failure> {

@@ -85,14 +85,14 @@ impl SignInFixture {
         loop {
             let next = self.poll();
             if next != SignInStep::Wait {
-                assert_eq!((self.sign_in.deadline(), self.sign_in.shown()), (None, None));
+                assert_eq!((self.sign_in.deadline(), self.sign_in.prompt()), (None, None));
                 return next;
             }
         }
     }
 
     fn decide(&mut self, account: Option<&str>) {
-        let code = self.sign_in.shown().unwrap().user_code.clone();
+        let code = self.sign_in.prompt().unwrap().user_code.clone();
         assert!(self.service.decide(&code, account, at(self.ms).wall));
     }
 }
@@ -119,7 +119,7 @@ fn answer_of(
 #[test]
 fn a_person_types_the_code_and_the_device_collects_a_token_for_its_key() {
     let mut desk = SignInFixture::new();
-    let shown = desk.sign_in.shown().unwrap();
+    let shown = desk.sign_in.prompt().unwrap();
     assert_eq!(shown.verification_uri, "https://id.example/link");
     assert_eq!((shown.expires, shown.interval_s), (at(10 * MINUTE).wall, 5));
     assert_eq!(desk.poll(), SignInStep::Wait);
@@ -412,8 +412,8 @@ fn a_link_with_the_code_in_it_is_ignored() {
     let link = "https://id.example/link?user_code=BCDF-GHJK";
     let (sign_in, next) = begun(code(&json!({"verification_uri_complete": link})));
     assert_eq!(next, SignInStep::Shown);
-    assert_eq!(sign_in.shown(), begun(code(&json!({}))).0.shown());
-    assert_eq!(sign_in.shown().unwrap().verification_uri, "https://id.example/link");
+    assert_eq!(sign_in.prompt(), begun(code(&json!({}))).0.prompt());
+    assert_eq!(sign_in.prompt().unwrap().verification_uri, "https://id.example/link");
 }
 
 #[test]
@@ -421,7 +421,7 @@ fn the_interval_is_the_account_services_or_five_seconds_and_never_none() {
     for (interval, seconds) in [(json!(7), 7), (json!(null), 5), (json!(0), 1)] {
         let (sign_in, next) = begun(code(&json!({"interval": interval})));
         assert_eq!(next, SignInStep::Shown);
-        assert_eq!(sign_in.shown().unwrap().interval_s, seconds);
+        assert_eq!(sign_in.prompt().unwrap().interval_s, seconds);
         assert_eq!(sign_in.deadline(), Some(at(seconds * 1_000).mono));
     }
     // An interval longer than the code's lifetime does not delay the expiry.
@@ -432,7 +432,7 @@ fn the_interval_is_the_account_services_or_five_seconds_and_never_none() {
 #[test]
 fn a_code_that_is_said_to_live_forever_lives_a_day() {
     let (sign_in, _) = begun(code(&json!({"expires_in": 9_007_199_254_740_991_u64})));
-    assert_eq!(sign_in.shown().unwrap().expires, at(24 * 60 * MINUTE).wall);
+    assert_eq!(sign_in.prompt().unwrap().expires, at(24 * 60 * MINUTE).wall);
 }
 
 #[test]
@@ -553,10 +553,10 @@ fn answers_that_never_come_end_a_sign_in_too() {
 fn an_answer_that_nobody_waits_for_changes_nothing() {
     let (mut sign_in, _) = begun(code(&json!({})));
     let due = sign_in.deadline();
-    let shown = sign_in.shown().cloned();
+    let shown = sign_in.prompt().cloned();
     let token = says(200, &json!({"access_token": "a.b.c"}));
     assert_eq!(sign_in.answered(token, at(1)), SignInStep::Wait);
-    assert_eq!((sign_in.deadline(), sign_in.shown().cloned()), (due, shown));
+    assert_eq!((sign_in.deadline(), sign_in.prompt().cloned()), (due, shown));
 }
 
 #[test]
@@ -572,7 +572,7 @@ fn the_metadata_lives_below_the_issuer_however_it_ends() {
 fn neither_code_nor_token_is_ever_printed() {
     let (sign_in, ask) = polling();
     let next = SignInStep::Token("a.b.c".to_owned());
-    let told = format!("{sign_in:?} {:?} {ask:?} {next:?}", sign_in.shown());
+    let told = format!("{sign_in:?} {:?} {ask:?} {next:?}", sign_in.prompt());
     assert!(told.contains("/device/token"), "{told}");
     for secret in ["a-device-code", "BCDF", "a.b.c"] {
         assert!(!told.contains(secret), "{secret} in {told}");

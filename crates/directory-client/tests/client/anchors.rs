@@ -14,7 +14,7 @@ type AnchorCheckResult = Result<Relation, Code>;
 
 fn settle(world: &mut DirectoryClientSim, home: usize, size: u64, root: Hash) -> AnchorCheckResult {
     world.homes[home].events.clear();
-    world.step(home, |client, step| client.settle(step, size, root));
+    world.step(home, |client, step| client.check_anchor(step, size, root));
     let ended = |world: &DirectoryClientSim| {
         world.homes[home].events.iter().find_map(|event| match event {
             DirectoryClientEvent::Settled { outcome, .. } => {
@@ -69,10 +69,10 @@ fn an_anchor_of_another_history_raises_the_alarm_with_the_envelope_as_evidence()
         assert_eq!((alarm.kind, &alarm.evidence["kind"]), (AlarmKind::Directory, &json!("anchor")));
         let envelope = json!({"id": "any"});
         world.homes[home].store.alarm = None;
-        world.step(home, |client, step| client.testify(step, size, &other, &envelope));
+        world.step(home, |client, step| client.add_anchor_evidence(step, size, &other, &envelope));
         let stored = world.homes[home].store.alarm.clone().unwrap();
         assert!(stored.contains(r#""envelope":{"id":"any"}"#));
-        world.step(home, |client, step| client.testify(step, size, &other, &json!({})));
+        world.step(home, |client, step| client.add_anchor_evidence(step, size, &other, &json!({})));
         assert_eq!(world.homes[home].store.alarm, Some(stored), "the first one stands");
     }
 }
@@ -85,7 +85,7 @@ fn when_nobody_answers_an_anchor_is_not_settled_and_nobody_is_suspected() {
         double.silent = refuses.is_none();
         double.refuses = refuses.map(|code| ("dir.sth", code)).into_iter().collect();
         double.home.events.clear();
-        double.step(|client, step| client.settle(step, 1, old.root));
+        double.step(|client, step| client.check_anchor(step, 1, old.root));
         if refuses.is_none() {
             double.now.mono = double.now.mono.plus(20_000);
             double.step(|client, step| client.tick(step));
@@ -106,7 +106,7 @@ fn a_proof_that_proves_nothing_raises_the_alarm() {
     let mut double = ScriptedDirectory::new();
     let old = double.realm.sth_at(1);
     double.head = |_, is| messaging_wire::directory::SthIs { consistency: None, epoch: None, ..is };
-    double.step(|client, step| client.settle(step, 1, old.root));
+    double.step(|client, step| client.check_anchor(step, 1, old.root));
     let settled = double.home.events.iter().any(|event| {
         matches!(event, DirectoryClientEvent::Settled { outcome: Err(failure), .. }
             if failure.code == Code::DirectoryInconsistent)

@@ -57,7 +57,7 @@ fn two_heads_of_one_size_are_kept_as_proof_wherever_they_are_named() {
                 double.read("bob");
             }
             assert_eq!(double.home.client.alarm(), None);
-            double.step(|client, step| client.heard(step, lie));
+            double.step(|client, step| client.on_message(step, lie));
             double.link();
             double.read("bob");
             let alarm = double.home.client.alarm().unwrap();
@@ -77,7 +77,7 @@ fn a_head_that_the_directory_did_not_sign_accuses_nobody() {
     double.read("bob");
     forged.sig = Sig::from_bytes(&[5; 64]);
     for way in ["welcome", "changed", "unbound", "ok"] {
-        double.step(|client, step| client.heard(step, named(&forged, way)));
+        double.step(|client, step| client.on_message(step, named(&forged, way)));
     }
     double.link();
     double.read("bob");
@@ -113,7 +113,8 @@ fn a_directory_that_says_again_and_again_that_this_device_is_gone_costs_one_conn
     for _ in 0..60 {
         double.now = Now { wall: double.now.wall.plus(100), mono: double.now.mono.plus(100) };
         let gone = named(&double.realm.sth(), "unbound");
-        let ((), effects) = double.home.step(double.now, |client, step| client.heard(step, gone));
+        let ((), effects) =
+            double.home.step(double.now, |client, step| client.on_message(step, gone));
         redials +=
             effects.iter().filter(|effect| matches!(effect, DirectoryClientEffect::Redial)).count();
         double.link();
@@ -207,7 +208,7 @@ impl RandomPeerFixture {
         };
         let now = self.double.now;
         let ((), effects) = self.double.home.step(now, |client, step| match (what, reply) {
-            (0..=4, Some(reply)) => client.heard(step, reply),
+            (0..=4, Some(reply)) => client.on_message(step, reply),
             (5, _) => {
                 let nonce = Nonce32::from_bytes(&[7; 32]);
                 client.challenged(step, &Challenge { relay: ORIGIN.to_owned(), nonce });
@@ -224,7 +225,7 @@ impl RandomPeerFixture {
             (9, _) => drop(client.begin(step, act)),
             (10, _) => {
                 let size = [1, 2, 1 << 53, u64::MAX][pick % 4];
-                client.settle(step, size, Hash::from_bytes(&[3; 32]));
+                client.check_anchor(step, size, Hash::from_bytes(&[3; 32]));
             }
             (11, _) => {
                 let body = b"{\"keys\":[]}".to_vec();

@@ -189,7 +189,7 @@ fn made_up_persons_take_nobodys_place_among_those_who_are_watched() {
     let bob = world.person("bob");
     world.reads(alice, &bob, RequiredFreshness::First).unwrap();
     let now = world.now.wall;
-    world.step(alice, |client, _| client.deal(&bob, now));
+    world.step(alice, |client, _| client.record_contact(&bob, now));
     world.homes[alice].asks.clear();
     world.pass(3_000);
     let ghosts: Vec<_> = (0..600).map(|number| world.person(&format!("ghost{number}"))).collect();

@@ -129,7 +129,7 @@ fn a_person_who_changed_is_not_fresh_until_they_are_read_again() {
     };
     let reply = messaging_wire::directory::DirReply::Changed(changed);
     double.now = Now { wall: double.now.wall.plus(1), mono: double.now.mono.plus(1) };
-    double.step(|client, step| client.heard(step, reply));
+    double.step(|client, step| client.on_message(step, reply));
     assert!(!double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
     double.silent = false;
     double.link();
@@ -218,7 +218,7 @@ fn a_visitor_reads_its_own_person_with_a_proof_and_nobody_else() {
     let sth = double.realm.sth();
     let gone = messaging_wire::directory::DirReply::Unbound { entry, sth };
     double.pass(1);
-    double.step(|client, step| client.heard(step, gone));
+    double.step(|client, step| client.on_message(step, gone));
     double.home.asks.clear();
     double.step(|client, step| client.read(step, [bob.clone()], RequiredFreshness::Latest));
     double.now = Now { wall: double.now.wall.plus(1), mono: double.now.mono.plus(1) };
@@ -261,7 +261,7 @@ fn an_older_view_does_not_answer_the_word_that_a_person_changed() {
         sth: double.realm.sth(),
     };
     let reply = messaging_wire::directory::DirReply::Changed(changed);
-    let _ = double.home.step(double.now, |client, step| client.heard(step, reply));
+    let _ = double.home.step(double.now, |client, step| client.on_message(step, reply));
     let next: Vec<_> = lookup.into_iter().flat_map(|ask| double.answer(ask)).collect();
     assert!(!double.home.client.is_fresh(&bob, RequiredFreshness::Usual, double.now));
     for ask in next {
@@ -287,6 +287,6 @@ fn what_was_read_before_is_not_new_because_the_clock_stood_still() {
         sth: double.realm.sth(),
     };
     let reply = messaging_wire::directory::DirReply::Changed(changed);
-    double.step(|client, step| client.heard(step, reply));
+    double.step(|client, step| client.on_message(step, reply));
     assert_eq!(double.home.said, ["dir.sth", "dir.lookup"]);
 }

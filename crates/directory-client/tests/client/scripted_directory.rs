@@ -149,7 +149,7 @@ impl ScriptedDirectory {
                     }
                 };
                 match answer {
-                    Ok(reply) => self.home.step(now, |client, step| client.heard(step, reply)),
+                    Ok(reply) => self.home.step(now, |client, step| client.on_message(step, reply)),
                     Err(code) => {
                         let nack =
                             Nack { id: request.req, code, message: None, retry_after_ms: None };
@@ -161,7 +161,7 @@ impl ScriptedDirectory {
             }
             DirectoryClientEffect::Hello(_) => {
                 let welcome = DirReply::Welcome(self.realm.sth());
-                self.home.step(now, |client, step| client.heard(step, welcome))
+                self.home.step(now, |client, step| client.on_message(step, welcome))
             }
             DirectoryClientEffect::Web { id, ask } => {
                 self.home.asked.push(ask.url);

@@ -304,9 +304,9 @@ impl DirectoryClientSim {
         }
         self.step(home, |client, step| match frame {
             RelayFrame::Challenge(challenge) => client.challenged(step, &challenge),
-            RelayFrame::Directory(reply) => client.heard(step, *reply),
+            RelayFrame::Directory(reply) => client.on_message(step, *reply),
             RelayFrame::Nack(nack) => assert!(client.refused(step, &nack), "{nack:?}"),
-            RelayFrame::Error(error) => client.turned_away(step, error.code),
+            RelayFrame::Error(error) => client.on_hello_rejected(step, error.code),
             RelayFrame::Deliver(_) => {}
             other => panic!("{}", other.t()),
         });

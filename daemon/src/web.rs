@@ -60,7 +60,7 @@ async fn carry(
         let stream = ways.connect(request.host(), request.port(), request.is_secure()).await;
         stream.map_err(|_| HttpRequestError::Unreachable)
     };
-    let reply = request.ask(way, &ways.trust, WAIT).await?;
+    let reply = request.send(way, &ways.trust, WAIT).await?;
     let status = reply.status;
     let retry_after_ms = reply.retry_after_ms;
     let body = reply.body;

@@ -7,7 +7,7 @@
 //! service is local. The caller opens the connection, which may have to go through [`ProxySettings`].
 //! [`TlsTrustStore`] holds the certificates that verify servers, for any protocol. [`connect`] opens a
 //! direct connection, racing IPv6 and IPv4. [`SocketLimiter`] is the incoming side: the accept loop of
-//! every HTTP server. [`EgressRequest::ask_stranger`] is for hosts that untrusted parties choose, and
+//! every HTTP server. [`EgressRequest::send_to_untrusted`] is for hosts that untrusted parties choose, and
 //! connects only to addresses that are [public](is_public).
 //!
 //! ```

@@ -91,7 +91,7 @@ impl ProxySettings {
         host: &str,
         port: u16,
     ) -> Result<Option<TcpStream>, ProxyTunnelError> {
-        match self.towards(host)? {
+        match self.proxy_for(host)? {
             Some(proxy) => tunnel::through(proxy, host, port).await.map(Some),
             None => Ok(None),
         }
@@ -101,11 +101,11 @@ impl ProxySettings {
     /// reached directly.
     ///
     /// Errors: the configured proxy is invalid.
-    fn towards(&self, host: &str) -> Result<Option<&HttpProxy>, ProxyTunnelError> {
+    fn proxy_for(&self, host: &str) -> Result<Option<&HttpProxy>, ProxyTunnelError> {
         let name = host.trim_end_matches('.').to_ascii_lowercase();
         let address: Option<IpAddr> = name.parse().ok();
         let own = name == "localhost" || address.is_some_and(|address| address.is_loopback());
-        if own || self.direct.iter().any(|direct| direct.holds(&name, address)) {
+        if own || self.direct.iter().any(|direct| direct.matches(&name, address)) {
             return Ok(None);
         }
         match &self.out {
@@ -203,7 +203,7 @@ impl NoProxyEntry {
         (!name.is_empty()).then(|| Self::Name(name.to_owned()))
     }
 
-    fn holds(&self, host: &str, address: Option<IpAddr>) -> bool {
+    fn matches(&self, host: &str, address: Option<IpAddr>) -> bool {
         match self {
             Self::Everything => true,
             Self::Name(name) => host
@@ -241,7 +241,7 @@ mod tests {
     }
 
     fn place(set: &[(&str, &str)], host: &str) -> String {
-        match of(set).towards(host) {
+        match of(set).proxy_for(host) {
             Ok(None) => "direct".to_owned(),
             Ok(Some(proxy)) => format!("{proxy:?}"),
             Err(fault) => format!("{fault:?}"),
@@ -323,7 +323,7 @@ mod tests {
     #[test]
     fn a_password_goes_to_the_proxy_and_into_no_text() {
         let proxies = of(&[("HTTPS_PROXY", "http://us%40er:pass%2Fword@p:8080")]);
-        let proxy = proxies.towards("relay.example").unwrap().unwrap();
+        let proxy = proxies.proxy_for("relay.example").unwrap().unwrap();
         // base64("us@er:pass/word")
         assert_eq!(proxy.authorization.as_deref(), Some("Basic dXNAZXI6cGFzcy93b3Jk"));
         let shown = format!("{proxies:?}");
@@ -332,7 +332,7 @@ mod tests {
             "{shown}"
         );
         let bare = of(&[("HTTPS_PROXY", "http://user@p")]);
-        let bare = bare.towards("relay.example").unwrap().unwrap();
+        let bare = bare.proxy_for("relay.example").unwrap().unwrap();
         assert_eq!(bare.authorization.as_deref(), Some("Basic dXNlcjo="));
     }
 }

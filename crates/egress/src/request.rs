@@ -194,7 +194,7 @@ impl EgressRequest {
     /// [`port`](Self::port). The timeout `wait` includes connecting.
     ///
     /// Errors: [`HttpRequestError`].
-    pub async fn ask(
+    pub async fn send(
         &self,
         way: impl Future<Output = Result<TcpStream, HttpRequestError>>,
         trust: &TlsTrustStore,
@@ -208,7 +208,7 @@ impl EgressRequest {
     /// are tried instead.
     ///
     /// Errors: [`HttpRequestError`].
-    pub async fn ask_stranger(
+    pub async fn send_to_untrusted(
         &self,
         is_local: bool,
         trust: &TlsTrustStore,
@@ -232,7 +232,7 @@ impl EgressRequest {
             }
             crate::race(&allowed).await.map_err(|_| HttpRequestError::Unreachable)
         };
-        self.ask(way, trust, wait).await
+        self.send(way, trust, wait).await
     }
 
     async fn exchange(
@@ -242,13 +242,13 @@ impl EgressRequest {
     ) -> Result<EgressResponse, HttpRequestError> {
         let stream = way.await?;
         let message = self.message.clone();
-        let Some(name) = &self.name else { return talk(stream, message, self.limit).await };
+        let Some(name) = &self.name else { return send_over(stream, message, self.limit).await };
         let config = trust.config().await.map_err(|_| HttpRequestError::Tls)?;
         let stream = TlsConnector::from(config).connect(name.clone(), stream).await;
         let refused = |error| {
             ServerCertError::of(&error).map_or(HttpRequestError::Tls, HttpRequestError::Certificate)
         };
-        talk(stream.map_err(refused)?, message, self.limit).await
+        send_over(stream.map_err(refused)?, message, self.limit).await
     }
 }
 
@@ -262,11 +262,11 @@ pub async fn get_plain(
     path: &str,
 ) -> Result<EgressResponse, HttpRequestError> {
     let message = hyper::Request::get(path).header(HOST, host).header(CONNECTION, "close");
-    talk(stream, message.body(Full::default()).map_err(|_| HttpRequestError::Url)?, BODY_BYTES)
+    send_over(stream, message.body(Full::default()).map_err(|_| HttpRequestError::Url)?, BODY_BYTES)
         .await
 }
 
-async fn talk(
+async fn send_over(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     message: hyper::Request<Full<Bytes>>,
     limit: usize,
@@ -332,7 +332,7 @@ impl HttpRequestError {
 
     /// Describes the error as a clause about the server.
     #[must_use]
-    pub const fn explained(self) -> &'static str {
+    pub const fn description(self) -> &'static str {
         match self {
             Self::Url => "its URL is invalid",
             Self::NotPublic => "its host has no public IP address",
@@ -398,7 +398,7 @@ mod tests {
     }
 
     /// Sends a request over a direct connection.
-    async fn ask(
+    async fn send(
         request: Result<EgressRequest, HttpRequestError>,
     ) -> Result<EgressResponse, HttpRequestError> {
         let request = request?;
@@ -406,7 +406,7 @@ mod tests {
             let stream = crate::connect(request.host(), request.port()).await;
             stream.map_err(|_| HttpRequestError::Unreachable)
         };
-        request.ask(way, &TlsTrustStore::default(), WAIT).await
+        request.send(way, &TlsTrustStore::default(), WAIT).await
     }
 
     #[tokio::test]
@@ -414,7 +414,7 @@ mod tests {
         let text = "HTTP/1.1 429 Too Many\r\nretry-after: 90\r\ncontent-length: 4\r\n\r\nbody";
         let (url, served) = answering(text.to_owned()).await;
         let form = [("ticket", "a+b&c"), ("n", "1")];
-        let reply = ask(EgressRequest::post(&format!("{url}/x/y"), form)).await.unwrap();
+        let reply = send(EgressRequest::post(&format!("{url}/x/y"), form)).await.unwrap();
         assert_eq!((reply.status, reply.retry_after_ms), (429, Some(90_000)));
         assert_eq!(reply.body, b"body");
         let request = served.await.unwrap();
@@ -429,7 +429,7 @@ mod tests {
         let text =
             "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\ncontent-length: 0\r\n\r\n";
         let (url, _served) = answering(text.to_owned()).await;
-        assert_eq!(ask(EgressRequest::get(&url)).await.unwrap().status, 302);
+        assert_eq!(send(EgressRequest::get(&url)).await.unwrap().status, 302);
     }
 
     #[tokio::test]
@@ -442,14 +442,17 @@ mod tests {
             ("SSH-2.0-x\r\n".to_owned(), HttpRequestError::Broken),
         ] {
             let (url, _served) = answering(answer).await;
-            assert_eq!(ask(EgressRequest::get(&url)).await.unwrap_err(), expected);
+            assert_eq!(send(EgressRequest::get(&url)).await.unwrap_err(), expected);
         }
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         drop(listener);
-        assert_eq!(ask(EgressRequest::get(&url)).await.unwrap_err(), HttpRequestError::Unreachable);
         assert_eq!(
-            ask(EgressRequest::get("http://id.example/")).await.unwrap_err(),
+            send(EgressRequest::get(&url)).await.unwrap_err(),
+            HttpRequestError::Unreachable
+        );
+        assert_eq!(
+            send(EgressRequest::get("http://id.example/")).await.unwrap_err(),
             HttpRequestError::Url
         );
     }
@@ -459,7 +462,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let began = tokio::time::Instant::now();
-        assert_eq!(ask(EgressRequest::get(&url)).await.unwrap_err(), HttpRequestError::Late);
+        assert_eq!(send(EgressRequest::get(&url)).await.unwrap_err(), HttpRequestError::Late);
         assert_eq!(began.elapsed().as_secs(), 10);
     }
 

@@ -161,7 +161,7 @@ pub(crate) async fn fetch(
             .await
             .map_err(|_| HttpRequestError::Unreachable)
     };
-    request.ask(stream, trust, WAIT).await
+    request.send(stream, trust, WAIT).await
 }
 
 fn fields(text: &[u8]) -> BTreeMap<String, String> {

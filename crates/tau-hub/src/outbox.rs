@@ -272,7 +272,7 @@ async fn post(
     let reply = match peers::post(node, address, &header.sign(&sealed, identity)).await {
         Ok(reply) => reply,
         Err(why @ (HttpRequestError::Url | HttpRequestError::NotPublic)) => {
-            return unusable(why.explained());
+            return unusable(why.description());
         }
         Err(_) => return TauPostOutcome::Later,
     };

@@ -18,7 +18,7 @@ pub async fn card(node: &TauNode, address: &Address) -> Result<TauCard, TauHubEr
     let fetch = async {
         let reply = ask(node, address, CARD_PATH, None, CARD_TIME)
             .await
-            .map_err(|why| why.explained().to_owned())?;
+            .map_err(|why| why.description().to_owned())?;
         if reply.status != 200 {
             return Err(format!("its host answered with status {}", reply.status));
         }
@@ -57,5 +57,8 @@ async fn ask(
         Some(body) => EgressRequest::to("POST", &url)?.json(body.to_string()),
         None => EgressRequest::to("GET", &url)?,
     };
-    request.limit(CARD_BYTES).ask_stranger(insecure && address.is_local(), &node.trust, wait).await
+    request
+        .limit(CARD_BYTES)
+        .send_to_untrusted(insecure && address.is_local(), &node.trust, wait)
+        .await
 }

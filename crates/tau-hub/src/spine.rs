@@ -131,8 +131,8 @@ impl TauSpineClient {
 
     /// Opens the WebSocket on which the spine announces mail. Returns `None` if the spine has none.
     pub(crate) async fn doorbell(&self) -> Result<Option<SpineWebSocket>, TauHubError> {
-        let target =
-            EgressRequest::to("GET", &self.url).map_err(|why| self.unavailable(why.explained()))?;
+        let target = EgressRequest::to("GET", &self.url)
+            .map_err(|why| self.unavailable(why.description()))?;
         let open = async {
             let mut request =
                 format!("{}/hub/ws", self.url.replacen("http", "ws", 1)).into_client_request()?;
@@ -181,9 +181,9 @@ impl TauSpineClient {
                 request = request.json(body.to_string());
             }
             let way = async { dial(&request).await.map_err(|_| HttpRequestError::Unreachable) };
-            request.ask(way, &self.trust, wait).await
+            request.send(way, &self.trust, wait).await
         };
-        match ask.await.map_err(|why| self.unavailable(why.explained()))? {
+        match ask.await.map_err(|why| self.unavailable(why.description()))? {
             reply if reply.status == 200 => {
                 Ok((serde_json::from_slice(&reply.body).unwrap_or_default(), reply.date))
             }

@@ -165,7 +165,7 @@ pub(crate) async fn brain(spine: &SpineServer) -> SpineHttpResult {
         connect(request.host(), request.port()).await.map_err(|_| HttpRequestError::Unreachable)
     };
     let reply = request
-        .ask(way, &spine.trust, Duration::from_secs(90))
+        .send(way, &spine.trust, Duration::from_secs(90))
         .await
         .ok()
         .filter(|reply| reply.status == 200);

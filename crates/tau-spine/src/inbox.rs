@@ -188,7 +188,10 @@ async fn sender_key(
         let lane = spine.gate.by_ip.hasher.hash_one(client) % LANES as u64;
         let _lane = spine.gate.lanes.get(usize::try_from(lane).ok()?)?.acquire().await.ok()?;
         let _turn = spine.gate.fetches.acquire().await.ok()?;
-        request.ask_stranger(insecure && sender.is_local(), &spine.trust, FETCH_TIME).await.ok()
+        request
+            .send_to_untrusted(insecure && sender.is_local(), &spine.trust, FETCH_TIME)
+            .await
+            .ok()
     };
     let reply = timeout(FETCH_TIME, fetch).await.ok()?.filter(|reply| reply.status == 200)?;
     let key = TauCard::parse(&reply.body, sender).ok()?.sign_key;

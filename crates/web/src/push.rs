@@ -88,7 +88,7 @@ impl WebPushSender {
         let request = self.request(to, payload);
         let is_local = self.is_local;
         let trust = self.trust.clone();
-        async move { request?.ask_stranger(is_local, &trust, WAIT).await.ok() }
+        async move { request?.send_to_untrusted(is_local, &trust, WAIT).await.ok() }
     }
 
     /// Builds the request for a push. Returns `None` for an invalid key, or an endpoint that is not allowed.

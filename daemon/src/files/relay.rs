@@ -122,7 +122,7 @@ impl RelayFileClient {
         let stream = async {
             connecting.await.ok().and_then(Result::ok).ok_or(HttpRequestError::Unreachable)
         };
-        match request.ask(stream, &self.connector.trust.or_pinned(access.relay_key), wait).await {
+        match request.send(stream, &self.connector.trust.or_pinned(access.relay_key), wait).await {
             Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),
             Ok(reply) => Err(setback(&reply, size)),
             Err(HttpRequestError::TooLarge) => Err(RelayFileError::Final(altered())),

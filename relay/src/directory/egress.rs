@@ -45,6 +45,6 @@ impl AccountServiceClient {
             let stream = messaging_egress::connect(request.host(), request.port()).await;
             stream.map_err(|_| HttpRequestError::Unreachable)
         };
-        request.ask(way, &self.trust, wait).await
+        request.send(way, &self.trust, wait).await
     }
 }

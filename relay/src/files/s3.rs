@@ -75,7 +75,7 @@ impl HttpService for S3HttpConnector {
         let stream = async {
             connect(request.host(), request.port()).await.map_err(|_| HttpRequestError::Unreachable)
         };
-        let reply = request.ask(stream, &self.0, WAIT).await.map_err(failed)?;
+        let reply = request.send(stream, &self.0, WAIT).await.map_err(failed)?;
         let mut response = HttpResponse::new(reply.body.into());
         *response.status_mut() =
             reply.status.try_into().map_err(|_| failed(HttpRequestError::Broken))?;

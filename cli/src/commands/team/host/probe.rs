@@ -29,6 +29,6 @@ pub(in crate::commands) async fn problem(
         let stream = messaging_egress::connect(request.host(), request.port()).await;
         stream.map_err(|_| HttpRequestError::Unreachable)
     };
-    let answer = request.ask(way, &trust, WAIT).await;
+    let answer = request.send(way, &trust, WAIT).await;
     answer.is_err().then(|| format!("this computer cannot reach its relay at {address}"))
 }

@@ -9,7 +9,7 @@ use messaging_client::files::{self, Error, Observer, Outgoing, Progress};
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::peer_text::{FenceKind, one_line};
-use messaging_harness::save::{FileToSave, SaveFolder, defuse, plan};
+use messaging_harness::save::{FileToSave, SaveFolder, plan, rename_autoloaded_files};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
@@ -78,7 +78,7 @@ pub(crate) async fn save(
 ) -> Result<Vec<String>, CliError> {
     let mut entries = plan(message)?;
     if context.caller().is_agent() {
-        defuse(&mut entries);
+        rename_autoloaded_files(&mut entries);
     }
     // An error may name a file, and the sender chose that name.
     save_in(context, SaveFolder::open(folder)?, entries).await.map_err(|fault| CliError {

@@ -44,7 +44,7 @@ impl McpConversationSessions {
             return first;
         };
         let key = seat?.key;
-        let open = link.with_seat(SessionFile::further).unwrap_or_default();
+        let open = link.with_seat(SessionFile::additional_sessions).unwrap_or_default();
         // Poisoning can be ignored, because each change is a single statement.
         let mut further = self.further.lock().unwrap_or_else(PoisonError::into_inner);
         further.retain(|(key, _)| open.iter().any(|seat| seat.key == *key));

@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
 use messaging_harness::attach::{AttachmentPathError, AttachmentPolicy};
-use messaging_harness::save::{SAVED, SaveFolder, defuse, plan};
+use messaging_harness::save::{SAVED, SaveFolder, plan, rename_autoloaded_files};
 use messaging_ipc::shapes::A2aObject;
 use messaging_tools::link::{LinkError, ToolAttachment};
 
@@ -63,7 +63,7 @@ pub(crate) async fn save(
         if entries.is_empty() {
             return Err(Error::new(Code::NotFound, "this item has no files", ""));
         }
-        defuse(&mut entries);
+        rename_autoloaded_files(&mut entries);
         let saved = SaveFolder::open(&root)?.child(SAVED)?.child(id.as_str())?.save(
             &entries,
             &place,

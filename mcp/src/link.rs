@@ -266,7 +266,7 @@ impl McpDaemonLink {
     /// daemon's home, so call this only after a daemon has started.
     pub(crate) fn key(&self) -> SessionKey {
         let seat = self.seat.get_or_init(|| {
-            let seat = SessionFile::take(
+            let seat = SessionFile::create(
                 &self.place,
                 session_file::SessionFileOptions {
                     key: self.fresh.clone(),
@@ -287,7 +287,7 @@ impl McpDaemonLink {
             Some(seat) => lock(seat).key().clone(),
             // An additional conversation has its own key.
             None if self.is_further => self.fresh.clone(),
-            None => session_file::worker::hidden(&self.place)
+            None => session_file::worker::find_if_keeper_hidden(&self.place)
                 .map_or_else(|| self.fresh.clone(), |worker| worker.record.key),
         }
     }
@@ -343,7 +343,7 @@ impl McpDaemonLink {
             ..Register::new(key.clone(), self.agent().clone())
         };
         let register =
-            session_file::located(register, self.wish.cwd.as_deref(), &self.wish.channels);
+            session_file::with_workspace(register, self.wish.cwd.as_deref(), &self.wish.channels);
         let first = client.call::<SessionRegister>(&register).await;
         let registered = match (first, register.for_older_daemon()) {
             // The programs were upgraded, and the daemon was not restarted yet.
@@ -353,7 +353,7 @@ impl McpDaemonLink {
             (first, _) => first?,
         };
         // This connection also keeps the sessions of the server's additional conversations alive.
-        let further = self.with_seat(SessionFile::further).unwrap_or_default();
+        let further = self.with_seat(SessionFile::additional_sessions).unwrap_or_default();
         for register in further
             .iter()
             .filter_map(|seat: &SessionFileRecord| seat.registration(SessionState::Idle))

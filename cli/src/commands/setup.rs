@@ -506,7 +506,7 @@ pub(super) fn to_cli_error(trouble: SetupError) -> CliError {
 pub(super) fn describe(trouble: SetupError) -> (String, &'static str) {
     let (path, what, next) = match trouble {
         SetupError::File(path, problem) => {
-            let (what, next) = messaging_harness::setup::words_of(problem);
+            let (what, next) = messaging_harness::setup::describe_file_error(problem);
             (path, what.to_owned(), next)
         }
         SetupError::Text(path, refused) => {

@@ -40,7 +40,7 @@ const SUBAGENTS: char = '~';
 
 /// Returns a refusal for arguments in which [`question`] could miss a path. A harness may repair
 /// them after its hook has run, as Qwen Code does with JSON inside a string.
-pub(crate) fn misfit(arguments: &Value) -> Option<&'static str> {
+pub(crate) fn malformed_arguments_refusal(arguments: &Value) -> Option<&'static str> {
     let has_files = |object: &Value| match &object["files"] {
         Value::Array(files) => files.iter().all(Value::is_object),
         other => other.is_null(),
@@ -82,7 +82,7 @@ fn collect_paths(value: &Value, paths: &mut Vec<String>) {
 }
 
 /// Records that the harness was told to ask this question.
-pub fn leave_ticket(seat: &LoadedSessionFile, question: String, is_subagents: bool) -> Option<()> {
+pub fn write_ticket(seat: &LoadedSessionFile, question: String, is_subagents: bool) -> Option<()> {
     let mut ticket = session_file::short_hash(question)?;
     if is_subagents {
         ticket.insert(0, SUBAGENTS);
@@ -98,7 +98,7 @@ pub fn leave_ticket(seat: &LoadedSessionFile, question: String, is_subagents: bo
 /// Consumes the ticket that was left for this question. Returns false if there is none.
 #[must_use]
 pub fn take_ticket(seat: &SessionFile, question: String) -> bool {
-    remove_ticket(&seat.found(), question).is_some()
+    remove_ticket(&seat.to_loaded(), question).is_some()
 }
 
 /// Consumes the ticket of a call that has failed or was refused.
@@ -159,17 +159,20 @@ mod tests {
         let file = json!({"path": "secret"});
         let files = json!([file]);
         for hidden in [json!(files.to_string()), json!([file.to_string()]), json!([["secret"]])] {
-            assert!(misfit(&json!({"files": hidden})).is_some(), "{hidden}");
-            assert!(misfit(&json!({"artifact": {"files": hidden}})).is_some(), "{hidden}");
+            assert!(malformed_arguments_refusal(&json!({"files": hidden})).is_some(), "{hidden}");
+            assert!(
+                malformed_arguments_refusal(&json!({"artifact": {"files": hidden}})).is_some(),
+                "{hidden}"
+            );
         }
         let artifact = json!({"files": files});
         for arguments in [json!({"artifact": artifact.to_string()}), json!("{}")] {
-            assert!(misfit(&arguments).is_some(), "{arguments}");
+            assert!(malformed_arguments_refusal(&arguments).is_some(), "{arguments}");
         }
         for arguments in
             [json!({}), json!({"files": null}), json!({"artifact": artifact}), artifact]
         {
-            assert_eq!(misfit(&arguments), None, "{arguments}");
+            assert_eq!(malformed_arguments_refusal(&arguments), None, "{arguments}");
         }
     }
 

@@ -85,7 +85,8 @@ impl AttachmentPolicy {
     pub fn new(folder: Option<&Path>, user_home: Option<&Path>, place: &Place) -> Self {
         let root = folder.and_then(|folder| files::real(folder).ok());
         let root = root.filter(|root| {
-            root.parent().is_some() && user_home.is_some_and(|home| !real(home).starts_with(root))
+            root.parent().is_some()
+                && user_home.is_some_and(|home| !canonical_path(home).starts_with(root))
         });
         let private = vec![place.home_folder().unwrap_or(place.folder()).to_owned()];
         Self { root: root.ok_or(AttachmentPathError::NoFolder), private }
@@ -127,7 +128,7 @@ impl AttachmentPolicy {
             return Err(AttachmentPathError::Hidden);
         }
         let mut folders = resolved.ancestors().take_while(|folder| folder.starts_with(root));
-        if self.private.iter().any(|folder| resolved.starts_with(real(folder)))
+        if self.private.iter().any(|folder| resolved.starts_with(canonical_path(folder)))
             || folders.any(|folder| Place::home(folder).socket(Socket::Agent).exists())
         {
             return Err(AttachmentPathError::Private);
@@ -157,7 +158,7 @@ fn is_hidden(path: &Path) -> bool {
     )
 }
 
-fn real(path: &Path) -> PathBuf {
+fn canonical_path(path: &Path) -> PathBuf {
     files::real(path).unwrap_or_else(|_| path.to_owned())
 }
 

@@ -45,7 +45,7 @@ impl ProcessCallerKind {
         match found {
             Self::Agent(_) => found,
             _ => place
-                .and_then(worker::named)
+                .and_then(worker::find_by_variable)
                 .map_or(found, |seat| Self::Agent(Box::new(seat.record))),
         }
     }
@@ -57,7 +57,8 @@ impl ProcessCallerKind {
             let is_marked = variables().any(|name| std::env::var_os(name).is_some());
             return if is_marked { Self::SomeAgent } else { Self::Unknown };
         };
-        let mut seats = place.map(|place| session_file::above(place, family)).unwrap_or_default();
+        let mut seats =
+            place.map(|place| session_file::of_ancestors(place, family)).unwrap_or_default();
         if seats.is_empty() {
             let marks = inherited(family);
             let found = place.map(|place| session_file::of_conversations(place, &marks));

@@ -39,7 +39,7 @@ pub(crate) fn intents(
 ) -> Vec<IntendedFileChange> {
     let edit = |path: PathBuf| {
         let checkout = GitCheckoutInfo::containing(path.parent()?)?;
-        let action = Action::Edit { path: below(&checkout.root, &path)? };
+        let action = Action::Edit { path: relative_git_path(&checkout.root, &path)? };
         Some(IntendedFileChange { change: change(&checkout, action)?, git: None })
     };
     let run = |git: RiskyGitCommand| {
@@ -64,7 +64,7 @@ pub(crate) fn edited(hooks: &HarnessHookSpec, call: &ToolCall, cwd: &Path) -> Ve
         Some(EditedFile {
             repository: text(&checkout.common_dir()?)?,
             worktree: text(&checkout.root)?,
-            path: below(&checkout.root, &full)?,
+            path: relative_git_path(&checkout.root, &full)?,
             head: inspector.head(&checkout.root).and_then(|id| Printable::parse(&id).ok()),
         })
     };
@@ -100,7 +100,7 @@ fn resolve(path: &Path) -> Option<PathBuf> {
 }
 
 /// Formats a path relative to `root`, with forward slashes as git does.
-fn below(root: &Path, path: &Path) -> Option<PathText> {
+fn relative_git_path(root: &Path, path: &Path) -> Option<PathText> {
     let parts: Option<Vec<_>> =
         path.strip_prefix(root).ok()?.iter().map(|part| part.to_str()).collect();
     Str::new(parts.filter(|parts| !parts.contains(&".."))?.join("/")).ok()

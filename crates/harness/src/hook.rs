@@ -105,7 +105,7 @@ impl SenderPattern {
         }
     }
 
-    fn wrote(&self, item: &InboxItem) -> bool {
+    fn is_sender_of(&self, item: &InboxItem) -> bool {
         match self {
             Self::Person(person) => item.from.person == *person,
             Self::Agent(address) => {
@@ -161,10 +161,14 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
         writeln!(out, "{document}").and_then(|()| out.flush()).is_ok()
     };
     let hook = HookHandler { harness, place, options, event };
-    if hook.is_before_tool() && !matches!(hook.guard(), Ok(None)) {
+    if hook.is_before_tool() && !matches!(hook.load_guard(), Ok(None)) {
         last_resort.get_or_init(|| (harness.row().hooks.deny)(guard::FAILED));
     }
-    hook.act(|| session_lookup::find(harness, place, &hook.event), &mut print, &mut SystemRandom);
+    hook.handle_event(
+        || session_lookup::find_session_file(harness, place, &hook.event),
+        &mut print,
+        &mut SystemRandom,
+    );
 }
 
 /// Prints a document for the harness, and returns whether that succeeded.
@@ -196,7 +200,7 @@ struct HookHandler<'a> {
 }
 
 impl HookHandler<'_> {
-    fn act(
+    fn handle_event(
         &self,
         find: impl FnOnce() -> Option<LoadedSessionFile>,
         print: HookPrintFn<'_>,
@@ -214,7 +218,9 @@ impl HookHandler<'_> {
 
         match &self.event.moment {
             HookEventKind::BeforeTool { question } => {
-                if let Some(refusal) = self.our_arguments().and_then(approval::misfit) {
+                if let Some(refusal) =
+                    self.our_tool_arguments().and_then(approval::malformed_arguments_refusal)
+                {
                     print(&(hooks.deny)(refusal));
                     return;
                 }
@@ -226,17 +232,18 @@ impl HookHandler<'_> {
                 if !self.options.allow_files
                     && let Some(question) = question.as_ref()
                 {
-                    self.ask(question, &seat, print);
+                    self.ask_for_approval(question, &seat, print);
                 } else if self.options.allow {
-                    self.allow(&seat, print);
+                    self.approve_our_tool(&seat, print);
                 }
-                if let Some(refusal) = self.check_tool(&seat, rng) {
+                if let Some(refusal) = self.check_collisions(&seat, rng) {
                     print(&(hooks.deny)(&refusal));
                 }
             }
             HookEventKind::Permission { can_answer } => {
                 let Some(seat) = find() else { return };
-                let refusal = hooks.prompts_first.then(|| self.check_tool(&seat, rng)).flatten();
+                let refusal =
+                    hooks.prompts_first.then(|| self.check_collisions(&seat, rng)).flatten();
                 let denial = refusal.map(|message| HookPermissionDecision::Deny { message });
                 if let Some(decision) = denial.or_else(|| self.ask_person(&seat, *can_answer)) {
                     let output = json!({"hookEventName": self.event.name, "decision": decision});
@@ -244,33 +251,33 @@ impl HookHandler<'_> {
                 }
             }
             _ => {
-                let find = || find().inspect(|seat| _ = self.void_ticket(seat));
+                let find = || find().inspect(|seat| _ = self.remove_failed_ticket(seat));
                 match self.event.is_subagents {
-                    true => _ = find().and_then(|seat| self.report_alone(&seat)),
-                    false => self.deliver(find, print, rng),
+                    true => _ = find().and_then(|seat| self.report_activity_only(&seat)),
+                    false => self.handle_news_event(find, print, rng),
                 }
             }
         }
     }
 
     /// Returns the call's arguments, if its name shows both our server and one of our tools.
-    fn our_arguments(&self) -> Option<&Value> {
+    fn our_tool_arguments(&self) -> Option<&Value> {
         let call = self.event.call.as_ref().filter(|call| is_ours(&call.tool))?;
         let (server, _) = call.tool.as_str().rsplit_once("messaging_")?;
         (server.is_empty() || server.contains("messaging")).then_some(&call.input)
     }
 
     /// Removes the ticket of a call that has failed, so that no later call can use it.
-    fn void_ticket(&self, seat: &LoadedSessionFile) -> Option<()> {
+    fn remove_failed_ticket(&self, seat: &LoadedSessionFile) -> Option<()> {
         if !self.event.has_failed {
             return None;
         }
-        let arguments = self.our_arguments()?;
+        let arguments = self.our_tool_arguments()?;
         approval::remove_ticket(seat, approval::question(arguments)?)
     }
 
     /// Updates the turn state, and shows the agent its news.
-    fn deliver(
+    fn handle_news_event(
         &self,
         find: impl FnOnce() -> Option<LoadedSessionFile>,
         print: HookPrintFn<'_>,
@@ -279,17 +286,19 @@ impl HookHandler<'_> {
         let wait_until = Instant::now() + self.options.wait_workers;
         let until = Instant::now() + if self.ends_turn() { CALLS } else { CONNECT_TIMEOUT };
         let daemon = Blocking::connect(self.place, Socket::Agent, until);
-        if let Some(notice) = daemon.as_ref().err().and_then(|error| self.notice(error, until)) {
-            print(&self.harness.context(&self.event, notice));
+        if let Some(notice) =
+            daemon.as_ref().err().and_then(|error| self.daemon_down_notice(error, until))
+        {
+            print(&self.harness.context_output(&self.event, notice));
             return;
         }
         let Some(seat) = find() else { return };
         // Whatever fails from here on, the next event tries again.
         if self.event.moment == HookEventKind::End {
-            return direct::close(daemon.ok(), &seat);
+            return direct::close_conversation(daemon.ok(), &seat);
         }
         let wait = StopHookWait { until: wait_until, since: None };
-        let ending = self.speak(daemon.ok(), &seat, &wait, print, rng);
+        let ending = self.update_turn_and_show_news(daemon.ok(), &seat, &wait, print, rng);
         if let Some(HookNextStep::Waits(since)) = &ending {
             self.wait_for_workers(
                 &seat,
@@ -298,17 +307,23 @@ impl HookHandler<'_> {
                 rng,
             );
         }
-        if let Some(command) = self.ends_turn().then(|| self.queue_waiter(&seat)).flatten() {
+        if let Some(command) = self.ends_turn().then(|| self.queue_waiter_command(&seat)).flatten()
+        {
             codex::waiter::start(command, self.place, &seat);
         } else if let Some(HookNextStep::Wakes) = ending {
             // The waiter that this wakes then finds the stored reminder.
-            wake::dismiss(self.place, &seat, true);
+            wake::stop_waiter(self.place, &seat, true);
         }
     }
 
     /// Makes the harness ask the person for approval. If the harness cannot ask, no ticket is left,
     /// so the server refuses the call.
-    fn ask(&self, question: &str, seat: &LoadedSessionFile, print: HookPrintFn<'_>) -> Option<()> {
+    fn ask_for_approval(
+        &self,
+        question: &str,
+        seat: &LoadedSessionFile,
+        print: HookPrintFn<'_>,
+    ) -> Option<()> {
         let hooks = &self.harness.row().hooks;
         if hooks.ask_needs_window && (hooks.is_headless)(seat.host()?) {
             return None;
@@ -316,32 +331,32 @@ impl HookHandler<'_> {
         let ask = hooks.ask?;
         // Print first: a ticket without a question would let the call through.
         print(&ask(question)).then_some(())?;
-        approval::leave_ticket(seat, question.to_owned(), self.event.is_subagents)
+        approval::write_ticket(seat, question.to_owned(), self.event.is_subagents)
     }
 
     /// Approves the call if it is one of our tools.
-    fn allow(&self, seat: &LoadedSessionFile, print: HookPrintFn<'_>) -> Option<bool> {
+    fn approve_our_tool(&self, seat: &LoadedSessionFile, print: HookPrintFn<'_>) -> Option<bool> {
         let allow = self.harness.row().hooks.allow?;
         Some(print(&allow(self.event.call.as_ref()?, seat.host()?)?))
     }
 
     /// Returns the command line of the background waiter that this hook spawns, if the agent has a
     /// window.
-    fn queue_waiter(&self, seat: &LoadedSessionFile) -> Option<&[String]> {
+    fn queue_waiter_command(&self, seat: &LoadedSessionFile) -> Option<&[String]> {
         let is_headless = || self.event.transcript.as_deref().is_some_and(codex::is_headless);
-        let waiter = self.waiter(WakeMethod::Queue)?;
+        let waiter = self.waiter_command(WakeMethod::Queue)?;
         (!seat.record.is_worker && !is_headless()).then_some(waiter)
     }
 
     /// Whether a waiter will run once this turn has ended, without the model's help.
-    fn will_wait(&self, seat: &LoadedSessionFile) -> bool {
-        self.queue_waiter(seat).is_some()
-            || (self.waiter(WakeMethod::Rewake).is_some() && !self.is_unattended(seat))
+    fn will_start_waiter(&self, seat: &LoadedSessionFile) -> bool {
+        self.queue_waiter_command(seat).is_some()
+            || (self.waiter_command(WakeMethod::Rewake).is_some() && !self.is_unattended(seat))
     }
 
     /// Returns the waiter's command line, if waking is enabled and the harness uses this wake
     /// method.
-    fn waiter(&self, way: WakeMethod) -> Option<&[String]> {
+    fn waiter_command(&self, way: WakeMethod) -> Option<&[String]> {
         if self.harness.row().wake == Some(way) { self.options.waiter.as_deref() } else { None }
     }
 
@@ -351,7 +366,7 @@ impl HookHandler<'_> {
 
     /// Returns the notice that the daemon is not running. It is shown only once, when a new
     /// conversation starts.
-    fn notice(&self, error: &ClientError, until: Instant) -> Option<&'static str> {
+    fn daemon_down_notice(&self, error: &ClientError, until: Instant) -> Option<&'static str> {
         let begins = self.event.moment == HookEventKind::Start { afresh: true };
         let is_down = matches!(error, ClientError::Unavailable(_)) && Instant::now() < until;
         // Stay silent if no daemon ever ran in this home, because the person does not use
@@ -363,7 +378,7 @@ impl HookHandler<'_> {
     }
 
     /// Updates the turn state, even without a daemon, and shows the agent its news.
-    fn speak(
+    fn update_turn_and_show_news(
         &self,
         daemon: Option<Blocking>,
         seat: &LoadedSessionFile,
@@ -389,9 +404,9 @@ impl HookHandler<'_> {
             shown.stops = BlockedStopCounts::default();
         }
 
-        let step = self.turn(shown).step(self.harness, event);
+        let step = self.turn_state(shown).step(self.harness, event);
         if event.peer.is_none() {
-            shown.follow(event, step.proof);
+            shown.record_event(event, step.proof);
             approval::expire_tickets(&mut shown.tickets, &event.moment);
         }
         let conversation = shown.conversation.clone().unwrap_or_default();
@@ -410,41 +425,41 @@ impl HookHandler<'_> {
         let state = match event.moment {
             // A start event in the middle of a turn comes from a context compaction.
             _ if event.peer.is_some() || matches!(event.moment, HookEventKind::Start { .. }) => {
-                state_of(shown.turn.is_running())
+                session_state(shown.turn.is_running())
             }
             // Keep the agent busy while this hook may still block the stop. Otherwise the waiter
             // would also wake it.
-            _ => state_of(!self.ends_turn() || may_hold),
+            _ => session_state(!self.ends_turn() || may_hold),
         };
 
         let told = daemon.and_then(|mut daemon| {
             daemon.set_deadline(until);
             let mut session =
                 HookDaemonSession::open(daemon, seat, &self.registration(seat, state)?)?;
-            self.settle(&mut session, step.proof)?;
-            self.report(&mut session, shown, rng);
+            self.settle_pending_delivery(&mut session, step.proof)?;
+            self.report_activity(&mut session, shown, rng);
             if wait.since.is_none() {
-                self.post_turn(&mut session);
+                self.post_turn_text(&mut session);
             }
             if event.failure.is_some() {
-                self.end_turn(&mut session, shown);
+                self.report_turn_end(&mut session, shown);
             }
             if event.moment == HookEventKind::BeforeStop {
-                return self.foretell(&mut session, shown, wait, print);
+                return self.announce_stop_hold(&mut session, shown, wait, print);
             }
             if !step.shows && !step.seals {
                 return Some(HookNextStep::Done);
             }
-            let page = self.list(&mut session)?;
+            let page = self.fetch_news(&mut session)?;
             if may_hold {
-                return self.at_stop(&mut session, shown, page, wait, print, rng);
+                return self.handle_stop(&mut session, shown, page, wait, print, rng);
             }
             let mark = match step.shows {
-                true => self.show(&mut session, shown, page, print, rng)?,
+                true => self.print_news(&mut session, shown, page, print, rng)?,
                 false => page.released.mark,
             };
             if step.seals {
-                self.turn(shown).seal(self.harness, event, mark);
+                self.turn_state(shown).seal_pending_deliveries(self.harness, event, mark);
             }
             Some(HookNextStep::Done)
         });
@@ -465,7 +480,7 @@ impl HookHandler<'_> {
         Some(Register { hooks: Some(true), conversation, ..seat.record.registration(state)? })
     }
 
-    fn turn<'s>(&self, shown: &'s mut HookState) -> &'s mut AgentTurnState {
+    fn turn_state<'s>(&self, shown: &'s mut HookState) -> &'s mut AgentTurnState {
         match &self.event.peer {
             Some(peer) => shown.peers.entry(peer.clone()).or_default(),
             None => &mut shown.turn,
@@ -474,7 +489,11 @@ impl HookHandler<'_> {
 
     /// Tells the daemon whether the event proves that earlier news reached the model or was lost,
     /// and whether the person acted.
-    fn settle(&self, session: &mut HookDaemonSession<'_>, proof: NewsDeliveryProof) -> Option<()> {
+    fn settle_pending_delivery(
+        &self,
+        session: &mut HookDaemonSession<'_>,
+        proof: NewsDeliveryProof,
+    ) -> Option<()> {
         let key = session.key();
         let peer = self.event.peer.clone();
         if self.event.moment.is_persons() && peer.is_none() {
@@ -496,7 +515,7 @@ impl HookHandler<'_> {
 
     /// Sends the daemon the person's prompt or the model's last answer, if the session allows
     /// peeking at its conversation.
-    fn post_turn(&self, session: &mut HookDaemonSession<'_>) {
+    fn post_turn_text(&self, session: &mut HookDaemonSession<'_>) {
         let HookEvent { moment, answer, peer, .. } = &self.event;
         let (role, text) = match (moment, answer) {
             _ if !session.registered.peek || peer.is_some() => return,
@@ -507,7 +526,7 @@ impl HookHandler<'_> {
         // The daemon has a worker's first prompt already, and drops an exact repeat.
         let is_briefing = role == TurnRole::User && session.seat.record.is_worker;
         let plain =
-            if is_briefing { crate::session_file::worker::without_head(text) } else { None };
+            if is_briefing { crate::session_file::worker::strip_briefing(text) } else { None };
         let text = plain.as_ref().unwrap_or(text);
         let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
         // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the
@@ -521,7 +540,7 @@ impl HookHandler<'_> {
     }
 }
 
-const fn state_of(is_busy: bool) -> SessionState {
+const fn session_state(is_busy: bool) -> SessionState {
     if is_busy { SessionState::Busy } else { SessionState::Idle }
 }
 

@@ -107,7 +107,7 @@ impl HookState {
 
     /// Records a prompt, and resets the introduction and explanation flags if the model's context
     /// may have lost those texts.
-    pub(crate) fn follow(&mut self, event: &HookEvent, proof: NewsDeliveryProof) {
+    pub(crate) fn record_event(&mut self, event: &HookEvent, proof: NewsDeliveryProof) {
         if let HookEventKind::Prompt(_) = event.moment {
             self.prompt.clone_from(&event.turn);
             self.wakes = if event.moment.is_persons() { 0 } else { self.wakes.wrapping_add(1) };
@@ -185,7 +185,7 @@ impl LockedHookState {
 pub(crate) fn take_wake(path: &Path) -> bool {
     let take = || {
         // Most calls find none, and need no lock.
-        look(path).reminder?;
+        read_unlocked(path).reminder?;
         let mut held = LockedHookState::open_by(path, Instant::now() + Duration::from_secs(1))?;
         held.shown.reminder.as_mut().filter(|reminder| !reminder.has_woken)?.has_woken = true;
         held.save().ok()
@@ -195,7 +195,7 @@ pub(crate) fn take_wake(path: &Path) -> bool {
 
 /// Reads a state file without locking it.
 #[must_use]
-pub fn look(path: &Path) -> HookState {
+pub fn read_unlocked(path: &Path) -> HookState {
     parse(folder::read(path))
 }
 
@@ -222,6 +222,6 @@ mod tests {
         drop(held);
         assert_eq!(LockedHookState::open(&path).unwrap().shown.conversation.as_deref(), Some("c"));
         std::fs::write(&path, "{\"conversation\":\"c").unwrap();
-        assert_eq!(look(&path), HookState::default());
+        assert_eq!(read_unlocked(&path), HookState::default());
     }
 }

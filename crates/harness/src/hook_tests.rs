@@ -12,7 +12,7 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::SessionTier;
 use serde_json::json;
 
-use super::session_lookup::choose;
+use super::session_lookup::choose_session_file;
 use super::*;
 use crate::session_file::SessionFileRecord;
 use crate::testing::{ATTACK, harmless, id, item_value};
@@ -124,7 +124,7 @@ impl HookFixture {
             options: &self.options,
             event,
         };
-        hook.act(
+        hook.handle_event(
             || self.seat().pop(),
             &mut |document| {
                 printed = Some(document.clone());
@@ -309,7 +309,7 @@ fn without_a_daemon_one_notice_is_said_when_a_conversation_begins() {
             printed = Some(document.clone());
             true
         };
-        hook.act(|| None, &mut print, &mut SeededRandom::new(1));
+        hook.handle_event(|| None, &mut print, &mut SeededRandom::new(1));
         printed
     };
     assert!(say(HookEventKind::Start { afresh: true }).is_some());
@@ -333,7 +333,7 @@ fn a_daemon_that_says_nothing_is_not_waited_for() {
             let hook =
                 HookHandler { harness: Harness::Codex, place: &place, options: &options, event };
             let scene = HookFixture::new();
-            hook.act(
+            hook.handle_event(
                 || scene.seat().pop(),
                 &mut |_| panic!("nothing is said"),
                 &mut SeededRandom::new(1),
@@ -363,7 +363,7 @@ fn an_event_goes_to_its_own_conversation_or_to_none() {
 
     let pick = |conversations: &[Option<&str>], moment: HookEventKind| {
         let event = HookEvent::new("c", "x", moment);
-        let picked = choose(Harness::ClaudeCode, found(conversations), &event)?;
+        let picked = choose_session_file(Harness::ClaudeCode, found(conversations), &event)?;
         picked.shown.file_stem()?.to_str()?.parse::<usize>().ok()
     };
     let tool = || HookEventKind::Tool { ours: false };

@@ -19,19 +19,19 @@ use crate::{approval, note};
 impl Harness {
     /// Builds the output that adds text for the model.
     #[must_use]
-    pub fn context(self, event: &HookEvent, text: &str) -> Value {
+    pub fn context_output(self, event: &HookEvent, text: &str) -> Value {
         (self.row().hooks.context)(event, text)
     }
 
     /// Builds the output that continues the turn with this text.
     #[must_use]
-    pub fn hold(self, text: &str) -> Value {
+    pub fn hold_stop_output(self, text: &str) -> Value {
         (self.row().hooks.hold)(text, "")
     }
 
     /// Builds the output that adds a note, and shows its lines in the window.
-    pub(crate) fn show(self, event: &HookEvent, text: &str, lines: &[String]) -> Value {
-        let mut output = self.context(event, text);
+    pub(crate) fn note_output(self, event: &HookEvent, text: &str, lines: &[String]) -> Value {
+        let mut output = self.context_output(event, text);
         if self.row().hooks.shows_lines && !lines.is_empty() {
             output["systemMessage"] = lines.join("\n").into();
         }
@@ -61,7 +61,7 @@ impl Harness {
         }
         let call = has_call.then(|| raw.call(input)).flatten();
         let event =
-            HookEvent::new(conversation, known.name, raw.moment(known.kind, call.as_ref())?);
+            HookEvent::new(conversation, known.name, raw.event_kind(known.kind, call.as_ref())?);
         let event = HookEvent {
             call,
             is_subagents,
@@ -159,7 +159,7 @@ impl RawHookInput {
         Some(ToolCall { tool: Str::cut(self.tool_name.as_deref()?)?, input: tool_input })
     }
 
-    fn moment(&self, kind: HookEventTag, call: Option<&ToolCall>) -> Option<HookEventKind> {
+    fn event_kind(&self, kind: HookEventTag, call: Option<&ToolCall>) -> Option<HookEventKind> {
         Some(match kind {
             HookEventTag::Start => HookEventKind::Start {
                 afresh: self.source.as_deref().is_none_or(|source| source == "startup"),
@@ -322,7 +322,7 @@ impl HookEventKind {
         match letters.next() {
             None => false,
             Some('<') if letters.next().is_some_and(|c| c.is_ascii_alphabetic()) => false,
-            Some(_) => !note::is_in(text),
+            Some(_) => !note::is_program_prompt(text),
         }
     }
 }

@@ -79,7 +79,7 @@ const PREVIEW_UNITS: usize = 280;
 const FOOT: usize = 128;
 
 /// Whether a prompt contains our wake-up text or a note, which means that a program sent it.
-pub(crate) fn is_in(prompt: &str) -> bool {
+pub(crate) fn is_program_prompt(prompt: &str) -> bool {
     // A harness may put its own words before the wake-up text. Older waiters print the other two.
     let wakes = [NUDGE, "Messaging: you have mail.", "messaging-wake"];
     prompt.starts_with(HEAD) || wakes.iter().any(|text| prompt.contains(text))
@@ -87,13 +87,14 @@ pub(crate) fn is_in(prompt: &str) -> bool {
 
 /// Whether a prompt only wakes the agent, and brings no note of its own.
 pub(crate) fn is_bare_wake(prompt: &str) -> bool {
-    (prompt.trim().is_empty() || is_in(prompt)) && !prompt.replace(NUDGE, "").contains(HEAD)
+    (prompt.trim().is_empty() || is_program_prompt(prompt))
+        && !prompt.replace(NUDGE, "").contains(HEAD)
 }
 
 /// Whether a prompt is the person's own work: typed, or from a subagent or a schedule of theirs.
 pub(crate) fn is_own_work(prompt: &str) -> bool {
     let is_pushed = prompt.trim_start().starts_with('<') && prompt.contains(HEAD);
-    !prompt.trim().is_empty() && !is_in(prompt) && !is_pushed
+    !prompt.trim().is_empty() && !is_program_prompt(prompt) && !is_pushed
 }
 
 /// Asks the model to start the waiter, in a harness whose hooks cannot.
@@ -302,7 +303,7 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> HookNoteRow {
                 Some(task) => format!("message {id} about task {task}"),
                 None => format!("message {id}"),
             };
-            let pointer = format!("- your {what} to {to} {}: {code}.", fate(*code));
+            let pointer = format!("- your {what} to {to} {}: {code}.", describe_failure(*code));
             HookNoteRow { class: None, pointer, full: None, is_whole: false }
         }
         NewsEntry::Line { line, consent } => line_row(line, *consent, rng),
@@ -310,7 +311,7 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> HookNoteRow {
 }
 
 /// Says what is known of a failed message. An expired one may have lost only its receipt.
-fn fate(code: Code) -> &'static str {
+fn describe_failure(code: Code) -> &'static str {
     match code {
         Code::Expired => "may not have arrived",
         Code::BadSignature => "could not be decrypted there, and must be sent again",
@@ -323,7 +324,7 @@ fn task_state(task: &TaskListItem) -> &'static str {
     if task.status.is_cancel_pending(task.role) {
         "canceled here, but may still be running there"
     } else {
-        word(task.status.state)
+        task_state_name(task.status.state)
     }
 }
 
@@ -413,8 +414,10 @@ fn item_row(item: &InboxItem, rng: &mut (impl Random + ?Sized)) -> HookNoteRow {
     let class = Some(class_of(item));
     let head = item_head(item, Some(address(&item.from)));
     if let Some(state) = item.task_ended {
-        let pointer =
-            format!("{head}: the task is already {}, so there is nothing to do.", word(state));
+        let pointer = format!(
+            "{head}: the task is already {}, so there is nothing to do.",
+            task_state_name(state)
+        );
         return HookNoteRow { class, pointer, full: None, is_whole: false };
     }
     let rest = rest_of(item);
@@ -485,7 +488,7 @@ fn status_preview(task: &TaskListItem, rng: &mut (impl Random + ?Sized)) -> Opti
 
 /// Returns the hint about what the preview omits.
 fn rest_of(item: &InboxItem) -> String {
-    left_out(is_cut(item), item)
+    omission_note(is_cut(item), item)
 }
 
 /// Whether the preview may lack the end of the text.
@@ -493,7 +496,7 @@ fn is_cut(item: &InboxItem) -> bool {
     item.preview.as_untrusted().encode_utf16().count() + 2 > PREVIEW_UNITS
 }
 
-fn left_out(is_cut: bool, item: &InboxItem) -> String {
+fn omission_note(is_cut: bool, item: &InboxItem) -> String {
     match (is_cut, item.attachments) {
         (false, 0) => String::new(),
         (true, 0) => " Truncated: messaging_read shows all.".to_owned(),
@@ -502,7 +505,7 @@ fn left_out(is_cut: bool, item: &InboxItem) -> String {
     }
 }
 
-const fn word(state: TaskState) -> &'static str {
+const fn task_state_name(state: TaskState) -> &'static str {
     match state {
         TaskState::Submitted => "submitted",
         TaskState::Working => "working",

@@ -53,7 +53,7 @@ const DEFUSED: &str = ".saved";
 
 /// Renames entries so that no tool loads them automatically because of their name. This is needed
 /// because an agent saves files that its person has not seen.
-pub fn defuse(entries: &mut [FileToSave]) {
+pub fn rename_autoloaded_files(entries: &mut [FileToSave]) {
     let is_inert = |name: &str| {
         name.rsplit_once('.').is_some_and(|(_, end)| INERT.contains(&&*end.to_lowercase()))
     };
@@ -117,7 +117,10 @@ pub const SAVED: &str = ".messaging-files";
 ///
 /// Errors: as [`plan`].
 pub fn attachment_paths(id: &Ulid, message: &A2aObject) -> Result<Vec<String>, Error> {
-    Ok(attached(message)?.iter().map(|entry| format!("{SAVED}/{id}/{}", entry.name)).collect())
+    Ok(attachment_entries(message)?
+        .iter()
+        .map(|entry| format!("{SAVED}/{id}/{}", entry.name))
+        .collect())
 }
 
 /// Saves every part but the texts for an agent that works in `root`, where git ignores them. Files
@@ -130,7 +133,7 @@ pub fn attachments(
     message: &A2aObject,
     place: &Place,
 ) -> Result<(), Error> {
-    let mut entries = attached(message)?;
+    let mut entries = attachment_entries(message)?;
     if entries.is_empty() {
         return Ok(());
     }
@@ -141,11 +144,11 @@ pub fn attachments(
     folder.save(&entries, place, &mut |_| {})
 }
 
-fn attached(message: &A2aObject) -> Result<Vec<FileToSave>, Error> {
+fn attachment_entries(message: &A2aObject) -> Result<Vec<FileToSave>, Error> {
     let parts = plan(message)?.into_iter().zip(message.parts());
     let others = parts.filter(|(_, (content, _))| !matches!(content, Content::Text(_)));
     let mut entries = Vec::from_iter(others.map(|(entry, _)| entry));
-    defuse(&mut entries);
+    rename_autoloaded_files(&mut entries);
     Ok(entries)
 }
 
@@ -179,7 +182,7 @@ impl SaveFolder {
         observer: Observer<'_>,
     ) -> Result<(), Error> {
         if let Some(entry) = entries.iter().find(|entry| self.0.has(&entry.name)) {
-            return Err(taken(&entry.name));
+            return Err(already_exists_error(&entry.name));
         }
 
         // The hidden name of each file, and the open handle that holds its lock.
@@ -227,7 +230,7 @@ impl SaveFolder {
         if !file.metadata().is_ok_and(|found| found.is_file())
             || !matches!(disk::number_and_links(&file), Ok((_, 1)))
         {
-            return Err(taken(name));
+            return Err(already_exists_error(name));
         }
         if matches!(file.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
             return Err(Error::new(
@@ -249,7 +252,7 @@ impl SaveFolder {
                     let _ = self.0.remove(&entry.name);
                 }
                 return Err(if why.kind() == io::ErrorKind::AlreadyExists {
-                    taken(&entry.name)
+                    already_exists_error(&entry.name)
                 } else {
                     unwritable(why)
                 });
@@ -323,7 +326,7 @@ fn no_folder() -> Error {
     invalid("the folder to save to cannot be created", "choose another folder.")
 }
 
-fn taken(name: &str) -> Error {
+fn already_exists_error(name: &str) -> Error {
     invalid(
         format!("{} already exists and will not be overwritten", one_line(name, 80)),
         "choose another folder, or move the file.",

@@ -33,7 +33,7 @@ use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::hook_state::look;
+use crate::hook_state::read_unlocked;
 use crate::workspace::AgentWorkspace;
 use crate::{caller, folder};
 
@@ -97,7 +97,7 @@ impl SessionFileRecord {
             beside: self.beside.clone(),
             ..Register::new(self.key.clone(), self.agent.clone())
         };
-        Some(located(register, self.cwd.as_deref(), &self.channels))
+        Some(with_workspace(register, self.cwd.as_deref(), &self.channels))
     }
 
     fn write(&self, path: &Path) -> Option<()> {
@@ -110,7 +110,11 @@ impl SessionFileRecord {
 
 /// Adds the agent's workspace and channels to a registration.
 #[must_use]
-pub fn located(register: Register, cwd: Option<&Path>, channels: &[ChannelName]) -> Register {
+pub fn with_workspace(
+    register: Register,
+    cwd: Option<&Path>,
+    channels: &[ChannelName],
+) -> Register {
     let channels = List::new(channels.to_vec()).ok().filter(|list| !list.is_empty());
     let Some(AgentWorkspace { folder, repo, branch }) = cwd.map(AgentWorkspace::of) else {
         return Register { channels, ..register };
@@ -147,7 +151,7 @@ impl SessionFile {
     /// Returns `None` if sessions cannot be recorded here, because process ancestry is unavailable
     /// or no folder is private.
     #[must_use]
-    pub fn take(place: &Place, wish: SessionFileOptions) -> Option<Self> {
+    pub fn create(place: &Place, wish: SessionFileOptions) -> Option<Self> {
         let family = ProcessAncestry::mine()?;
         let host = family.agents_host()?;
         caller::record_host(host);
@@ -159,18 +163,18 @@ impl SessionFile {
                 || of_host(place, host).iter().all(|seat| seat.record.server == family.me);
             group::wait_until(Duration::from_secs(2), is_alone);
         }
-        let seat = Self::take_in(&folder::of(place)?, place, &family, wish)?;
+        let seat = Self::create_in(&folder::of(place)?, place, &family, wish)?;
         // Bind the seat now, because a hook cannot choose between two that have had no prompt.
-        let shown = seat.found().shown;
+        let shown = seat.to_loaded().shown;
         if let Some(id) = variable.and_then(|name| std::env::var(name).ok())
-            && look(&shown).conversation.is_none()
+            && read_unlocked(&shown).conversation.is_none()
         {
             conversations::bind(&shown, Some(&id));
         }
         Some(seat)
     }
 
-    fn take_in(
+    fn create_in(
         folder: &Path,
         place: &Place,
         family: &ProcessAncestry,
@@ -182,7 +186,7 @@ impl SessionFile {
         }
         let _lock = lock(folder)?;
         let scope = scope(place)?;
-        remove_stale_seats(folder, &scope);
+        remove_stale_files(folder, &scope);
 
         let SessionFileOptions { key, agent, name, ticket_file, cwd, channels } = wish;
         // A path that is not UTF-8 cannot be stored.
@@ -226,7 +230,7 @@ impl SessionFile {
                 path
             }
             None => {
-                if let Some(worker) = worker::vacant(folder, place, family) {
+                if let Some(worker) = worker::nearest_unjoined(folder, place, family) {
                     record.key = worker.key;
                     record.name = worker.name;
                     record.is_worker = true;
@@ -253,7 +257,7 @@ impl SessionFile {
     /// Whether the session's hooks have found that mail can wake its agent.
     #[must_use]
     pub fn can_wake(&self) -> bool {
-        look(&self.found().shown).can_wake
+        read_unlocked(&self.to_loaded().shown).can_wake
     }
 
     /// Whether the session is a worker's.
@@ -263,15 +267,15 @@ impl SessionFile {
     }
 
     /// Returns the seat as a hook would find it.
-    pub(crate) fn found(&self) -> LoadedSessionFile {
+    pub(crate) fn to_loaded(&self) -> LoadedSessionFile {
         LoadedSessionFile { record: self.record.clone(), shown: self.path.with_extension("shown") }
     }
 
     /// Returns whether the agent is busy or idle, as its hooks last saw it.
     #[must_use]
     pub fn state(&self) -> SessionState {
-        let is_busy =
-            self.record.is_worker || look(&self.path.with_extension("shown")).turn.is_running();
+        let is_busy = self.record.is_worker
+            || read_unlocked(&self.path.with_extension("shown")).turn.is_running();
         if is_busy { SessionState::Busy } else { SessionState::Idle }
     }
 
@@ -314,19 +318,19 @@ pub struct LoadedSessionFile {
 
 impl LoadedSessionFile {
     /// Reads the seat that a `.seat` or `.shown` file belongs to, if its server is running.
-    pub(crate) fn at(path: &Path) -> Option<Self> {
+    pub(crate) fn read_at(path: &Path) -> Option<Self> {
         let record = read(&path.with_extension("seat")).filter(|record| record.server.lives())?;
         Some(Self { record, shown: path.with_extension("shown") })
     }
 
     /// Whether the seat is this conversation's.
     pub(crate) fn is_of(&self, conversation: &str) -> bool {
-        look(&self.shown).conversation.as_deref() == Some(conversation)
+        read_unlocked(&self.shown).conversation.as_deref() == Some(conversation)
     }
 
     /// Whether this seat is held by a worker's keeper process itself, and not by a server that
     /// descends from it.
-    pub(crate) fn is_keepers(&self) -> bool {
+    pub(crate) fn is_held_by_keeper(&self) -> bool {
         self.record.is_worker && self.host() == Some(self.record.server)
     }
 
@@ -338,8 +342,8 @@ impl LoadedSessionFile {
 
 /// Returns the seats with a running server that belong to the host that started this process.
 #[must_use]
-pub fn around(place: &Place) -> Vec<LoadedSessionFile> {
-    let found = || Some(around_in(&folder::of(place)?, place, &ProcessAncestry::mine()?));
+pub fn of_this_host(place: &Place) -> Vec<LoadedSessionFile> {
+    let found = || Some(of_this_host_in(&folder::of(place)?, place, &ProcessAncestry::mine()?));
     found().unwrap_or_default()
 }
 
@@ -348,7 +352,11 @@ pub(crate) fn of_host(place: &Place, host: ProcessIdentity) -> Vec<LoadedSession
     folder::of(place).map_or_else(Vec::new, |folder| nearest(&folder, place, [host]))
 }
 
-fn around_in(folder: &Path, place: &Place, family: &ProcessAncestry) -> Vec<LoadedSessionFile> {
+fn of_this_host_in(
+    folder: &Path,
+    place: &Place,
+    family: &ProcessAncestry,
+) -> Vec<LoadedSessionFile> {
     // Check only the parent, and no earlier ancestor. An agent may start another harness in its
     // shell, and that harness has its own session or none.
     nearest(folder, place, family.parent_program())
@@ -367,7 +375,7 @@ fn nearest(
     let names = names(folder, &scope);
     let of_host = |host: ProcessIdentity| -> Vec<LoadedSessionFile> {
         let own = names.iter().filter(|(of, _)| *of == host);
-        own.filter_map(|(_, name)| LoadedSessionFile::at(&folder.join(name))).collect()
+        own.filter_map(|(_, name)| LoadedSessionFile::read_at(&folder.join(name))).collect()
     };
     let mut all = hosts.into_iter().map(of_host);
     all.find(|seats| !seats.is_empty()).unwrap_or_default()
@@ -377,10 +385,11 @@ fn nearest(
 /// sessions of the nearest ancestor that has any, narrowed to one if the environment names its
 /// conversation. The list is empty for a person's own program.
 #[must_use]
-pub fn above(place: &Place, family: &ProcessAncestry) -> Vec<SessionFileRecord> {
+pub fn of_ancestors(place: &Place, family: &ProcessAncestry) -> Vec<SessionFileRecord> {
     let named: Vec<String> =
         CONVERSATION.iter().filter_map(|name| std::env::var(name).ok()).collect();
-    folder::of(place).map_or_else(Vec::new, |folder| above_in(&folder, place, family, &named))
+    folder::of(place)
+        .map_or_else(Vec::new, |folder| of_ancestors_in(&folder, place, family, &named))
 }
 
 /// Lists the seats of these conversations, whichever process runs them.
@@ -389,14 +398,14 @@ pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<LoadedSessi
     let Some((folder, scope)) = folder.zip(scope(place)) else { return Vec::new() };
     let seats = names(&folder, &scope)
         .into_iter()
-        .filter_map(|(_, name)| LoadedSessionFile::at(&folder.join(name)));
+        .filter_map(|(_, name)| LoadedSessionFile::read_at(&folder.join(name)));
     seats.filter(|seat| ids.iter().any(|id| seat.is_of(id))).collect()
 }
 
 /// The variables in which OpenCode's plugin and Codex pass the conversation ID to a shell.
 const CONVERSATION: [&str; 3] = ["MESSAGING_CONVERSATION", "CODEX_THREAD_ID", "CODEX_SESSION_ID"];
 
-fn above_in(
+fn of_ancestors_in(
     folder: &Path,
     place: &Place,
     family: &ProcessAncestry,
@@ -407,7 +416,7 @@ fn above_in(
     let of_conversation = seats.iter().find(|seat| named.iter().any(|id| seat.is_of(id)));
     // If a worker's script starts a server itself, that server's seat has the same host as the
     // keeper's seat. Prefer the keeper's.
-    match of_conversation.or_else(|| seats.iter().find(|seat| seat.is_keepers())) {
+    match of_conversation.or_else(|| seats.iter().find(|seat| seat.is_held_by_keeper())) {
         Some(seat) => vec![seat.record.clone()],
         None => seats.into_iter().map(|found| found.record).collect(),
     }
@@ -476,7 +485,7 @@ fn is_free(path: &Path) -> bool {
 }
 
 /// Removes the seats of hosts that have exited.
-fn remove_stale_seats(folder: &Path, scope: &str) {
+fn remove_stale_files(folder: &Path, scope: &str) {
     for (host, name) in names(folder, scope) {
         if !host.lives() {
             remove(&folder.join(name));

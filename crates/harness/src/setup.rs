@@ -34,7 +34,9 @@ pub use trust::HooksDisabledReason;
 pub(crate) use trust::{get, text_of};
 
 /// Returns the description of a file problem, worded to follow the file's name, and the next step.
-pub const fn words_of(problem: files::SettingsFileError) -> (&'static str, &'static str) {
+pub const fn describe_file_error(
+    problem: files::SettingsFileError,
+) -> (&'static str, &'static str) {
     match problem {
         files::SettingsFileError::Unreadable => {
             ("cannot be read", "check its owner and permissions.")

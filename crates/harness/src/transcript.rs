@@ -64,13 +64,13 @@ impl WorkerTranscript {
     }
 
     /// Records a message of the model as its answer so far.
-    pub(crate) fn say(&mut self, text: &str) {
+    pub(crate) fn record_message(&mut self, text: &str) {
         self.answer(text);
         self.log_line(text);
     }
 
     /// Appends to the model's answer, for harnesses that do not mark which message is the last.
-    pub fn say_more(&mut self, text: &str) {
+    pub fn append_to_message(&mut self, text: &str) {
         // Push it in pieces, because the log and the tail each copy what they are given.
         text.as_bytes()
             .chunks(65_536)

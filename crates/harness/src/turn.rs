@@ -134,7 +134,7 @@ impl AgentTurnState {
             }
             HookEventKind::SubagentStart => {
                 let proof = if self.subagents == 0 {
-                    self.answered(event)
+                    self.proof_from_model_event(event)
                 } else {
                     NewsDeliveryProof::None
                 };
@@ -161,7 +161,7 @@ impl AgentTurnState {
                 self.id = event.turn.clone();
                 let is_batch = matches!(event.moment, HookEventKind::Batch { .. });
                 HookTurnStep {
-                    proof: self.answered(event),
+                    proof: self.proof_from_model_event(event),
                     // The results of our own tools already include the news.
                     shows: !ours && event.takes_text,
                     seals: is_batch || hooks.runs_scripts,
@@ -194,7 +194,7 @@ impl AgentTurnState {
     }
 
     /// Returns the proof given by an event that the model caused.
-    fn answered(&mut self, event: &HookEvent) -> NewsDeliveryProof {
+    fn proof_from_model_event(&mut self, event: &HookEvent) -> NewsDeliveryProof {
         let is_new_request = |length| {
             event.transcript.as_ref().is_some_and(|path| codex::answered_since(path, length))
         };
@@ -214,7 +214,7 @@ impl AgentTurnState {
 
     /// Records that a stop was held. If the harness may ignore a hold, the turn stays open, so that
     /// a following prompt shows the text again.
-    pub(crate) fn held(&mut self, harness: Harness, event: &HookEvent) {
+    pub(crate) fn record_held_stop(&mut self, harness: Harness, event: &HookEvent) {
         if harness.row().hooks.may_ignore_hold {
             self.open = true;
             self.id = event.turn.clone();
@@ -222,7 +222,12 @@ impl AgentTurnState {
     }
 
     /// Seals the offers up to `mark`.
-    pub(crate) fn seal(&mut self, harness: Harness, event: &HookEvent, mark: u64) {
+    pub(crate) fn seal_pending_deliveries(
+        &mut self,
+        harness: Harness,
+        event: &HookEvent,
+        mark: u64,
+    ) {
         // Most events offer nothing new. Sealing nothing then saves the next hook a call to the
         // daemon.
         self.sealed = (mark > self.confirmed).then_some(mark);
@@ -249,7 +254,7 @@ mod tests {
                 HookEvent { turn: id.map(Into::into), ..HookEvent::new("c", "x", moment.clone()) };
             let step = turn.step(harness, &event);
             if step.seals {
-                turn.seal(harness, &event, number);
+                turn.seal_pending_deliveries(harness, &event, number);
             }
             step.proof
         };
@@ -301,7 +306,7 @@ mod tests {
         };
         let mut turn = AgentTurnState::default();
         turn.step(Harness::ClaudeCode, &event(STOP, "a"));
-        turn.held(Harness::ClaudeCode, &event(STOP, "a"));
+        turn.record_held_stop(Harness::ClaudeCode, &event(STOP, "a"));
         assert_eq!(
             turn.step(Harness::ClaudeCode, &event(PROMPT, "b")).proof,
             NewsDeliveryProof::Lost

@@ -19,7 +19,7 @@ use messaging_runtime::files::is_gone;
 use serde_json::json;
 
 use crate::hook::direct;
-use crate::hook_state::{HookState, LockedHookState, look, take_wake};
+use crate::hook_state::{HookState, LockedHookState, read_unlocked, take_wake};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::note::NUDGE;
 use crate::session_file::{self, LoadedSessionFile};
@@ -74,7 +74,7 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
 
     let conversation = event.as_ref().map(|event| event.conversation.as_str());
     let find = || {
-        let mut seats = session_file::around(place);
+        let mut seats = session_file::of_this_host(place);
         match seats.iter().position(|seat| conversation.is_some_and(|id| seat.is_of(id))) {
             Some(at) => Some(seats.swap_remove(at)),
             None if hooks.shares_server => seats
@@ -104,13 +104,15 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         // Until the prompt's own hook has run, the agent looks idle, and the same mail would wake it again.
         let seat = patient()?;
         let until = Instant::now() + HOOK;
-        while (turn.is_none() || look(&seat.shown).prompt != *turn) && Instant::now() < until {
+        while (turn.is_none() || read_unlocked(&seat.shown).prompt != *turn)
+            && Instant::now() < until
+        {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
     let peer = wait(place, way == WakeMethod::Plugin, patient)?;
     if way == WakeMethod::Rewake {
-        pace(&find()?);
+        throttle_wakes(&find()?);
     }
 
     match (way, peer) {
@@ -138,7 +140,8 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
     let choose = || {
         let mut seats = session_file::of_host(place, host);
         if let Some(id) = &named {
-            seats.retain(|seat| seat.is_of(id) || look(&seat.shown).conversation.is_none());
+            seats
+                .retain(|seat| seat.is_of(id) || read_unlocked(&seat.shown).conversation.is_none());
             seats.sort_by_key(|seat| (seat.is_of(id), seat.record.server.start));
         }
         seats.pop()
@@ -157,14 +160,14 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
     if named.is_some() {
         let own = find()?;
         if session_file::of_host(place, host).len() > 1
-            && let Some(name) = direct::name(place, &own)
+            && let Some(name) = direct::session_name(place, &own)
         {
             let others = "Each one in the background keeps its own address, and handles its mail.";
             let _ =
                 writeln!(std::io::stderr(), "Messaging: this conversation is me/{name}. {others}");
         }
     }
-    repeat(place, find, |_| writeln!(std::io::stdout(), "{NUDGE}").ok())
+    wake_repeatedly(place, find, |_| writeln!(std::io::stdout(), "{NUDGE}").ok())
 }
 
 /// Sends the harness a prompt from its MCP server each time that the agent should wake.
@@ -176,11 +179,12 @@ pub(crate) fn serve(
     first: Option<String>,
 ) -> Option<()> {
     let start_turn = |seat: &LoadedSessionFile| {
-        let news = first.as_ref().and_then(|id| direct::prompt(harness, place, seat, id, NUDGE));
+        let news =
+            first.as_ref().and_then(|id| direct::begin_turn(harness, place, seat, id, NUDGE));
         let prompt = format!("{NUDGE}\n\n{}", news.unwrap_or_default());
         (harness.row().hooks.start_turn)(prompt.trim_end())
     };
-    repeat(place, || LoadedSessionFile::at(&seat.shown), start_turn)
+    wake_repeatedly(place, || LoadedSessionFile::read_at(&seat.shown), start_turn)
 }
 
 /// Wakes an agent inside an application, from its MCP server. A waiting hook would delay its exit.
@@ -192,7 +196,7 @@ pub(crate) fn serve_embedded(
     seat: &LoadedSessionFile,
 ) -> Option<()> {
     let has_answered = |shown: HookState| shown.prompt.is_some() && !shown.turn.is_running();
-    while !has_answered(look(&seat.shown)) {
+    while !has_answered(read_unlocked(&seat.shown)) {
         std::thread::sleep(SCRIPT_EXIT);
     }
     std::thread::sleep(SCRIPT_EXIT);
@@ -201,7 +205,7 @@ pub(crate) fn serve_embedded(
 }
 
 /// Starts a turn each time that the agent should wake, until its seat is gone.
-fn repeat(
+fn wake_repeatedly(
     place: &Place,
     find: impl Fn() -> Option<LoadedSessionFile>,
     start_turn: impl Fn(&LoadedSessionFile) -> Option<()>,
@@ -212,11 +216,11 @@ fn repeat(
         // The hook that ends a turn tells the daemon before it saves its state. Wait for its lock,
         // or that turn would pass for the new one.
         drop(LockedHookState::open_by(&seat.shown, Instant::now() + HOOK));
-        let before = look(&seat.shown).wakes;
+        let before = read_unlocked(&seat.shown).wakes;
         start_turn(&seat)?;
         // Until a hook has run in that turn, the same mail would wake the agent again.
         let has_begun = |shown: HookState| shown.wakes != before || shown.turn.is_running();
-        while !has_begun(look(&find()?.shown)) {
+        while !has_begun(read_unlocked(&find()?.shown)) {
             std::thread::sleep(TICK);
         }
     }
@@ -225,10 +229,10 @@ fn repeat(
 /// Delays every sixth wake until the agent has been idle for a while. Claude Code refuses the ninth
 /// wake in a row that closely follows the end of a turn. The daemon's wake budget still ends a
 /// loop.
-fn pace(seat: &LoadedSessionFile) {
+fn throttle_wakes(seat: &LoadedSessionFile) {
     let changed = seat.shown.metadata().and_then(|file| file.modified());
     let rested = changed.ok().and_then(|at| at.elapsed().ok());
-    if look(&seat.shown).wakes % 6 == 5 {
+    if read_unlocked(&seat.shown).wakes % 6 == 5 {
         std::thread::sleep(REST.saturating_sub(rested.unwrap_or_default()));
     }
 }
@@ -239,7 +243,7 @@ fn is_unclaimed(seat: &LoadedSessionFile, event: &HookEvent) -> bool {
     let cwd = event.cwd.as_ref().and_then(|cwd| messaging_runtime::files::real(cwd).ok());
     matches!(event.moment, HookEventKind::Start { .. })
         && seat.record.cwd == cwd
-        && look(&seat.shown).conversation.is_none()
+        && read_unlocked(&seat.shown).conversation.is_none()
 }
 
 fn has_parent() -> bool {
@@ -273,7 +277,7 @@ pub(crate) fn wait(
 }
 
 /// Ends a seat's waiter. `waking` means that the waiter will start a turn.
-pub(crate) fn dismiss(place: &Place, seat: &LoadedSessionFile, waking: bool) {
+pub(crate) fn stop_waiter(place: &Place, seat: &LoadedSessionFile, waking: bool) {
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
     // Ignore errors: if the daemon does not answer, no waiter is waiting on it.
     let _ = daemon.and_then(|mut daemon| {

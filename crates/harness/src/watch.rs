@@ -10,7 +10,7 @@ use messaging_runtime::ancestry::{self, ProcessIdentity};
 
 use crate::codex;
 use crate::hook::direct;
-use crate::hook_state::{HookState, look};
+use crate::hook_state::{HookState, read_unlocked};
 use crate::session_file::{LoadedSessionFile, SessionFile};
 use crate::table::{Harness, WakeMethod};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
@@ -35,7 +35,7 @@ pub fn start(
     wake: bool,
     is_open: impl Fn(bool) + Send + 'static,
 ) {
-    let seat = seat.found();
+    let seat = seat.to_loaded();
     let place = place.clone();
     if seat.record.is_worker {
         return;
@@ -85,7 +85,7 @@ fn silent_ends(
         let mut is_running = false;
         let shares = harness.row().hooks.shares_server;
         for seat in if shares { own.siblings() } else { vec![own.clone()] } {
-            let HookState { conversation, turn, .. } = look(&seat.shown);
+            let HookState { conversation, turn, .. } = read_unlocked(&seat.shown);
             if !turn.is_running() {
                 continue;
             }
@@ -131,7 +131,7 @@ fn windows(
             has_window = Some(false);
             is_open(false);
         }
-        if has_window != Some(true) || look(&seat.shown).conversation.is_some() {
+        if has_window != Some(true) || read_unlocked(&seat.shown).conversation.is_some() {
             waiter.take_if(|waiter| waiter.is_finished());
         } else if wake && waiter.is_none() && codex::waiter::can_start_turn(seat) {
             let place = place.clone();
@@ -151,11 +151,11 @@ fn windows(
 /// Closes the server's conversations. Returns false while one of them is still busy.
 fn close(place: &Place, seat: &LoadedSessionFile) -> bool {
     let seats = seat.siblings();
-    if seats.iter().any(|seat| look(&seat.shown).turn.is_running()) {
+    if seats.iter().any(|seat| read_unlocked(&seat.shown).turn.is_running()) {
         return false;
     }
     for seat in &seats {
-        direct::close(
+        direct::close_conversation(
             Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1)).ok(),
             seat,
         );

@@ -53,7 +53,7 @@ impl<'a> ScpClientProcess<'a> {
         let mut seats = self
             .family
             .iter()
-            .flat_map(|family| session_file::above(&self.broker.options.place, family));
+            .flat_map(|family| session_file::of_ancestors(&self.broker.options.place, family));
         if seats.any(|seat| seat.is_worker) {
             return Err(ScpError::unauthorized(
                 "a worker of `messaging spawn` uses its own tools, not this socket",

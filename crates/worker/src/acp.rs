@@ -139,7 +139,7 @@ impl AcpKeeperSession<'_> {
     }
 
     fn raise(&self, event: HookEvent) -> Option<Value> {
-        direct::raise(Harness::Acp, &self.task.place, &self.task.seat, event)
+        direct::handle_event(Harness::Acp, &self.task.place, &self.task.seat, event)
     }
 }
 
@@ -148,7 +148,7 @@ impl AcpClientHost for AcpKeeperSession<'_> {
         let AcpWorkerTask { place, seat, prompt, .. } = &self.task;
         let session = self.agent.session.get_or_init(|| session.to_owned());
         // The news goes first, because an agent runs a prompt that starts with a slash as a command.
-        let news = direct::prompt(Harness::Acp, place, seat, session, prompt);
+        let news = direct::begin_turn(Harness::Acp, place, seat, session, prompt);
         format!("{}\n\n{prompt}", news.as_deref().unwrap_or("Your task:"))
     }
 
@@ -168,7 +168,7 @@ impl AcpClientHost for AcpKeeperSession<'_> {
         let decision = &output["hookSpecificOutput"]["decision"];
         if decision["behavior"] == "allow" {
             let question = approval::question(&call.input);
-            question.map(|question| approval::leave_ticket(&self.task.seat, question, false));
+            question.map(|question| approval::write_ticket(&self.task.seat, question, false));
             return true;
         }
         self.was_denied |= decision["behavior"] == "deny";

@@ -92,7 +92,7 @@ pub(super) fn launch(
         }
         WorkerJob::Acp { argv, prompt, resume } => {
             let prompt = briefing(Harness::Acp, &prompt, is_typed, is_titled, worker);
-            let seat = seat.found().ok_or(io::ErrorKind::NotFound)?;
+            let seat = seat.load().ok_or(io::ErrorKind::NotFound)?;
             task = Some(acp::AcpWorkerTask {
                 place: daemon.place(),
                 seat,
@@ -192,7 +192,7 @@ fn take_seat(
         beside: None,
         is_worker: true,
     };
-    WorkerSessionFile::take(&daemon.place(), &record).ok_or_else(|| {
+    WorkerSessionFile::create(&daemon.place(), &record).ok_or_else(|| {
         io::Error::other("its session file cannot be written in the home's `harness` folder")
     })
 }

@@ -54,7 +54,8 @@ impl AgentsFilesArgs {
         let found = link.call::<call::AgentsFiles>(&ListEdits { agent: self.agent }).await;
         let mut edits =
             found.map_err(|fault| fault.next_if(Code::NotFound, "see `messaging agents`."))?.edits;
-        EditCollisionInspector::within(Duration::from_secs(10)).retain_uncommitted(&mut edits);
+        EditCollisionInspector::with_timeout(Duration::from_secs(10))
+            .retain_uncommitted(&mut edits);
         let files = Vec::from_iter(edits.into_iter().map(|edit| AgentEditedFile {
             agent: edit.agent,
             path: edit.file.path.into_string().into(),

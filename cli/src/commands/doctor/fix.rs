@@ -42,14 +42,16 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
                     steps.extend(
                         changes.chain(permissions(&want)).map(|line| format!("    {line}")),
                     );
-                    steps.extend(plan.changes.iter().filter_map(SetupFileChange::rescued).map(
-                        |copy| {
-                            format!(
-                                "    Your own settings are not restored. A copy will be in {}.",
-                                path_of(&copy)
-                            )
-                        },
-                    ));
+                    steps.extend(
+                        plan.changes.iter().filter_map(SetupFileChange::rescue_backup_path).map(
+                            |copy| {
+                                format!(
+                                    "    Your own settings are not restored. A copy will be in {}.",
+                                    path_of(&copy)
+                                )
+                            },
+                        ),
+                    );
                     plans.push(plan);
                 }
                 Err(why) => {
@@ -85,7 +87,7 @@ async fn plan(
     {
         // Claude Code's plugin provides the tools.
         Some(installed) if installed.has_server && installed.server.is_empty() => return Ok(None),
-        None if !written.remain() => return Ok(None),
+        None if !written.any_folder_exists() => return Ok(None),
         found => found.unwrap_or_default(),
     };
 

@@ -75,7 +75,7 @@ pub(in crate::commands) fn missing_hooks(
         let installed = InstalledHarnessSetup::read(harness, &scope, &places)
             .ok()?
             .filter(|installed| installed.has_hooks)?;
-        Some(installed.blocked(harness, &scope, &places, &folder))
+        Some(installed.hooks_disabled_reason(harness, &scope, &places, &folder))
     });
     match set_up.min_by_key(Option::is_some) {
         None => {
@@ -119,13 +119,13 @@ impl HarnessCheckTarget<'_> {
             let (message, next) = describe(trouble);
             DoctorCheck::warn(self.harness.name(), message, next).with_code("settings_invalid")
         };
-        let emptied = self.written.emptied().map_err(invalid)?;
+        let emptied = self.written.find_emptied_file().map_err(invalid)?;
         let installed =
             InstalledHarnessSetup::read(self.harness, self.scope, places).map_err(invalid)?;
 
         // `--no-hooks` itself can leave an empty file.
         let is_whole = installed.as_ref().is_some_and(|installed| {
-            installed.has_server && self.written.chosen(installed).no_hooks
+            installed.has_server && self.written.last_options(installed).no_hooks
         });
         if !is_whole && let Some((path, backup)) = emptied {
             let restore = backup.map(|backup| {
@@ -134,7 +134,7 @@ impl HarnessCheckTarget<'_> {
             let next = restore.unwrap_or_default() + FIX;
             return Err(self.warn("settings_empty", &format!("{} is empty", path_of(&path)), next));
         }
-        if installed.is_none() && self.written.remain() {
+        if installed.is_none() && self.written.any_folder_exists() {
             let next = format!(
                 "run `messaging doctor --fix`, or `{} --remove` if you meant that.",
                 self.command()
@@ -218,10 +218,11 @@ impl HarnessCheckTarget<'_> {
                 "a setting that --wake needs is missing",
             ),
         ] {
-            let next = match code == "hooks_missing" && self.written.chosen(installed).no_hooks {
-                true => format!("run `{}` again, without --no-hooks.", self.command()),
-                false => FIX.to_owned(),
-            };
+            let next =
+                match code == "hooks_missing" && self.written.last_options(installed).no_hooks {
+                    true => format!("run `{}` again, without --no-hooks.", self.command()),
+                    false => FIX.to_owned(),
+                };
             if found {
                 checks.push(self.warn(code, message, next));
             }
@@ -231,8 +232,8 @@ impl HarnessCheckTarget<'_> {
             let next = "run `claude plugin uninstall messaging@messaging`.";
             checks.push(self.warn("setup_doubled", message, next));
         }
-        if !self.written.chosen(installed).no_hooks {
-            let blocked = installed.blocked(self.harness, self.scope, places, here);
+        if !self.written.last_options(installed).no_hooks {
+            let blocked = installed.hooks_disabled_reason(self.harness, self.scope, places, here);
             checks.extend(blocked.map(|blocked| self.disabled_hooks_check(blocked)));
         }
 

@@ -14,7 +14,7 @@ use messaging_runtime::program;
 
 use super::app_server::{CodexAppServerClient, CodexThread};
 use super::windows;
-use crate::hook_state::look;
+use crate::hook_state::read_unlocked;
 use crate::note::NUDGE;
 use crate::session_file::LoadedSessionFile;
 use crate::wake;
@@ -28,8 +28,8 @@ const WIND_DOWN: Duration = Duration::from_secs(3);
 /// Spawns a waiter at the end of a turn: a background process that starts the next turn when mail
 /// arrives. If a waiter would be unable to start a turn, dismisses the previous waiter instead.
 pub(crate) fn start(command: &[String], place: &Place, seat: &LoadedSessionFile) {
-    if look(&seat.shown).turn.is_interrupted() && server(seat).is_none() {
-        return wake::dismiss(place, seat, false);
+    if read_unlocked(&seat.shown).turn.is_interrupted() && server(seat).is_none() {
+        return wake::stop_waiter(place, seat, false);
     }
     let Some((executable, (name, args))) = std::env::current_exe().ok().zip(command.split_first())
     else {
@@ -50,10 +50,10 @@ pub(crate) fn run(place: &Place) -> Option<()> {
 
 /// Waits for mail, and starts a turn. Gives up if the seat switches to another conversation.
 pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
-    let conversation = look(path).conversation;
+    let conversation = read_unlocked(path).conversation;
     let find = || {
-        let seat = LoadedSessionFile::at(path)?;
-        (conversation.is_none() || look(path).conversation == conversation).then_some(seat)
+        let seat = LoadedSessionFile::read_at(path)?;
+        (conversation.is_none() || read_unlocked(path).conversation == conversation).then_some(seat)
     };
     let seat = find()?;
     let had_window = open_windows(&seat) > 0;
@@ -87,7 +87,7 @@ fn shown_thread(
     seat: &LoadedSessionFile,
 ) -> Option<CodexThread> {
     let mut threads = server.threads(seat.record.cwd.as_ref()?)?.into_iter();
-    match look(&seat.shown).conversation {
+    match read_unlocked(&seat.shown).conversation {
         // After `/new`, the only open window shows a newer conversation that no hook has reported
         // yet.
         Some(known) => threads.find(|thread| {
@@ -110,7 +110,7 @@ fn start_turn(seat: &LoadedSessionFile) -> Option<()> {
         server.start_turn(&id, NUDGE)
     };
     directly().or_else(|| {
-        let shown = look(&seat.shown);
+        let shown = read_unlocked(&seat.shown);
         if shown.turn.is_interrupted() {
             return None;
         }

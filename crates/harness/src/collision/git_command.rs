@@ -44,7 +44,7 @@ pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<RiskyGitCommand> {
                 let Some((Some(program), args)) = words.split_first() else { continue };
                 match (Path::new(program).file_stem().and_then(|stem| stem.to_str()), args) {
                     (Some("cd" | "pushd"), [.., Some(folder)]) => {
-                        cwd = enter(cwd.as_deref(), folder)
+                        cwd = change_directory(cwd.as_deref(), folder)
                     }
                     (Some("cd" | "pushd" | "popd"), _) => cwd = None,
                     (Some("git"), _) => found.extend(git(args, cwd.clone())),
@@ -70,7 +70,7 @@ fn is_prefix(word: &Option<&str>) -> bool {
     })
 }
 
-fn enter(cwd: Option<&Path>, folder: &str) -> Option<PathBuf> {
+fn change_directory(cwd: Option<&Path>, folder: &str) -> Option<PathBuf> {
     let entered = match folder.strip_prefix('~') {
         Some(rest) => std::env::home_dir()?.join(rest.trim_start_matches('/')),
         None if folder == "-" => return None,
@@ -85,7 +85,7 @@ fn git(mut args: &[Option<&str>], mut cwd: Option<PathBuf>) -> Option<RiskyGitCo
     loop {
         args = match args {
             [Some("-C"), folder, rest @ ..] => {
-                cwd = enter(cwd.as_deref(), (*folder)?);
+                cwd = change_directory(cwd.as_deref(), (*folder)?);
                 rest
             }
             [Some("-c"), _, rest @ ..]

@@ -50,12 +50,12 @@ impl EditCollisionInspector {
     /// Starts an inspection that gives up after a second.
     #[must_use]
     pub fn start() -> Self {
-        Self::within(INSPECTION_TIMEOUT)
+        Self::with_timeout(INSPECTION_TIMEOUT)
     }
 
     /// Starts an inspection that gives up after `patience`.
     #[must_use]
-    pub fn within(patience: Duration) -> Self {
+    pub fn with_timeout(patience: Duration) -> Self {
         Self { deadline: Instant::now() + patience, heads: BTreeMap::new() }
     }
 
@@ -64,7 +64,9 @@ impl EditCollisionInspector {
         let mut ended = BTreeSet::new();
         for (worktree, there) in by_worktree(edits.iter()) {
             match worktree.is_dir() {
-                true => ended.extend(self.sort(worktree, &there).unwrap_or_default().ended),
+                true => {
+                    ended.extend(self.partition_edits(worktree, &there).unwrap_or_default().ended)
+                }
                 false => ended.extend(there.iter().map(|edit| edit.id)),
             }
         }
@@ -81,14 +83,14 @@ impl EditCollisionInspector {
         let mut verdict = EditCollisionStatus::default();
         for (worktree, mut there) in by_worktree(edits.iter()) {
             if worktree != own {
-                verdict.met.extend(self.diverged(own, worktree, &there).unwrap_or_default());
+                verdict.met.extend(self.diverged_edits(own, worktree, &there).unwrap_or_default());
                 continue;
             }
             if let Some(git) = &intent.git {
-                there = self.covered(git, own, there)?;
-                there = self.reached(git, own, there)?;
+                there = self.edits_under_paths(git, own, there)?;
+                there = self.edits_affected_by(git, own, there)?;
             }
-            let EditCollisionStatus { met, ended } = self.sort(own, &there)?;
+            let EditCollisionStatus { met, ended } = self.partition_edits(own, &there)?;
             verdict.met.extend(met);
             verdict.ended = ended;
         }
@@ -107,7 +109,7 @@ impl EditCollisionInspector {
     }
 
     /// Keeps the edits that a git command's paths cover.
-    fn covered<'e>(
+    fn edits_under_paths<'e>(
         &self,
         git: &RiskyGitCommand,
         root: &Path,
@@ -139,7 +141,7 @@ impl EditCollisionInspector {
 
     /// Keeps only the edits that the command can affect: untracked files for `git clean`, and
     /// staged files for a plain commit.
-    fn reached<'e>(
+    fn edits_affected_by<'e>(
         &mut self,
         git: &RiskyGitCommand,
         root: &Path,
@@ -173,7 +175,7 @@ impl EditCollisionInspector {
 
     /// Splits one worktree's edits into live and ended. An edit has ended if its file is ignored,
     /// matches `HEAD`, or has been changed by a commit since.
-    fn sort(&mut self, worktree: &Path, edits: &[&Edit]) -> Option<EditCollisionStatus> {
+    fn partition_edits(&mut self, worktree: &Path, edits: &[&Edit]) -> Option<EditCollisionStatus> {
         let head = self.head(worktree);
         let tree = self.tree(worktree, head.as_deref(), edits)?;
         let changed = self.changed(worktree, &tree, edits)?;
@@ -193,7 +195,7 @@ impl EditCollisionInspector {
     }
 
     /// Lists the edits in another worktree whose file differs from the merge base.
-    fn diverged(&mut self, own: &Path, other: &Path, edits: &[&Edit]) -> Option<Vec<u64>> {
+    fn diverged_edits(&mut self, own: &Path, other: &Path, edits: &[&Edit]) -> Option<Vec<u64>> {
         let ours = self.head(own)?;
         let theirs = self.head(other)?;
         let base = self.lines(own, &["merge-base", &ours, &theirs], &[])?.pop()?;

@@ -123,7 +123,7 @@ impl CollisionRepoFixture {
         edits.retain(
             |edit| !matches!(&intent.change.action, Action::Edit { path } if *path != edit.file.path),
         );
-        let met = EditCollisionInspector::within(std::time::Duration::from_secs(60))
+        let met = EditCollisionInspector::with_timeout(std::time::Duration::from_secs(60))
             .judge(&intent, &edits)
             .unwrap()
             .met;

@@ -96,7 +96,7 @@ impl GuardedTextFilter {
         let guarded =
             self.needing_guard(daemon, rows.iter().filter_map(|row| id_of(row)).collect()).await?;
         rows.retain(|row| guarded.iter().any(|mail| Some(mail.id) == id_of(row)));
-        rows.into_iter().for_each(blank);
+        rows.into_iter().for_each(redact_sender_text);
         Ok(())
     }
 
@@ -149,7 +149,7 @@ fn id_of(row: &Value) -> Option<Ulid> {
 }
 
 /// Replaces or removes every member whose text the sender chose.
-fn blank(row: &mut Value) {
+fn redact_sender_text(row: &mut Value) {
     let Some(members) = row.as_object_mut() else { return };
     members.retain(|name, _| !["chain", "late", "followUps"].contains(&name.as_str()));
     for (name, value) in members {

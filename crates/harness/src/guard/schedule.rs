@@ -56,14 +56,14 @@ impl<'a> NewsSchedule<'a> {
             GuardChange::Start(sender) => Some(sender),
             GuardChange::End => None,
         };
-        entries.retain(|entry| NewsSchedule { active, ..self }.shows(entry));
+        entries.retain(|entry| NewsSchedule { active, ..self }.may_show(entry));
         change
     }
 
     /// Whether an entry has been waiting for the end of this turn.
     pub(crate) fn is_deferred(self, entry: &NewsEntry) -> bool {
-        !self.shows(entry)
-            && match self.side(entry) {
+        !self.may_show(entry)
+            && match self.origin_of(entry) {
                 NewsOrigin::Own => true,
                 NewsOrigin::Guarded(mail) => mail.may_wake,
                 NewsOrigin::Daemon | NewsOrigin::Channel => false,
@@ -75,7 +75,7 @@ impl<'a> NewsSchedule<'a> {
         let mut is_own_work = false;
         let mut waking = Vec::new();
         for entry in entries {
-            match self.side(entry) {
+            match self.origin_of(entry) {
                 NewsOrigin::Guarded(mail) if keeps_guard => waking.push(&mail.sender),
                 _ if keeps_guard => {}
                 NewsOrigin::Own => is_own_work = true,
@@ -118,8 +118,8 @@ impl<'a> NewsSchedule<'a> {
         }
     }
 
-    fn shows(self, entry: &NewsEntry) -> bool {
-        match (self.side(entry), self.active) {
+    fn may_show(self, entry: &NewsEntry) -> bool {
+        match (self.origin_of(entry), self.active) {
             (NewsOrigin::Guarded(mail), None) => mail.exemption.is_some() || !mail.may_wake,
             (NewsOrigin::Daemon, _) | (_, None) => true,
             (NewsOrigin::Guarded(mail), Some(active)) => mail.sender == *active,
@@ -130,7 +130,7 @@ impl<'a> NewsSchedule<'a> {
         }
     }
 
-    fn side(self, entry: &NewsEntry) -> NewsOrigin<'a> {
+    fn origin_of(self, entry: &NewsEntry) -> NewsOrigin<'a> {
         match entry {
             NewsEntry::Undelivered { .. } => NewsOrigin::Daemon,
             NewsEntry::Line { .. } => NewsOrigin::Channel,

@@ -61,20 +61,20 @@ pub(super) enum HookPermissionDecision {
 
 impl HookHandler<'_> {
     /// Reports a tool event on a connection of its own, without registering the session.
-    pub(super) fn report_alone(&self, seat: &LoadedSessionFile) -> Option<()> {
-        let event = self.activity(seat, &[])?;
+    pub(super) fn report_activity_only(&self, seat: &LoadedSessionFile) -> Option<()> {
+        let event = self.activity_event(seat, &[])?;
         let report = ReportActivity { key: seat.record.key.clone(), event, take_collisions: false };
         self.connect_briefly()?.call::<ActivityReport>(&report).ok().map(drop)
     }
 
     /// Reports the event, and keeps the collisions that the daemon returns for the next note.
-    pub(super) fn report(
+    pub(super) fn report_activity(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &mut HookState,
         rng: &mut impl Random,
     ) -> Option<()> {
-        let event = self.activity(session.seat, &[])?;
+        let event = self.activity_event(session.seat, &[])?;
         let report = ReportActivity { key: session.key(), event, take_collisions: true };
         let collisions = session.daemon.call::<ActivityReport>(&report).ok()?.collisions;
         shown
@@ -86,7 +86,7 @@ impl HookHandler<'_> {
 
     /// Reports a tool that is about to run, and returns a refusal if it would overwrite another
     /// agent's work. Returns `None` after any failure.
-    pub(super) fn check_tool(
+    pub(super) fn check_collisions(
         &self,
         seat: &LoadedSessionFile,
         rng: &mut impl Random,
@@ -102,7 +102,7 @@ impl HookHandler<'_> {
         let key = seat.record.key.clone();
         let report = ReportActivity {
             key: key.clone(),
-            event: self.activity(seat, &intents)?,
+            event: self.activity_event(seat, &intents)?,
             take_collisions: false,
         };
         let mut daemon = self.connect_briefly()?;
@@ -138,7 +138,7 @@ impl HookHandler<'_> {
     }
 
     /// Describes the event, if it changes what the agent is doing.
-    fn activity(
+    fn activity_event(
         &self,
         seat: &LoadedSessionFile,
         intents: &[IntendedFileChange],
@@ -165,7 +165,7 @@ impl HookHandler<'_> {
                 }
             }
             (HookEventKind::Start { .. } | HookEventKind::Prompt(_), _) => {
-                ActivityEvent::Turn { pane: self.pane(seat) }
+                ActivityEvent::Turn { pane: self.tmux_pane(seat) }
             }
             (HookEventKind::Stop { .. } | HookEventKind::Interrupt, _) => {
                 ActivityEvent::Turn { pane: None }
@@ -175,7 +175,7 @@ impl HookHandler<'_> {
     }
 
     /// Finds the tmux pane of the agent's window.
-    fn pane(&self, seat: &LoadedSessionFile) -> Option<TmuxPane> {
+    fn tmux_pane(&self, seat: &LoadedSessionFile) -> Option<TmuxPane> {
         if seat.record.is_worker {
             return None;
         }
@@ -267,7 +267,7 @@ impl HookHandler<'_> {
         let mut ask = self.approval_request(seat, call)?;
         ask.dialog = if is_headless { Dialog::Never } else { hooks.dialog };
         ask.report_only = !can_answer || never_waits;
-        if let Ok(Some(guard)) = self.guard() {
+        if let Ok(Some(guard)) = self.load_guard() {
             ask.detail = Detail::cut(&format!(
                 "for {}: {}",
                 guard.sender,
@@ -288,7 +288,7 @@ impl HookHandler<'_> {
                 std::process::exit(0);
             });
         }
-        let latest::Decision { released, answers, .. } = self.decision(&ask)?;
+        let latest::Decision { released, answers, .. } = self.wait_for_decision(&ask)?;
         match released {
             Decision::Allow if self.event.names_call => {
                 Some(HookPermissionDecision::Allow { input: None })
@@ -309,7 +309,7 @@ impl HookHandler<'_> {
     }
 
     /// Waits for the person's answer, and registers the prompt again if the daemon restarts.
-    fn decision(&self, ask: &latest::AskApproval) -> Option<latest::Decision> {
+    fn wait_for_decision(&self, ask: &latest::AskApproval) -> Option<latest::Decision> {
         let until = Instant::now() + MOST_WAIT + CALLS;
         let connect = || Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok();
         let mut daemon = connect()?;

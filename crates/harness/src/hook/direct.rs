@@ -14,8 +14,8 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
 use super::stop::StopHookWait;
-use super::{CALLS, HookHandler, HookOptions, state_of};
-use crate::hook_state::look;
+use super::{CALLS, HookHandler, HookOptions, session_state};
+use crate::hook_state::read_unlocked;
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_file::{LoadedSessionFile, conversations};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
@@ -24,7 +24,7 @@ use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 const STOP_WAIT: Duration = Duration::from_secs(600);
 
 /// Handles an event as a hook that `messaging setup` installed would, and returns its output.
-pub fn raise(
+pub fn handle_event(
     harness: Harness,
     place: &Place,
     seat: &LoadedSessionFile,
@@ -40,13 +40,13 @@ pub fn raise(
     let mut output = None;
     let mut print = |document: &Value| output.replace(document.clone()).is_none();
     let hook = HookHandler { harness, place, options: &options, event };
-    hook.act(|| Some(seat.clone()), &mut print, &mut SystemRandom);
+    hook.handle_event(|| Some(seat.clone()), &mut print, &mut SystemRandom);
     output
 }
 
 /// Begins a turn with `prompt`, and returns the text that the model must be sent along with it.
 /// `conversation` counts only if no hook has reported one, because the person may have just begun another.
-pub fn prompt(
+pub fn begin_turn(
     harness: Harness,
     place: &Place,
     seat: &LoadedSessionFile,
@@ -55,7 +55,8 @@ pub fn prompt(
 ) -> Option<String> {
     let event =
         HookEvent::new(conversation, "UserPromptSubmit", HookEventKind::Prompt(prompt.to_owned()));
-    let output = raise(harness, place, seat, HookEvent { names_conversation: false, ..event })?;
+    let output =
+        handle_event(harness, place, seat, HookEvent { names_conversation: false, ..event })?;
     Some(output.pointer("/hookSpecificOutput/additionalContext")?.as_str()?.to_owned())
 }
 
@@ -80,11 +81,11 @@ pub(crate) fn end_turn(
     let hook = HookHandler { harness, place, options: &HookOptions::default(), event };
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS);
     let wait = StopHookWait { until: Instant::now(), since: Some(since) };
-    hook.speak(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
+    hook.update_turn_and_show_news(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
 }
 
 /// Frees the seat of a shared server's closed conversation, and notifies the daemon.
-pub(crate) fn close(daemon: Option<Blocking>, seat: &LoadedSessionFile) {
+pub(crate) fn close_conversation(daemon: Option<Blocking>, seat: &LoadedSessionFile) {
     // A daemon that misses this keeps the session until its server ends.
     let _ = daemon.and_then(|daemon| unregister(daemon, seat));
     conversations::release(seat);
@@ -102,8 +103,9 @@ fn unregister(mut daemon: Blocking, seat: &LoadedSessionFile) -> Option<()> {
 }
 
 /// Returns the name that the daemon gave a seat's session.
-pub(crate) fn name(place: &Place, seat: &LoadedSessionFile) -> Option<SessionName> {
+pub(crate) fn session_name(place: &Place, seat: &LoadedSessionFile) -> Option<SessionName> {
     let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS).ok()?;
-    let register = seat.record.registration(state_of(look(&seat.shown).turn.is_running()))?;
+    let register =
+        seat.record.registration(session_state(read_unlocked(&seat.shown).turn.is_running()))?;
     Some(daemon.call::<SessionRegister>(&register).ok()?.name)
 }

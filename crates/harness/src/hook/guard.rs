@@ -41,7 +41,7 @@ impl HookHandler<'_> {
     }
 
     /// Errors: the conversation is guarded, and the file is damaged.
-    pub(super) fn guard(&self) -> io::Result<Option<ConversationGuard>> {
+    pub(super) fn load_guard(&self) -> io::Result<Option<ConversationGuard>> {
         self.guard_files().map_or(Ok(None), |files| files.guard(&self.event.conversation))
     }
 
@@ -75,7 +75,7 @@ impl HookHandler<'_> {
         let guard = match (files.guard(recorded.as_ref().unwrap_or(own)), &recorded) {
             (Ok(None), Ok(_)) => return None,
             // Our tools would release a guarded sender's text without starting a guard.
-            (Ok(None), Err(_)) => return self.our_arguments().map(|_| (hooks.deny)(FAILED)),
+            (Ok(None), Err(_)) => return self.our_tool_arguments().map(|_| (hooks.deny)(FAILED)),
             (Ok(Some(guard)), Ok(_)) => guard,
             _ => return Some((hooks.deny)(FAILED)),
         };
@@ -122,15 +122,15 @@ impl HookHandler<'_> {
     }
 
     /// Whether news has been waiting for this turn to end.
-    pub(super) fn has_deferred(&self, entries: &[NewsEntry], guarded: &[GuardedMail]) -> bool {
-        let guard = self.guard().unwrap_or_default();
+    pub(super) fn has_deferred_news(&self, entries: &[NewsEntry], guarded: &[GuardedMail]) -> bool {
+        let guard = self.load_guard().unwrap_or_default();
         let schedule = NewsSchedule { active: guard.as_ref().map(|guard| &guard.sender), guarded };
         self.guard_files().is_some() && entries.iter().any(|entry| schedule.is_deferred(entry))
     }
 
     /// Keeps the entries that this turn may see, and starts or ends the guard before they are shown.
     /// Returns `None` if nothing may be shown.
-    pub(super) fn admit(
+    pub(super) fn admit_news(
         &self,
         seat: &LoadedSessionFile,
         shown: &HookState,

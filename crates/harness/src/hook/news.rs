@@ -31,11 +31,11 @@ pub(super) struct HookNoteContent<'a> {
 }
 
 impl HookHandler<'_> {
-    pub(super) fn list(&self, session: &mut HookDaemonSession<'_>) -> Option<NewsPage> {
+    pub(super) fn fetch_news(&self, session: &mut HookDaemonSession<'_>) -> Option<NewsPage> {
         let list = ListNews {
             key: session.key(),
             limit: Count::clamped(LOOK),
-            peer_turns: self.waiter(WakeMethod::Plugin).is_some(),
+            peer_turns: self.waiter_command(WakeMethod::Plugin).is_some(),
             peer: self.event.peer.clone(),
             at_stop: false,
         };
@@ -44,7 +44,7 @@ impl HookHandler<'_> {
 
     /// Prints the text for this event, if any, and tells the daemon which entries were offered to
     /// the model. Returns the position in the news that covers those entries.
-    pub(super) fn show(
+    pub(super) fn print_news(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &mut HookState,
@@ -68,7 +68,8 @@ impl HookHandler<'_> {
         if matches!(event.moment, HookEventKind::Start { .. }) {
             entries.clear();
         }
-        let admitted = self.admit(session.seat, shown, &mut entries, &page.guarded, occasion)?;
+        let admitted =
+            self.admit_news(session.seat, shown, &mut entries, &page.guarded, occasion)?;
         let deferred = listed - count(&entries);
         let address = session.registered.address.clone();
         let unread = session.registered.unread;
@@ -89,12 +90,13 @@ impl HookHandler<'_> {
                 shown.introduced = true;
                 texts.push(
                     note::introduction(address.as_ref(), unread)
-                        + &note::about_key(key(shown, rng)),
+                        + &note::about_key(person_text_key(shown, rng)),
                 );
             }
             _ if event.peer.is_none() && !std::mem::replace(&mut shown.introduced, true) => {
                 texts.push(
-                    note::introduction(address.as_ref(), 0) + &note::about_key(key(shown, rng)),
+                    note::introduction(address.as_ref(), 0)
+                        + &note::about_key(person_text_key(shown, rng)),
                 );
             }
             _ => {}
@@ -118,7 +120,7 @@ impl HookHandler<'_> {
         }
         if event.peer.is_none() {
             texts.append(&mut shown.collisions);
-            shown.can_wake = has_waiter || self.will_wait(session.seat);
+            shown.can_wake = has_waiter || self.will_start_waiter(session.seat);
         }
 
         let waits = items.saturating_sub(u64::try_from(pushed.len() + deferred).ok()?);
@@ -127,7 +129,7 @@ impl HookHandler<'_> {
             budget.bytes = note::MOST_BYTES;
         }
         let note = self
-            .compose(
+            .compose_note(
                 session,
                 shown,
                 HookNoteContent { entries: &entries, waits, budget, admitted },
@@ -141,15 +143,15 @@ impl HookHandler<'_> {
 
         if !texts.is_empty() {
             // Print first, so that a hook that dies in between shows the same entries again.
-            print(&self.harness.show(event, &texts.join("\n\n"), &lines)).then_some(())?;
+            print(&self.harness.note_output(event, &texts.join("\n\n"), &lines)).then_some(())?;
         }
         shown.explained |= event.peer.is_none() && !note.ids.is_empty();
-        session.offer(note, pushed, mark)
+        session.record_pending_delivery(note, pushed, mark)
     }
 
     /// Writes the note that shows the first entries. A conversation's first note also explains the
     /// fence that delimits untrusted text.
-    pub(super) fn compose(
+    pub(super) fn compose_note(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &mut HookState,
@@ -157,9 +159,9 @@ impl HookHandler<'_> {
         rng: &mut impl Random,
     ) -> Option<HookNote> {
         entries.first()?;
-        let bodies = session.bodies(entries.iter().take(budget.items));
+        let bodies = session.fetch_bodies(entries.iter().take(budget.items));
         let is_explained = shown.explained;
-        let key = key(shown, rng);
+        let key = person_text_key(shown, rng);
         // A turn run for a peer has its own context, which may show a guarded sender's text but
         // must not learn the conversation's key.
         let is_own = self.event.peer.is_none();
@@ -177,13 +179,13 @@ impl HookHandler<'_> {
     /// Returns text that asks the model to start the waiter, for harnesses in which only the model
     /// can start it.
     fn waiter_request(&self, seat: &LoadedSessionFile) -> Option<String> {
-        let command = self.waiter(WakeMethod::Background)?;
+        let command = self.waiter_command(WakeMethod::Background)?;
         (seat.host().is_some() && !self.is_unattended(seat))
             .then(|| note::start_waiter(&crate::shell::HookShell::of(false).line(command)))
     }
 }
 
 /// Returns the key that marks the person's own words in this conversation.
-fn key<'s>(shown: &'s mut HookState, rng: &mut impl Random) -> &'s str {
+fn person_text_key<'s>(shown: &'s mut HookState, rng: &mut impl Random) -> &'s str {
     shown.key.get_or_insert_with(|| b64::encode(&random::bytes::<4>(rng)))
 }

@@ -40,7 +40,7 @@ impl<'a> HookDaemonSession<'a> {
     }
 
     /// Fetches the messages of the entries that are shown in full.
-    pub(super) fn bodies<'e>(
+    pub(super) fn fetch_bodies<'e>(
         &mut self,
         entries: impl Iterator<Item = &'e NewsEntry>,
     ) -> FullMessagesById {
@@ -48,7 +48,7 @@ impl<'a> HookDaemonSession<'a> {
         let mut bytes = 0;
         for entry in entries {
             // If the text cannot be fetched, the item's preview is shown.
-            let Some(body) = self.body(entry) else { continue };
+            let Some(body) = self.fetch_body(entry) else { continue };
             bytes += body.text.len();
             bodies.insert(entry.id(), body);
             if bytes > long::BYTES {
@@ -58,7 +58,7 @@ impl<'a> HookDaemonSession<'a> {
         bodies
     }
 
-    fn body(&mut self, entry: &NewsEntry) -> Option<FullInboxMessage> {
+    fn fetch_body(&mut self, entry: &NewsEntry) -> Option<FullInboxMessage> {
         if let NewsEntry::Task { worker: Some(_), .. } = entry {
             let get = GetObserved { key: self.key(), task: entry.id() };
             let observed = self.daemon.call::<WorkerObserved>(&get).ok()?;
@@ -88,7 +88,12 @@ impl<'a> HookDaemonSession<'a> {
 
     /// Tells the daemon that the entries of a printed note, and those in `also`, were offered to
     /// the model. Returns the position in the news that covers them.
-    pub(super) fn offer(&mut self, note: HookNote, also: Vec<Ulid>, mark: u64) -> Option<u64> {
+    pub(super) fn record_pending_delivery(
+        &mut self,
+        note: HookNote,
+        also: Vec<Ulid>,
+        mark: u64,
+    ) -> Option<u64> {
         let HookNote { whole, pointers, mut ids, .. } = note;
         ids.extend(also);
         let Ok(ids) = List::new(ids) else { return Some(mark) };

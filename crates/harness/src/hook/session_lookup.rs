@@ -3,20 +3,20 @@
 
 use messaging_client::Place;
 
-use crate::hook_state::look;
+use crate::hook_state::read_unlocked;
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_file::{self, LoadedSessionFile, conversations};
 use crate::table::WakeMethod;
 
 /// Finds an event's seat: that of an MCP server started by the same harness, or of the worker that
 /// is an ancestor of this process.
-pub(super) fn find(
+pub(super) fn find_session_file(
     harness: Harness,
     place: &Place,
     event: &HookEvent,
 ) -> Option<LoadedSessionFile> {
-    let mut servers = session_file::around(place);
-    servers.retain(|seat| !seat.is_keepers());
+    let mut servers = session_file::of_this_host(place);
+    servers.retain(|seat| !seat.is_held_by_keeper());
     if servers.is_empty() && event.failure.is_some() {
         // Qwen Code runs the hook for a failure below a process of its own.
         servers = session_file::of_conversations(place, std::slice::from_ref(&event.conversation));
@@ -26,7 +26,7 @@ pub(super) fn find(
     servers
         .retain(|seat| Harness::parse(seat.record.agent.as_str()).is_none_or(|own| own == harness));
 
-    let chosen = choose(harness, servers, event);
+    let chosen = choose_session_file(harness, servers, event);
     let found = chosen
         .filter(|seat| !seat.record.is_worker)
         .or_else(|| session_file::worker::of_hook(place));
@@ -36,7 +36,7 @@ pub(super) fn find(
 
 /// Chooses an event's seat from those whose servers this harness runs. Returns `None` if it is
 /// ambiguous.
-pub(super) fn choose(
+pub(super) fn choose_session_file(
     harness: Harness,
     mut seats: Vec<LoadedSessionFile>,
     event: &HookEvent,
@@ -45,10 +45,10 @@ pub(super) fn choose(
         return Some(seats.swap_remove(at));
     }
     if harness.row().hooks.shares_server {
-        return claim(harness, seats, event);
+        return claim_session_file(harness, seats, event);
     }
     let (mut free, mut taken): (Vec<_>, Vec<_>) =
-        seats.into_iter().partition(|seat| look(&seat.shown).conversation.is_none());
+        seats.into_iter().partition(|seat| read_unlocked(&seat.shown).conversation.is_none());
     let begins = match event.moment {
         HookEventKind::Start { afresh } => Some(afresh),
         _ => None,
@@ -67,7 +67,7 @@ pub(super) fn choose(
 }
 
 /// Claims a seat for a new conversation, at the server that runs in its folder.
-fn claim(
+fn claim_session_file(
     harness: Harness,
     mut servers: Vec<LoadedSessionFile>,
     event: &HookEvent,
@@ -90,6 +90,6 @@ fn claim(
     }
     // If each conversation starts its own server, the new conversation's server is the one that has
     // no conversation yet.
-    let free = servers.iter().find(|seat| look(&seat.shown).conversation.is_none());
+    let free = servers.iter().find(|seat| read_unlocked(&seat.shown).conversation.is_none());
     conversations::claim(free.or(servers.first())?, &event.conversation)
 }

@@ -2,7 +2,7 @@
 //! Spec: §11 "Workers"
 //!
 //! A stop is held, which keeps the turn going, for the first reason that applies: see
-//! [`HookHandler::verdict`]. The wait for workers runs without the lock on the session's state. The
+//! [`HookHandler::decide_stop`]. The wait for workers runs without the lock on the session's state. The
 //! session stays busy meanwhile, so that the background waiter does not wake it.
 
 use std::time::{Duration, Instant};
@@ -30,7 +30,7 @@ use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 use super::news::HookNoteContent;
 use super::{CALLS, HookDaemonSession, HookHandler, HookPrintFn};
 use crate::guard::schedule::NewsDeliveryPoint;
-use crate::hook_state::{HookState, PendingReminder, look};
+use crate::hook_state::{HookState, PendingReminder, read_unlocked};
 use crate::input::HookEventKind;
 use crate::note::long;
 use crate::note::{HookNote, HookNoteLimits, reminder};
@@ -80,7 +80,7 @@ impl StopHookWait {
         self.since.as_ref().is_some_and(|turn| *turn != shown.turn)
     }
 
-    fn left(&self) -> Duration {
+    fn time_left(&self) -> Duration {
         self.until.saturating_duration_since(Instant::now())
     }
 }
@@ -103,7 +103,7 @@ enum StopHookDecision {
 impl HookHandler<'_> {
     /// Finds the first reason to hold the stop. This does not count the hold, except that the
     /// daemon counts a reminder.
-    fn verdict(
+    fn decide_stop(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &HookState,
@@ -112,20 +112,20 @@ impl HookHandler<'_> {
     ) -> StopHookDecision {
         if self.event.peer.is_some() {
             return self
-                .end_turn(session, shown)
+                .report_turn_end(session, shown)
                 .map_or(StopHookDecision::Pass, StopHookDecision::Remind);
         }
         if let Some(steers) =
-            select(shown.stops.steers < STEERS, &page.released.entries, long::is_steer)
+            matching_if(shown.stops.steers < STEERS, &page.released.entries, long::is_steer)
         {
             return StopHookDecision::Steers(steers);
         }
 
         let is_first = self.event.moment == HookEventKind::Stop { going_on: false };
         let may_answer = self.options.hold_stop && is_first && shown.holds < ANSWERS;
-        if let Some(answers) =
-            select(may_answer, &page.released.entries, |entry| self.holds(session, entry))
-        {
+        if let Some(answers) = matching_if(may_answer, &page.released.entries, |entry| {
+            self.entry_holds_stop(session, entry)
+        }) {
             return StopHookDecision::Answers(answers);
         }
 
@@ -133,13 +133,13 @@ impl HookHandler<'_> {
             && shown.stops.workers < WORKERS
             && !self.continues_by_wake(session.seat, page);
         let waits = may_wait
-            && !wait.left().is_zero()
+            && !wait.time_left().is_zero()
             && session.await_news(Duration::ZERO).is_ok_and(|news| news != WorkerNews::NoWorkers);
         let ends_wait = |entry: &NewsEntry| {
             long::is_from_worker(entry)
                 || (waits && matches!(entry, NewsEntry::Item { from_terminal: true, .. }))
         };
-        if let Some(news) = select(may_wait, &page.released.entries, ends_wait) {
+        if let Some(news) = matching_if(may_wait, &page.released.entries, ends_wait) {
             return StopHookDecision::Workers(news);
         }
         if let Some((names, since)) = waits.then(|| session.stuck_workers(shown)).flatten() {
@@ -149,11 +149,11 @@ impl HookHandler<'_> {
         let may_show_deferred = shown.stops.deferred < DEFERRED
             && !page.released.has_waiter
             && !self.continues_by_wake(session.seat, page);
-        match self.end_turn(session, shown) {
+        match self.report_turn_end(session, shown) {
             Some(items) => StopHookDecision::Remind(items),
             None if waits => StopHookDecision::Wait,
             None if may_show_deferred
-                && self.has_deferred(&page.released.entries, &page.guarded) =>
+                && self.has_deferred_news(&page.released.entries, &page.guarded) =>
             {
                 StopHookDecision::Deferred(page.released.entries.clone())
             }
@@ -169,12 +169,12 @@ impl HookHandler<'_> {
             self.harness.row().wake,
             Some(WakeMethod::Rewake | WakeMethod::Extension { .. } | WakeMethod::Server { .. })
         );
-        self.queue_waiter(seat).is_some()
+        self.queue_waiter_command(seat).is_some()
             || (waits_during_turns && self.options.waiter.is_some() && page.released.has_waiter)
     }
 
     /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
-    pub(super) fn end_turn(
+    pub(super) fn report_turn_end(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &HookState,
@@ -186,7 +186,7 @@ impl HookHandler<'_> {
         end.error =
             self.event.failure.as_deref().and_then(|failure| Str::cut(&secrets::redact(failure)));
         end.background_since = shown.background.values().max().copied();
-        end.peer_turns = self.waiter(WakeMethod::Plugin).is_some();
+        end.peer_turns = self.waiter_command(WakeMethod::Plugin).is_some();
         end.peer.clone_from(&self.event.peer);
         end.dry_run = self.event.moment == HookEventKind::BeforeStop;
         let ended = session.daemon.call::<NewsEndTurn>(&end).ok()?;
@@ -195,22 +195,22 @@ impl HookHandler<'_> {
 
     /// Tells the harness in advance that a stop would be held or would wait, by printing a hold
     /// with no text.
-    pub(super) fn foretell(
+    pub(super) fn announce_stop_hold(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &HookState,
         wait: &StopHookWait,
         print: HookPrintFn<'_>,
     ) -> Option<HookNextStep> {
-        let page = self.list(session)?;
-        if !matches!(self.verdict(session, shown, &page, wait), StopHookDecision::Pass) {
-            print(&self.harness.hold(""));
+        let page = self.fetch_news(session)?;
+        if !matches!(self.decide_stop(session, shown, &page, wait), StopHookDecision::Pass) {
+            print(&self.harness.hold_stop_output(""));
         }
         Some(HookNextStep::Done)
     }
 
     /// Holds a stop, lets it pass, or decides to wait.
-    pub(super) fn at_stop(
+    pub(super) fn handle_stop(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &mut HookState,
@@ -219,7 +219,7 @@ impl HookHandler<'_> {
         print: HookPrintFn<'_>,
         rng: &mut impl Random,
     ) -> Option<HookNextStep> {
-        let verdict = self.verdict(session, shown, &page, wait);
+        let verdict = self.decide_stop(session, shown, &page, wait);
         if matches!(verdict, StopHookDecision::Wait) {
             shown.turn.wait();
             return Some(HookNextStep::Waits(shown.turn.clone()));
@@ -228,7 +228,7 @@ impl HookHandler<'_> {
         let wakes = matches!(verdict, StopHookDecision::Remind(_))
             && self.continues_by_wake(session.seat, &page)
             && !self.harness.row().hooks.reports_idle;
-        let mut note = self.words(session, shown, verdict, &page, rng);
+        let mut note = self.compose_hold_note(session, shown, verdict, &page, rng);
         if wakes && let Some(HookNote { text, lines, .. }) = note.take() {
             shown.reminder = Some(PendingReminder { text, lines, has_woken: false });
         }
@@ -238,19 +238,23 @@ impl HookHandler<'_> {
         // Print first, so that a hook that dies in between shows the same entries again.
         let mark = match note.filter(|note| print(&hold(note))) {
             Some(note) => {
-                self.turn(shown).held(self.harness, &self.event);
+                self.turn_state(shown).record_held_stop(self.harness, &self.event);
                 shown.explained |= !note.ids.is_empty();
                 session.daemon.set_deadline(Instant::now() + CALLS);
-                session.offer(note, Vec::new(), page.released.mark).unwrap_or(page.released.mark)
+                session
+                    .record_pending_delivery(note, Vec::new(), page.released.mark)
+                    .unwrap_or(page.released.mark)
             }
             // A turn for a peer runs alongside the agent's own, so its end does not make the
             // session idle.
             None if self.event.peer.is_some() => page.released.mark,
             None if self.harness.row().hooks.reports_idle => page.released.mark,
             None => {
-                if !page.released.entries.is_empty() && self.queue_waiter(session.seat).is_some() {
+                if !page.released.entries.is_empty()
+                    && self.queue_waiter_command(session.seat).is_some()
+                {
                     // An earlier turn's waiter would start a turn for this news, and the new one a second.
-                    wake::dismiss(self.place, session.seat, false);
+                    wake::stop_waiter(self.place, session.seat, false);
                 }
                 let idle = self.registration(session.seat, SessionState::Idle)?;
                 session.daemon.call::<SessionRegister>(&idle).ok()?;
@@ -258,12 +262,12 @@ impl HookHandler<'_> {
             }
         };
 
-        self.turn(shown).seal(self.harness, &self.event, mark);
+        self.turn_state(shown).seal_pending_deliveries(self.harness, &self.event, mark);
         Some(if wakes { HookNextStep::Wakes } else { HookNextStep::Done })
     }
 
     /// Writes the text that holds a stop, and counts the hold.
-    fn words(
+    fn compose_hold_note(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &mut HookState,
@@ -283,22 +287,23 @@ impl HookHandler<'_> {
             StopHookDecision::Stuck(names, since) => {
                 shown.stops.workers += 1;
                 shown.stuck_since = Some(since);
-                return Some(reminder::stuck(&names));
+                return Some(reminder::stuck_workers_note(&names));
             }
-            StopHookDecision::Remind(items) => return self.remind(session, shown, items),
+            StopHookDecision::Remind(items) => return self.compose_reminder(session, shown, items),
             StopHookDecision::Wait | StopHookDecision::Pass => return None,
         };
         *count += 1;
 
         let occasion =
             if is_deferred { NewsDeliveryPoint::Boundary } else { NewsDeliveryPoint::Hold };
-        let admitted = self.admit(session.seat, shown, &mut entries, &page.guarded, occasion)?;
+        let admitted =
+            self.admit_news(session.seat, shown, &mut entries, &page.guarded, occasion)?;
         let waits = if page.guarded.is_empty() && admitted.notice.is_none() {
             page.released.items
         } else {
             0
         };
-        self.compose(
+        self.compose_note(
             session,
             shown,
             HookNoteContent { entries: &entries, waits, budget, admitted },
@@ -307,17 +312,22 @@ impl HookHandler<'_> {
     }
 
     /// Writes a reminder of one side's items. A guarded sender's starts the guard.
-    fn remind(
+    fn compose_reminder(
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &HookState,
         mut items: Vec<InboxItem>,
     ) -> Option<HookNote> {
-        let guarded = session.classify(&items)?;
+        let guarded = session.classify_guarded(&items)?;
         let entry = |item: &InboxItem| NewsEntry::Item { item: item.clone(), from_terminal: false };
         let mut entries = items.iter().map(entry).collect();
-        let admitted =
-            self.admit(session.seat, shown, &mut entries, &guarded, NewsDeliveryPoint::Reminder)?;
+        let admitted = self.admit_news(
+            session.seat,
+            shown,
+            &mut entries,
+            &guarded,
+            NewsDeliveryPoint::Reminder,
+        )?;
 
         items.retain(|item| entries.iter().any(|entry| entry.id() == item.id));
         (!items.is_empty()).then(|| reminder::write(&items).followed_by(admitted.notice))
@@ -333,22 +343,22 @@ impl HookHandler<'_> {
         rng: &mut impl Random,
     ) {
         let mut session = None;
-        while self.block(&mut session, seat, wait) {
+        while self.wait_for_worker_news(&mut session, seat, wait) {
             let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
-            match self.speak(daemon.ok(), seat, wait, print, rng) {
+            match self.update_turn_and_show_news(daemon.ok(), seat, wait, print, rng) {
                 Some(HookNextStep::Done | HookNextStep::Wakes) => return,
-                None if wait.left().is_zero() => return,
+                None if wait.time_left().is_zero() => return,
                 // The agent's own `workers wait` consumed the news, or the daemon disconnected.
                 Some(HookNextStep::Waits(_)) | None => std::thread::sleep(RETRY),
             }
         }
         // Record the end of the turn, unless a later event has already changed the turn state.
-        self.speak(None, seat, wait, print, rng);
+        self.update_turn_and_show_news(None, seat, wait, print, rng);
     }
 
     /// Blocks until there is news, no worker is left or the wait times out, surviving daemon
     /// restarts. Returns false when the stop no longer matters.
-    fn block<'s>(
+    fn wait_for_worker_news<'s>(
         &self,
         session: &mut Option<HookDaemonSession<'s>>,
         seat: &'s LoadedSessionFile,
@@ -368,14 +378,17 @@ impl HookHandler<'_> {
         // unable to see the keeper process.
         let lives = || seat.record.is_worker || seat.record.server.lives();
 
-        while lives() && !wait.is_overtaken(&look(&seat.shown)) && answered.elapsed() < RESTART {
-            if wait.left().is_zero() {
+        while lives()
+            && !wait.is_overtaken(&read_unlocked(&seat.shown))
+            && answered.elapsed() < RESTART
+        {
+            if wait.time_left().is_zero() {
                 return true;
             }
             if session.is_none() {
                 *session = connect();
             }
-            match session.as_mut().map(|session| session.await_news(wait.left().min(SLICE))) {
+            match session.as_mut().map(|session| session.await_news(wait.time_left().min(SLICE))) {
                 Some(Ok(WorkerNews::News | WorkerNews::NoWorkers)) => {
                     // After a daemon restart, give the server time to reconnect. If the hook were
                     // the session's only connection, its exit would mark the news as unseen again.
@@ -388,7 +401,7 @@ impl HookHandler<'_> {
                 Some(Ok(WorkerNews::Timeout)) => {
                     if session
                         .as_mut()
-                        .and_then(|session| session.stuck_workers(&look(&seat.shown)))
+                        .and_then(|session| session.stuck_workers(&read_unlocked(&seat.shown)))
                         .is_some()
                     {
                         return true;
@@ -407,9 +420,9 @@ impl HookHandler<'_> {
 
     /// Whether an entry is a reason not to stop: the answer that a task of this session waits for,
     /// or mail from a sender whom the person chose.
-    fn holds(&self, session: &mut HookDaemonSession<'_>, entry: &NewsEntry) -> bool {
+    fn entry_holds_stop(&self, session: &mut HookDaemonSession<'_>, entry: &NewsEntry) -> bool {
         let NewsEntry::Item { item, .. } = entry else { return false };
-        if self.options.hold_from.iter().any(|sender| sender.wrote(item)) {
+        if self.options.hold_from.iter().any(|sender| sender.is_sender_of(item)) {
             return true;
         }
         let Some(task_id) = item.task_id else { return false };
@@ -421,7 +434,7 @@ impl HookHandler<'_> {
 }
 
 impl HookDaemonSession<'_> {
-    fn classify(&mut self, items: &[InboxItem]) -> Option<Vec<GuardedMail>> {
+    fn classify_guarded(&mut self, items: &[InboxItem]) -> Option<Vec<GuardedMail>> {
         let ids = List::new(items.iter().map(|item| item.id).collect()).ok()?;
         Some(self.daemon.call::<NewsList>(&ListNews::classifying(self.key(), ids)).ok()?.guarded)
     }
@@ -445,7 +458,11 @@ impl HookDaemonSession<'_> {
 }
 
 /// Returns the values that match `is_wanted`, or `None` if `may` is false or none match.
-fn select<T: Clone>(may: bool, all: &[T], mut is_wanted: impl FnMut(&T) -> bool) -> Option<Vec<T>> {
+fn matching_if<T: Clone>(
+    may: bool,
+    all: &[T],
+    mut is_wanted: impl FnMut(&T) -> bool,
+) -> Option<Vec<T>> {
     let wanted: Vec<T> = all.iter().filter(|value| may && is_wanted(value)).cloned().collect();
     (!wanted.is_empty()).then_some(wanted)
 }

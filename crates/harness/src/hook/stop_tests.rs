@@ -51,7 +51,7 @@ fn start() -> (HookFixture, Arc<Mutex<StopTestDaemonState>>) {
                     LockedHookState::open(&state.shown).is_some(),
                     "the wait holds the seat's lock"
                 );
-                assert!(crate::hook_state::look(&state.shown).turn.is_running());
+                assert!(crate::hook_state::read_unlocked(&state.shown).turn.is_running());
                 let (step, entry) = state.script.pop().unwrap();
                 state.entries.extend(entry);
                 return step;
@@ -217,7 +217,7 @@ fn a_new_summary_has_the_fence_explained_again() {
         ("<state_snapshot>b</state_snapshot>", false),
     ] {
         shown.explained = true;
-        shown.follow(&read(summary), NewsDeliveryProof::None);
+        shown.record_event(&read(summary), NewsDeliveryProof::None);
         assert_eq!(shown.explained, is_kept, "{summary}");
     }
 }
@@ -262,7 +262,7 @@ fn a_wait_ends_silently_at_a_prompt_and_when_no_worker_is_left() {
         state.lock().unwrap().script = vec![(Step::Result(outcome(word)), None)];
         assert_eq!(scene.stop(), None);
         assert_eq!(scene.sent("session.register", "state").last().unwrap(), activity);
-        assert!(!crate::hook_state::look(&scene.shown()).turn.is_running());
+        assert!(!crate::hook_state::read_unlocked(&scene.shown()).turn.is_running());
     }
 }
 
@@ -271,10 +271,13 @@ fn asking_about_a_stop_changes_nothing() {
     let (mut scene, state) = start();
     assert_eq!(scene.text(HookEventKind::BeforeStop), None);
     state.lock().unwrap().entries = vec![steer(1)];
-    let before = crate::hook_state::look(&scene.shown());
+    let before = crate::hook_state::read_unlocked(&scene.shown());
     let acks = scene.calls("news.ack");
     assert_eq!(scene.text(HookEventKind::BeforeStop).unwrap(), "");
-    assert_eq!((crate::hook_state::look(&scene.shown()), scene.calls("news.ack")), (before, acks));
+    assert_eq!(
+        (crate::hook_state::read_unlocked(&scene.shown()), scene.calls("news.ack")),
+        (before, acks)
+    );
 }
 
 #[test]

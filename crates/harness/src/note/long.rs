@@ -14,7 +14,7 @@ use messaging_ipc::shapes::{
 };
 
 use super::{
-    MOST_BYTES, address, class_of, expected, fenced, is_cut, item_head, left_out, task_head,
+    MOST_BYTES, address, class_of, expected, fenced, is_cut, item_head, omission_note, task_head,
 };
 
 /// The size limit in bytes for a note with one long entry, and for a note that keeps a turn from
@@ -146,7 +146,7 @@ impl<'a> LongNewsEntry<'a> {
                 (format!("{}: {said} {next}", task_head(task)), text.len() > most)
             }
             Self::HandBack { task, result, observed } => {
-                hand_back(task, result, observed, most, rng)
+                write_worker_result(task, result, observed, most, rng)
             }
         }
     }
@@ -166,7 +166,7 @@ fn mail(
 ) -> (String, bool) {
     let text = start(&body.text, most);
     let is_cut = text.len() < body.text.len();
-    let rest = left_out(is_cut, item);
+    let rest = omission_note(is_cut, item);
     let line = match (body.typed_in, key) {
         (Some(place), Some(key)) => {
             // If the person is a worker's parent, use the parent's key, which the worker knows from
@@ -196,7 +196,7 @@ fn mail(
     (line, is_cut)
 }
 
-fn hand_back(
+fn write_worker_result(
     task: &TaskListItem,
     result: &WorkerResult,
     observed: &str,

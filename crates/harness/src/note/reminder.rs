@@ -35,7 +35,7 @@ pub(crate) fn write(items: &[InboxItem]) -> HookNote {
 }
 
 /// Tells an agent that its workers wait for the person.
-pub(crate) fn stuck(workers: &[SessionName]) -> HookNote {
+pub(crate) fn stuck_workers_note(workers: &[SessionName]) -> HookNote {
     let names = Vec::from_iter(workers.iter().map(SessionName::as_str)).join(", ");
     let text = format!(
         "{HEAD} Your worker {names} is waiting for your person's approval of a tool call. Only they can answer, with \

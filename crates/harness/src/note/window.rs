@@ -39,7 +39,7 @@ pub(super) fn line(entry: &NewsEntry) -> String {
             line.text.as_untrusted().to_owned(),
         ),
         NewsEntry::Undelivered { to, code, .. } => {
-            return format!("A message to {to} {}: {code}", super::fate(*code));
+            return format!("A message to {to} {}: {code}", super::describe_failure(*code));
         }
     };
     match class {

@@ -15,7 +15,7 @@ use super::{
     parse_name, path_of, remove,
 };
 use crate::codex;
-use crate::hook_state::{HookState, LockedHookState, look};
+use crate::hook_state::{HookState, LockedHookState, read_unlocked};
 use crate::input::Harness;
 
 /// How long to wait for a hook that is still running for the seat's previous conversation.
@@ -25,13 +25,13 @@ impl SessionFile {
     /// Returns the seat of one of this server's conversations, creating it if needed.
     #[must_use]
     pub fn of_conversation(&self, conversation: &str) -> Option<SessionFileRecord> {
-        claim(&LoadedSessionFile::at(&self.path)?, conversation).map(|found| found.record)
+        claim(&LoadedSessionFile::read_at(&self.path)?, conversation).map(|found| found.record)
     }
 
     /// Returns the seats of this server's additional conversations.
     #[must_use]
-    pub fn further(&self) -> Vec<SessionFileRecord> {
-        let seats = LoadedSessionFile::at(&self.path)
+    pub fn additional_sessions(&self) -> Vec<SessionFileRecord> {
+        let seats = LoadedSessionFile::read_at(&self.path)
             .and_then(|first| of_server(&first))
             .unwrap_or_default();
         seats.into_iter().skip(1).map(|found| found.record).collect()
@@ -52,7 +52,7 @@ fn of_server(first: &LoadedSessionFile) -> Option<Vec<LoadedSessionFile>> {
     let name = parse_name(path.file_name()?.to_str()?)?;
     let of_host = names(folder, name.scope).into_iter().filter(|(host, _)| *host == name.host);
     let mut seats: Vec<LoadedSessionFile> =
-        of_host.filter_map(|(_, file)| LoadedSessionFile::at(&folder.join(file))).collect();
+        of_host.filter_map(|(_, file)| LoadedSessionFile::read_at(&folder.join(file))).collect();
     seats.retain(|seat| seat.record.server == first.record.server);
     seats.sort_by_key(|seat| seat.record.beside.is_some());
     Some(seats)
@@ -62,7 +62,7 @@ fn of_server(first: &LoadedSessionFile) -> Option<Vec<LoadedSessionFile>> {
 pub(crate) fn claim(first: &LoadedSessionFile, conversation: &str) -> Option<LoadedSessionFile> {
     let _lock = lock(first.shown.parent()?)?;
     let mut seats = of_server(first)?;
-    let shown: Vec<HookState> = seats.iter().map(|seat| look(&seat.shown)).collect();
+    let shown: Vec<HookState> = seats.iter().map(|seat| read_unlocked(&seat.shown)).collect();
     let with = |wanted| shown.iter().position(|shown| shown.conversation.as_deref() == wanted);
     if let Some(at) = with(Some(conversation)) {
         return Some(seats.swap_remove(at));

@@ -70,12 +70,12 @@ impl SessionFileFixture {
 
     fn take(&self, server: &TestProcessGuard, wish: SessionFileOptions) -> SessionFile {
         let family = Self::family(server.process(), self.host.process());
-        SessionFile::take_in(&self.folder(), &self.place(), &family, wish).unwrap()
+        SessionFile::create_in(&self.folder(), &self.place(), &family, wish).unwrap()
     }
 
     fn seats(&self, host: &TestProcessGuard) -> Vec<LoadedSessionFile> {
         let family = Self::family(host.process(), host.process());
-        around_in(&self.folder(), &self.place(), &family)
+        of_this_host_in(&self.folder(), &self.place(), &family)
     }
 }
 
@@ -108,7 +108,7 @@ fn the_agents_shell_is_known_through_the_programs_between() {
             me: shell.process(),
             ancestors: ancestors.iter().map(named).collect(),
         };
-        let found = above_in(&scene.folder(), &scene.place(), &family, &[]);
+        let found = of_ancestors_in(&scene.folder(), &scene.place(), &family, &[]);
         found.iter().map(|record| record.key.clone()).collect::<Vec<_>>()
     };
     assert_eq!(above(&[&make, &scene.host]), [key(1)]);
@@ -160,16 +160,16 @@ fn each_conversation_of_a_shared_server_has_a_seat_that_its_shell_finds() {
     assert_eq!(b.beside, Some(key(1)));
     assert_ne!(b.key, a.key);
     assert_eq!((of("a"), of("b")), (a.clone(), b.clone()));
-    assert_eq!(seat.further(), std::slice::from_ref(&b));
+    assert_eq!(seat.additional_sessions(), std::slice::from_ref(&b));
     assert_eq!(scene.take(&server, wish(2, "mcp")).key(), &key(1), "after replacing itself");
     let family = SessionFileFixture::family(server.process(), scene.host.process());
-    let shell = |id: &str| above_in(&scene.folder(), &scene.place(), &family, &[id.into()]);
+    let shell = |id: &str| of_ancestors_in(&scene.folder(), &scene.place(), &family, &[id.into()]);
     assert_eq!(shell("b"), [b]);
     assert_eq!(shell("unknown").len(), 2);
     for found in scene.seats(&scene.host) {
         conversations::release(&found);
     }
-    assert_eq!(seat.further(), []);
+    assert_eq!(seat.additional_sessions(), []);
     assert_eq!(of("c"), a, "the first seat is free again");
 }
 
@@ -183,7 +183,7 @@ impl WorkerSessionFixture {
     fn new(scene: &SessionFileFixture) -> Self {
         let keeper = TestProcessGuard::new();
         let record = scene.take(&keeper, wish(9, "tests")).record;
-        let seat = worker::WorkerSessionFile::take(
+        let seat = worker::WorkerSessionFile::create(
             &scene.place(),
             &SessionFileRecord { is_worker: true, ..record },
         );
@@ -206,7 +206,7 @@ fn the_first_harness_below_a_keeper_joins_the_worker_and_a_further_one_does_not(
     let worker = WorkerSessionFixture::new(&scene);
     let take = |server, between: &[&TestProcessGuard], n| {
         let family = worker.family(server, between);
-        let seat = SessionFile::take_in(&scene.folder(), &scene.place(), &family, wish(n, "mcp"));
+        let seat = SessionFile::create_in(&scene.folder(), &scene.place(), &family, wish(n, "mcp"));
         let record = seat.unwrap().record;
         (record.key, record.is_worker)
     };
@@ -250,7 +250,7 @@ fn a_hook_below_a_keeper_is_the_workers_unless_a_further_harness_runs_it() {
     assert!(shown.is_some());
     assert_eq!(hook(&[&harness]), shown, "before its server has started");
     let family = worker.family(&server, &[&harness]);
-    SessionFile::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
+    SessionFile::create_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
     assert_eq!((hook(&[]), hook(&[&harness])), (shown.clone(), shown));
     assert_eq!((hook(&[&nested, &harness]), hook(&[&nested])), (None, None));
 }
@@ -261,8 +261,8 @@ fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
     let worker = WorkerSessionFixture::new(&scene);
     let server = TestProcessGuard::new();
     let family = worker.family(&server, &[]);
-    SessionFile::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
-    let above = above_in(&scene.folder(), &scene.place(), &family, &[]);
+    SessionFile::create_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
+    let above = of_ancestors_in(&scene.folder(), &scene.place(), &family, &[]);
     assert_eq!(above.iter().map(|seat| seat.key.clone()).collect::<Vec<_>>(), [key(9)]);
 }
 

@@ -30,7 +30,7 @@ impl WorkerSessionFile {
     /// Writes the seat with this process as its host, and a copy under the worker's name for
     /// programs that cannot see their ancestors. `None` if no folder is private.
     #[must_use]
-    pub fn take(place: &Place, record: &SessionFileRecord) -> Option<Self> {
+    pub fn create(place: &Place, record: &SessionFileRecord) -> Option<Self> {
         let folder = folder::of(place).filter(|folder| folder::prepare(folder))?;
         crate::caller::record_host(record.server);
         let mut paths = vec![named_path(&folder, &record.name)];
@@ -40,8 +40,8 @@ impl WorkerSessionFile {
         Some(seat)
     }
 
-    /// Returns the seat that [`Self::take`] wrote under the worker's name.
-    pub fn found(&self) -> Option<LoadedSessionFile> {
+    /// Returns the seat that [`Self::create`] wrote under the worker's name.
+    pub fn load(&self) -> Option<LoadedSessionFile> {
         let path = self.0.first()?;
         Some(LoadedSessionFile { record: read(path)?, shown: path.with_extension("shown") })
     }
@@ -81,7 +81,7 @@ fn named_path(folder: &Path, name: &SessionName) -> PathBuf {
 
 /// Finds the seat that [`VARIABLE`] names.
 #[must_use]
-pub fn named(place: &Place) -> Option<LoadedSessionFile> {
+pub fn find_by_variable(place: &Place) -> Option<LoadedSessionFile> {
     let name = SessionName::parse(&std::env::var(VARIABLE).ok()?).ok()?;
     by_name(&folder::of(place).filter(|folder| folder::is_usable(folder))?, &name)
 }
@@ -95,13 +95,13 @@ fn by_name(folder: &Path, name: &SessionName) -> Option<LoadedSessionFile> {
 /// keeper is visible, only process ancestry is used, because a shared service may have inherited
 /// the variable.
 #[must_use]
-pub fn hidden(place: &Place) -> Option<LoadedSessionFile> {
-    named(place).filter(|seat| !seat.record.server.lives())
+pub fn find_if_keeper_hidden(place: &Place) -> Option<LoadedSessionFile> {
+    find_by_variable(place).filter(|seat| !seat.record.server.lives())
 }
 
 /// Returns the nearest worker among a process's ancestors, unless another harness has already
 /// joined that worker's session.
-pub(super) fn vacant(
+pub(super) fn nearest_unjoined(
     folder: &Path,
     place: &Place,
     family: &ProcessAncestry,
@@ -117,7 +117,7 @@ pub(super) fn vacant(
     };
     let worker = match family.ancestors.iter().find_map(of_keeper) {
         Some((_, record)) => record.clone(),
-        None => hidden(place)?.record,
+        None => find_if_keeper_hidden(place)?.record,
     };
     let has_joined = |(host, record): &(ProcessIdentity, SessionFileRecord)| {
         // A harness still counts as joined while it restarts its server.
@@ -136,8 +136,8 @@ pub(super) fn vacant(
 #[must_use]
 pub fn channels(place: &Place) -> Vec<ChannelName> {
     let worker = || match ProcessAncestry::mine() {
-        Some(family) => vacant(&folder::of(place)?, place, &family),
-        None => Some(named(place)?.record),
+        Some(family) => nearest_unjoined(&folder::of(place)?, place, &family),
+        None => Some(find_by_variable(place)?.record),
     };
     worker().map(|record| record.channels).unwrap_or_default()
 }
@@ -147,7 +147,7 @@ pub fn channels(place: &Place) -> Vec<ChannelName> {
 pub(crate) fn of_hook(place: &Place) -> Option<LoadedSessionFile> {
     match ProcessAncestry::mine() {
         Some(family) => of_hook_in(&folder::of(place)?, place, &family),
-        None => named(place),
+        None => find_by_variable(place),
     }
 }
 
@@ -158,7 +158,7 @@ pub(super) fn of_hook_in(
 ) -> Option<LoadedSessionFile> {
     let seats = nearest(folder, place, family.parent_program());
     let worker = match seats.is_empty() {
-        true => vacant(folder, place, family)?,
+        true => nearest_unjoined(folder, place, family)?,
         false => seats.into_iter().find(|seat| seat.record.is_worker)?.record,
     };
     // Check the key too, because a later worker may have the same name.
@@ -175,6 +175,6 @@ pub fn this_process() -> ProcessIdentity {
 pub const TASK_HEAD: &str = "Task:\n";
 
 /// Removes the head and the escapes that a worker's briefing gives a prompt that the person did not type.
-pub(crate) fn without_head(briefing: &str) -> Option<String> {
+pub(crate) fn strip_briefing(briefing: &str) -> Option<String> {
     Some(briefing.strip_prefix(TASK_HEAD)?.replace("\\@", "@"))
 }

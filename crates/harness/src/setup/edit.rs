@@ -55,7 +55,7 @@ pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, SettingsE
         }
         out += &style.print(&nested(path, value), "");
         out += style.newline;
-        return checked(out, path, Some(value));
+        return verify_value(out, path, Some(value));
     };
     let style = JsonFormattingStyle::of(text);
     let mut node = &root;
@@ -68,7 +68,7 @@ pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, SettingsE
                 };
                 let value_there = nested(path.get(depth + 1..).unwrap_or_default(), value);
                 let out = style.add(text, node, object, Some(key), &value_there);
-                return checked(out, path, Some(value));
+                return verify_value(out, path, Some(value));
             }
         }
     }
@@ -76,7 +76,7 @@ pub fn set(text: &str, path: &[&str], value: &Value) -> Result<String, SettingsE
         return Ok(text.to_owned());
     }
     let printed = style.print(value, &indent_at(text, node.span.start));
-    checked(apply(text, vec![(node.span.clone(), printed)]), path, Some(value))
+    verify_value(apply(text, vec![(node.span.clone(), printed)]), path, Some(value))
 }
 
 /// Appends an item to the array at `path`, creating the array if needed.
@@ -92,7 +92,7 @@ pub fn push(text: &str, path: &[&str], value: &Value) -> Result<String, Settings
         return Err(kind(path, ""));
     };
     let out = JsonFormattingStyle::of(text).add(text, node, array, None, value);
-    checked(out, path, Some(&wanted))
+    verify_value(out, path, Some(&wanted))
 }
 
 /// Removes the value at `path`, and every parent object that is left without members or comments.
@@ -108,8 +108,8 @@ pub fn remove(text: &str, path: &[&str]) -> Result<String, SettingsEditError> {
         return Err(kind(above, last));
     };
     let at = object.items.iter().position(|item| item.key == *last).unwrap_or_default();
-    let out = checked(without(text, node, object, at), path, None)?;
-    tidied(out, above)
+    let out = verify_value(without(text, node, object, at), path, None)?;
+    remove_empty_containers(out, above)
 }
 
 /// Removes an item from the array at `path`, and any containers that are left empty.
@@ -123,12 +123,12 @@ pub fn remove_item(text: &str, path: &[&str], index: usize) -> Result<String, Se
     if let Some(all) = wanted.as_array_mut() {
         all.remove(index);
     }
-    let out = checked(without(text, node, array, index), path, Some(&wanted))?;
-    tidied(out, path)
+    let out = verify_value(without(text, node, array, index), path, Some(&wanted))?;
+    remove_empty_containers(out, path)
 }
 
 /// Removes the container at `path` if it is completely empty, and then its parents likewise.
-fn tidied(text: String, path: &[&str]) -> Result<String, SettingsEditError> {
+fn remove_empty_containers(text: String, path: &[&str]) -> Result<String, SettingsEditError> {
     let root = read(&text)?;
     let bare = walk(root.as_ref(), path).is_some_and(|node| {
         node.container().is_some_and(|container| {
@@ -185,7 +185,7 @@ fn nested(path: &[&str], value: &Value) -> Value {
 }
 
 /// Returns `text` if its value at `path` is `wanted`.
-fn checked(
+fn verify_value(
     text: String,
     path: &[&str],
     wanted: Option<&Value>,
@@ -214,7 +214,7 @@ fn without(text: &str, node: &JsoncNode, container: &JsoncContainer, at: usize) 
         && item.lead == node.span.start + 1
         && container.filled <= end.max(item.span.end)
         // There may be a comment between the item and its comma.
-        && blank(text, item.span.end..item.comma.unwrap_or(item.span.end));
+        && is_blank_span(text, item.span.end..item.comma.unwrap_or(item.span.end));
     if alone {
         return apply(text, vec![(node.span.start + 1..node.span.end - 1, String::new())]);
     }
@@ -231,7 +231,9 @@ fn without(text: &str, node: &JsoncNode, container: &JsoncContainer, at: usize) 
 
     let mut edits = Vec::new();
     match item.comma {
-        Some(comma) if blank(text, item.span.end..comma) => edits.push((start..end, String::new())),
+        Some(comma) if is_blank_span(text, item.span.end..comma) => {
+            edits.push((start..end, String::new()))
+        }
         Some(comma) => {
             edits.push((start..item.span.end, String::new()));
             edits.push((comma..comma + 1, String::new()));
@@ -252,7 +254,7 @@ fn without(text: &str, node: &JsoncNode, container: &JsoncContainer, at: usize) 
     apply(text, edits)
 }
 
-fn blank(text: &str, span: std::ops::Range<usize>) -> bool {
+fn is_blank_span(text: &str, span: std::ops::Range<usize>) -> bool {
     text.get(span).is_none_or(|between| between.trim().is_empty())
 }
 

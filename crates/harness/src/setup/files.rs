@@ -157,7 +157,7 @@ impl SettingsBackup {
     }
 
     /// Returns the path of the last backup from before the file was emptied or deleted.
-    pub(crate) fn rescued(&self) -> PathBuf {
+    pub(crate) fn rescue_backup_path(&self) -> PathBuf {
         self.folder.join("rescued")
     }
 
@@ -170,7 +170,7 @@ impl SettingsBackup {
     }
 
     /// Returns the file's original state, if `now` is still the text that setup wrote.
-    pub(crate) fn former(&self, now: &str) -> Option<OriginalSettingsFile> {
+    pub(crate) fn original_state(&self, now: &str) -> Option<OriginalSettingsFile> {
         let undo = SetupUndoRecord::read(&self.folder).filter(|undo| undo.sha256 == sha256(now))?;
         let text = match undo.existed {
             true => Some(read(&self.folder.join("undo")).ok()??),
@@ -192,7 +192,7 @@ impl SettingsBackup {
     }
 
     /// Saves the file's current text and its original state, before it changes to `after`.
-    pub(crate) fn keep(
+    pub(crate) fn save_backup(
         &self,
         path: &Path,
         now: Option<&str>,
@@ -202,17 +202,18 @@ impl SettingsBackup {
         disk::create_private_folders(&self.folder).map_err(|_| SettingsFileError::Unwritable)?;
         // The backup may be the last copy of the person's settings, so no later one replaces it.
         if self.has_lost(now) {
-            fs::rename(self.backup(), self.rescued()).map_err(|_| SettingsFileError::Unwritable)?;
+            fs::rename(self.backup(), self.rescue_backup_path())
+                .map_err(|_| SettingsFileError::Unwritable)?;
         }
         if let Some(now) = now {
-            private(&self.backup(), now)?;
+            write_private(&self.backup(), now)?;
         }
-        private(&self.folder.join("undo"), former.text.as_deref().unwrap_or_default())?;
+        write_private(&self.folder.join("undo"), former.text.as_deref().unwrap_or_default())?;
         let made: Vec<&str> = former.made.iter().filter_map(|folder| folder.to_str()).collect();
         let list = json!({
             "path": path.to_string_lossy(), "existed": former.text.is_some(), "sha256": sha256(after), "made": made,
         });
-        private(&self.folder.join("undo.json"), &format!("{list}\n"))
+        write_private(&self.folder.join("undo.json"), &format!("{list}\n"))
     }
 
     /// Returns the optional settings that setup added to the file.
@@ -223,17 +224,17 @@ impl SettingsBackup {
 
     /// Records the optional settings that setup added to the file. Call it after `keep`.
     pub(crate) fn keep_added(&self, added: &AddedSettingNames) -> Result<(), SettingsFileError> {
-        private(&self.folder.join("added.json"), &format!("{}\n", json!(added)))
+        write_private(&self.folder.join("added.json"), &format!("{}\n", json!(added)))
     }
 
-    pub(super) fn chosen(&self) -> Option<RecordedSetupOptions> {
+    pub(super) fn recorded_options(&self) -> Option<RecordedSetupOptions> {
         serde_json::from_str(&read(&self.folder.join("chosen.json")).ok()??).ok()
     }
 
     /// Records the options of the setup, if it has ever changed this file.
-    pub(super) fn keep_chosen(&self, chosen: &RecordedSetupOptions) {
+    pub(super) fn record_options(&self, chosen: &RecordedSetupOptions) {
         // Without the record, the options are read from the harness's files.
-        let _ = private(&self.folder.join("chosen.json"), &format!("{}\n", json!(chosen)));
+        let _ = write_private(&self.folder.join("chosen.json"), &format!("{}\n", json!(chosen)));
     }
 
     /// Deletes the undo data after it was applied. The backup is kept.
@@ -251,6 +252,6 @@ pub fn sha256(text: &str) -> String {
     Sha256::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn private(path: &Path, text: &str) -> Result<(), SettingsFileError> {
+fn write_private(path: &Path, text: &str) -> Result<(), SettingsFileError> {
     disk::replace(path, text.as_bytes()).map_err(|_| SettingsFileError::Unwritable)
 }

@@ -75,7 +75,7 @@ pub struct DesiredSetup {
 impl DesiredSetup {
     /// Returns a setup with only the server.
     #[cfg(test)]
-    pub(super) fn bare() -> Self {
+    pub(super) fn server_only() -> Self {
         Self {
             program: "/usr/bin/messaging".into(),
             server: vec!["/usr/bin/messaging-mcp".into()],

@@ -188,7 +188,7 @@ fn remove_marked(profile: &mut dyn TableLike) {
 }
 
 /// Whether a Codex file has the lines of `--hide-home`.
-pub(super) fn is_in(text: &str) -> bool {
+pub(super) fn is_hidden_in_codex(text: &str) -> bool {
     text.contains(MARK)
 }
 
@@ -218,7 +218,7 @@ mod tests {
         let hidden = hides.then(|| "/h/.messaging".into());
         toml::set(
             text,
-            &DesiredSetup { hidden, has_default_sandbox, ..DesiredSetup::bare() },
+            &DesiredSetup { hidden, has_default_sandbox, ..DesiredSetup::server_only() },
             &mut AddedSettingNames::new(),
         )
     }

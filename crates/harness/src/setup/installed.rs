@@ -87,7 +87,7 @@ impl InstalledHarnessSetup {
             }
 
             is_approved |= target.form.approves(&text);
-            installed.hides_home |= hidden_home::is_in(&text);
+            installed.hides_home |= hidden_home::is_hidden_in_codex(&text);
             // The person has since chosen a sandbox, which this project's profile overrides.
             installed.is_unsafe |= hidden_home::overrides_sandbox(&text)
                 && hidden_home::has_codex_sandbox_settings(places);

@@ -145,7 +145,7 @@ impl JsoncParser<'_> {
     }
 
     /// Advances past `bytes` bytes of content other than white space.
-    fn pass(&mut self, bytes: usize) {
+    fn advance(&mut self, bytes: usize) {
         self.at += bytes;
         self.filled = self.at;
         self.in_line_comment = false;
@@ -160,12 +160,12 @@ impl JsoncParser<'_> {
             if rest.starts_with("//") {
                 let line = rest.find('\n').unwrap_or(rest.len());
                 let line = rest.get(..line).unwrap_or(rest).trim_end_matches('\r').len();
-                self.pass(line);
+                self.advance(line);
                 self.in_line_comment = true;
             } else if rest.starts_with("/*") {
                 let end = rest.get(2..).and_then(|inner| inner.find("*/"));
                 let end = end.ok_or_else(|| self.malformed())?;
-                self.pass(end + 4);
+                self.advance(end + 4);
             } else {
                 return Ok(());
             }
@@ -183,7 +183,7 @@ impl JsoncParser<'_> {
                 let length = rest.bytes().take_while(|b| plain(*b)).count();
                 let scalar = rest.get(..length).unwrap_or_default();
                 let scalar = serde_json::from_str(scalar).map_err(|_| self.malformed())?;
-                self.pass(length);
+                self.advance(length);
                 JsoncNodeKind::Scalar(scalar)
             }
             None => return Err(self.malformed()),
@@ -209,14 +209,14 @@ impl JsoncParser<'_> {
         let end = end.ok_or_else(|| self.malformed())?;
         let text = rest.get(..end).unwrap_or_default();
         let text = serde_json::from_str(text).map_err(|_| self.malformed())?;
-        self.pass(end);
+        self.advance(end);
         Ok(text)
     }
 
     fn container(&mut self, depth: usize) -> Result<JsoncContainer, JsoncSyntaxError> {
         let object = self.next() == Some(b'{');
         let close = if object { b'}' } else { b']' };
-        self.pass(1);
+        self.advance(1);
 
         let mut items: Vec<JsoncItem> = Vec::new();
         loop {
@@ -241,7 +241,7 @@ impl JsoncParser<'_> {
                 if self.next() != Some(b':') {
                     return Err(self.malformed());
                 }
-                self.pass(1);
+                self.advance(1);
                 self.trivia()?;
                 key
             } else {
@@ -253,14 +253,14 @@ impl JsoncParser<'_> {
             self.trivia()?;
             let comma = (self.next() == Some(b',')).then_some(self.at);
             if comma.is_some() {
-                self.pass(1);
+                self.advance(1);
             }
             items.push(JsoncItem { lead, after_line_comment, span, key, value, comma });
         }
 
         let filled = self.filled;
         let ends_in_line_comment = self.in_line_comment;
-        self.pass(1);
+        self.advance(1);
         Ok(JsoncContainer { object, items, filled, ends_in_line_comment })
     }
 }

@@ -103,7 +103,7 @@ impl HarnessSetupPlan {
             let stays = now.is_some() && !matches!(target.form, SettingsFileFormat::Generated(_));
             let file = |text: String| (stays || !text.is_empty()).then_some(text);
             let clean = file(target.form.remove(text, harness, &added).map_err(refused)?);
-            let former = now.as_deref().and_then(|now| kept.former(now));
+            let former = now.as_deref().and_then(|now| kept.original_state(now));
             let mut former =
                 former.unwrap_or_else(|| OriginalSettingsFile { text: clean, made: Vec::new() });
             if target.form == SettingsFileFormat::Codex
@@ -204,7 +204,7 @@ impl HarnessSetupPlan {
 
         for change in &self.changes {
             match self.goal.want.as_ref() {
-                Some(want) if !change.removing => change.kept.keep_chosen(&want.into()),
+                Some(want) if !change.removing => change.kept.record_options(&want.into()),
                 _ => change.kept.forget(),
             }
         }
@@ -234,26 +234,26 @@ impl SetupFileChange {
     }
 
     /// Returns where the person's settings will be kept, if the file has lost them.
-    pub fn rescued(&self) -> Option<PathBuf> {
-        self.kept.has_lost(self.now.as_deref()).then(|| self.kept.rescued())
+    pub fn rescue_backup_path(&self) -> Option<PathBuf> {
+        self.kept.has_lost(self.now.as_deref()).then(|| self.kept.rescue_backup_path())
     }
 
     fn apply(&self) -> Result<(), SettingsFileError> {
         let now = self.now.as_deref();
         let after = self.after.as_deref();
         if self.removing {
-            self.kept.keep(&self.path, now, &self.former, now.unwrap_or_default())?;
+            self.kept.save_backup(&self.path, now, &self.former, now.unwrap_or_default())?;
             files::replace(&self.path, now, after)?;
             return Ok(());
         }
         let text = after.unwrap_or_default();
         // Save the undo data before changing the file.
-        self.kept.keep(&self.path, now, &self.former, text)?;
+        self.kept.save_backup(&self.path, now, &self.former, text)?;
         let made = files::replace(&self.path, now, after)?;
         self.kept.keep_added(&self.added)?;
         if !made.is_empty() {
             let former = OriginalSettingsFile { made, ..self.former.clone() };
-            self.kept.keep(&self.path, now, &former, text)?;
+            self.kept.save_backup(&self.path, now, &former, text)?;
         }
         Ok(())
     }

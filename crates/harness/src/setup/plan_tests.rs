@@ -59,7 +59,7 @@ impl SetupPlanFixture {
 
 fn want(harness: Harness) -> DesiredSetup {
     let hook = ["/usr/bin/messaging", "hook", harness.name()].map(str::to_owned);
-    DesiredSetup { hook: harness.has_hooks().then(|| hook.to_vec()), ..DesiredSetup::bare() }
+    DesiredSetup { hook: harness.has_hooks().then(|| hook.to_vec()), ..DesiredSetup::server_only() }
 }
 
 /// Returns a setup with `--allow` and `--wake`, where the harness supports them.

@@ -84,15 +84,15 @@ impl SetupEditedFiles {
 
     /// Whether the folder of any is still there. Otherwise the harness or the project was removed.
     #[must_use]
-    pub fn remain(&self) -> bool {
+    pub fn any_folder_exists(&self) -> bool {
         self.0.last().is_some_and(|(target, _)| target.path.parent().is_some_and(Path::exists))
     }
 
     /// Returns the options of the last setup. An earlier version recorded none, so its files must tell.
     #[must_use]
-    pub fn chosen(&self, installed: &InstalledHarnessSetup) -> RecordedSetupOptions {
+    pub fn last_options(&self, installed: &InstalledHarnessSetup) -> RecordedSetupOptions {
         let found = RecordedSetupOptions::from(installed);
-        let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.chosen()) else {
+        let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.recorded_options()) else {
             let mut added = self.0.iter().flat_map(|(_, kept)| kept.added());
             return RecordedSetupOptions {
                 allow: found.allow || added.any(|rule| rule.ends_with("messaging_send")),
@@ -110,7 +110,9 @@ impl SetupEditedFiles {
     /// Whether this home has recorded enough to repeat the setup. A project's files may be a stranger's.
     #[must_use]
     pub fn can_repair(&self, scope: &SetupScope) -> bool {
-        self.0.iter().any(|(_, kept)| *scope == SetupScope::User || kept.chosen().is_some())
+        self.0
+            .iter()
+            .any(|(_, kept)| *scope == SetupScope::User || kept.recorded_options().is_some())
     }
 
     /// Returns the options for a repair. Access to files or to a shell stays only if the record and the files both give it.
@@ -121,8 +123,8 @@ impl SetupEditedFiles {
         scope: &SetupScope,
     ) -> RecordedSetupOptions {
         const ALLOW_FILES: &str = "--allow-files";
-        let mut chosen = self.chosen(installed);
-        if let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.chosen()) {
+        let mut chosen = self.last_options(installed);
+        if let Some(recorded) = self.0.iter().find_map(|(_, kept)| kept.recorded_options()) {
             let allows_files = [&recorded.server, &installed.server]
                 .iter()
                 .all(|words| words.iter().any(|word| word == ALLOW_FILES));
@@ -138,7 +140,7 @@ impl SetupEditedFiles {
     /// Whether the person has withdrawn the approval of a tool. A repair must not undo that.
     #[must_use]
     pub fn is_tightened(&self) -> bool {
-        self.intact().any(|(form, text, kept)| {
+        self.read_intact_files().any(|(form, text, kept)| {
             let mut tools = kept
                 .added()
                 .into_iter()
@@ -154,10 +156,10 @@ impl SetupEditedFiles {
     /// Whether a rule is gone that denied the model the home.
     #[must_use]
     pub fn shows_home(&self) -> bool {
-        self.intact().any(|(form, text, kept)| {
+        self.read_intact_files().any(|(form, text, kept)| {
             if form == SettingsFileFormat::Codex {
-                return kept.chosen().is_some_and(|chosen| chosen.hide_home)
-                    && !hidden_home::is_in(&text);
+                return kept.recorded_options().is_some_and(|chosen| chosen.hide_home)
+                    && !hidden_home::is_hidden_in_codex(&text);
             }
             let mut rules = kept.added().into_iter().filter(|rule| rule.starts_with("Read("));
             rules.any(|rule| !lists(&text, &["permissions", "deny"], &rule))
@@ -165,7 +167,9 @@ impl SetupEditedFiles {
     }
 
     /// Reads the files that still have some of our settings.
-    fn intact(&self) -> impl Iterator<Item = (SettingsFileFormat, String, &SettingsBackup)> {
+    fn read_intact_files(
+        &self,
+    ) -> impl Iterator<Item = (SettingsFileFormat, String, &SettingsBackup)> {
         let all = self.0.iter().map(|(target, kept)| (target.form, text_of(&target.path), kept));
         all.filter(|(_, text, _)| text.contains("messaging"))
     }
@@ -173,7 +177,7 @@ impl SetupEditedFiles {
     /// Returns a file that has been emptied, with its backup if there is one.
     ///
     /// Errors: a file cannot be read or parsed.
-    pub fn emptied(&self) -> Result<Option<(PathBuf, Option<PathBuf>)>, SetupError> {
+    pub fn find_emptied_file(&self) -> Result<Option<(PathBuf, Option<PathBuf>)>, SetupError> {
         for (HarnessSettingsFile { path, form }, kept) in &self.0 {
             let read = files::read(path).map_err(|error| SetupError::File(path.clone(), error))?;
             let Some(text) = read else { continue };

@@ -291,7 +291,7 @@ mod tests {
         let want = DesiredSetup {
             server: server.to_vec(),
             hook: hooks.then(Vec::new),
-            ..DesiredSetup::bare()
+            ..DesiredSetup::server_only()
         };
         super::set(text, &want, &mut AddedSettingNames::new())
     }

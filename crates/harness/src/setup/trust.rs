@@ -33,7 +33,7 @@ pub enum HooksDisabledReason {
 
 impl InstalledHarnessSetup {
     /// Returns the first reason why the hooks would not run in `folder`.
-    pub fn blocked(
+    pub fn hooks_disabled_reason(
         &self,
         harness: Harness,
         scope: &SetupScope,
@@ -150,7 +150,7 @@ impl InstalledHarnessSetup {
     }
 
     fn keys_of(&self, event: &str, hook: &InstalledHookEntry) -> [String; 2] {
-        [self.hooks_file.clone(), real(&self.hooks_file)].map(|file| {
+        [self.hooks_file.clone(), canonical_path(&self.hooks_file)].map(|file| {
             format!("{}:{}:{}:{}", file.display(), snake_case(event), hook.group, hook.hook)
         })
     }
@@ -211,16 +211,16 @@ fn snake_case(name: &str) -> String {
 /// Whether Gemini CLI trusts a folder. Of the rules in `trustedFolders.json` that cover the folder,
 /// the one with the longest path decides.
 fn gemini_trusts(rules: &Value, folder: &Path) -> bool {
-    let folder = real(folder);
+    let folder = canonical_path(folder);
     let covering = rules.as_object().into_iter().flatten().filter(|(path, level)| {
         let path = Path::new(path);
         let top = if *level == "TRUST_PARENT" { path.parent().unwrap_or(path) } else { path };
-        folder.starts_with(real(top))
+        folder.starts_with(canonical_path(top))
     });
     covering.max_by_key(|(path, _)| path.len()).is_some_and(|(_, level)| *level != "DO_NOT_TRUST")
 }
 
-fn real(path: &Path) -> PathBuf {
+fn canonical_path(path: &Path) -> PathBuf {
     messaging_runtime::files::real(path).unwrap_or_else(|_| path.to_owned())
 }
 

@@ -145,7 +145,7 @@ fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json::Result<()
         } => {
             let text = String::from_iter(content.into_iter().filter_map(|block| block.text));
             if !text.is_empty() {
-                transcript.say(&text);
+                transcript.record_message(&text);
             }
             transcript.has_failed = error_message.is_some();
             error_message.inspect(|message| transcript.error(message));

@@ -293,7 +293,7 @@ impl<'a, H: AcpClientHost> AcpClient<'a, H> {
                 } else {
                     LastAcpTurnEvent::Text
                 };
-                lock(self.transcript).say_more(text);
+                lock(self.transcript).append_to_message(text);
             }
         } else if let Some(update) = parse::<AcpToolCallUpdate>(update) {
             if self.calls.refused == update.tool_call_id.as_str() {

@@ -70,7 +70,7 @@ pub(in crate::table) fn read(
         ClaudeStreamEvent::Assistant { message } => {
             for block in message.content {
                 match block {
-                    ClaudeContentBlock::Text { text } => transcript.say(&text),
+                    ClaudeContentBlock::Text { text } => transcript.record_message(&text),
                     ClaudeContentBlock::ToolUse { id, name, input } => {
                         transcript.begin_call(id, &name, &ToolInput::of(&input).detail())
                     }

@@ -65,7 +65,7 @@ pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json
             CodexItemContent::AgentMessage { .. } | CodexItemContent::Error { .. } => {}
         },
         CodexExecEvent::Completed { item } => match (item.content, item.status.as_deref()) {
-            (CodexItemContent::AgentMessage { text }, _) => transcript.say(&text),
+            (CodexItemContent::AgentMessage { text }, _) => transcript.record_message(&text),
             (CodexItemContent::Error { message }, _) => transcript.error(&message),
             (_, Some("failed")) => transcript.end_call(&item.id, ToolCallOutcome::Failed),
             (_, Some("declined")) => transcript.end_call(&item.id, ToolCallOutcome::Refused),

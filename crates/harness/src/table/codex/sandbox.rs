@@ -56,7 +56,7 @@ pub(super) fn arguments(run: &mut WorkerLaunchContext<'_>) -> Vec<String> {
         CodexSandboxMode::Profile(name) => {
             profile.insert("extends", name.into());
             if run.edits {
-                filesystem.insert(":workspace_roots", one(".", "write"));
+                filesystem.insert(":workspace_roots", single_key_table(".", "write"));
             }
             // The note of `spawn` advises this argument.
             run.edits && is_on(&settings.layers[settings.files..], "network_access")
@@ -67,11 +67,11 @@ pub(super) fn arguments(run: &mut WorkerLaunchContext<'_>) -> Vec<String> {
     }
     profile.insert("filesystem", filesystem.into());
     if opens_network {
-        profile.insert("network", one("enabled", true));
+        profile.insert("network", single_key_table("enabled", true));
     }
 
     // The profile stands for the caller's `--sandbox`, which would override it.
-    take(&mut run.extra, "-s", "--sandbox");
+    take_option(&mut run.extra, "-s", "--sandbox");
     let definition = format!("permissions.{PROFILE}={profile}");
     ["-c".to_owned(), format!("default_permissions=\"{PROFILE}\""), "-c".to_owned(), definition]
         .into()
@@ -101,7 +101,7 @@ impl CodexConfigLayers {
         if !has(&["--ignore-user-config"]) {
             paths.push(folder.join("config.toml"));
         }
-        let profiles = take(&mut extra, "-p", "--profile");
+        let profiles = take_option(&mut extra, "-p", "--profile");
         paths.extend(profiles.iter().map(|name| folder.join(format!("{name}.config.toml"))));
         let mut layers = Vec::from_iter(paths.iter().filter_map(|path| parse(path)));
 
@@ -121,8 +121,8 @@ impl CodexConfigLayers {
         }
 
         let files = layers.len();
-        let mut overrides = take(&mut extra, "-c", "--config");
-        let mut modes = take(&mut extra, "-s", "--sandbox");
+        let mut overrides = take_option(&mut extra, "-c", "--config");
+        let mut modes = take_option(&mut extra, "-s", "--sandbox");
         if has(&["--full-auto", "--approve-for-me"]) {
             modes.push("workspace-write".to_owned());
         }
@@ -176,12 +176,12 @@ fn is_on(layers: &[DocumentMut], setting: &str) -> bool {
     get(layers, &[WORKSPACE_WRITE, setting]).and_then(Item::as_bool) == Some(true)
 }
 
-fn one(key: &str, value: impl Into<Value>) -> Value {
+fn single_key_table(key: &str, value: impl Into<Value>) -> Value {
     InlineTable::from_iter([(key, value)]).into()
 }
 
 /// Removes an option in each of its spellings, and returns its values.
-fn take(arguments: &mut Vec<OsString>, short: &str, long: &str) -> Vec<String> {
+fn take_option(arguments: &mut Vec<OsString>, short: &str, long: &str) -> Vec<String> {
     let mut values = Vec::new();
     let mut rest = std::mem::take(arguments).into_iter();
     while let Some(argument) = rest.next() {

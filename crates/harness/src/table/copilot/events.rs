@@ -64,7 +64,7 @@ pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json
     let CopilotEventLine { agent_id, event } = serde_json::from_slice(line)?;
     match event {
         CopilotEvent::Message { content } if agent_id.is_none() && !content.is_empty() => {
-            transcript.say(&content);
+            transcript.record_message(&content);
         }
         CopilotEvent::CallStart { tool_call_id, tool_name, arguments } => {
             transcript.begin_call(tool_call_id, &tool_name, &ToolInput::of(&arguments).detail());

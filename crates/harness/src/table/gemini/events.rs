@@ -32,7 +32,7 @@ struct GeminiTokenUsage {
 pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json::Result<()> {
     match serde_json::from_slice(line)? {
         GeminiStreamEvent::Message { role, content } if role == "assistant" => {
-            transcript.say_more(&content)
+            transcript.append_to_message(&content)
         }
         GeminiStreamEvent::Message { .. } => {}
         GeminiStreamEvent::ToolUse { tool_id, tool_name, parameters } => {

@@ -71,7 +71,7 @@ struct OpenCodeErrorData {
 pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json::Result<()> {
     match serde_json::from_slice(line)? {
         OpenCodeRunEvent::Text { part } => {
-            transcript.say_more(&format!("{}\n", part.text.trim_end()))
+            transcript.append_to_message(&format!("{}\n", part.text.trim_end()))
         }
         // A call is printed once, when it has ended.
         OpenCodeRunEvent::ToolUse { part: OpenCodeToolCall { id, tool, state } } => {

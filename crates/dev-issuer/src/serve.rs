@@ -110,7 +110,7 @@ impl DevIssuerState {
             let keys = http::key_set(&url, &Default::default()).await;
             self.with(|service, _| service.trust_client(&keys.unwrap_or_default()));
         }
-        let answer = self.with(|service, now| service.answer(&request.ask(), now));
+        let answer = self.with(|service, now| service.answer(&request.service_request(), now));
         tokio::time::sleep(Duration::from_millis(answer.delay_ms)).await;
         http::reply(&answer)
     }

@@ -309,15 +309,15 @@ impl AccountService {
             }
             (true, "/dev/faults") => {
                 self.faults = read_faults(ask);
-                IssuerServiceResponse::see("/")
+                IssuerServiceResponse::redirect("/")
             }
             (true, "/dev/delete") => match self.delete_account(account, now) {
-                Ok(()) => IssuerServiceResponse::see("/"),
+                Ok(()) => IssuerServiceResponse::redirect("/"),
                 Err(TokenDeniedError) => IssuerServiceResponse::refusal(400, "invalid_request"),
             },
             (true, "/dev/key") => {
                 self.replace_key(ask.field("revoke") == "on", now);
-                IssuerServiceResponse::see("/")
+                IssuerServiceResponse::redirect("/")
             }
             (true, "/dev/token") => {
                 let device = MachineId::parse(ask.field("device")).map_err(|_| TokenDeniedError);

@@ -62,7 +62,7 @@ impl IssuerServiceResponse {
 
     /// Creates a redirect to a path of this service.
     #[must_use]
-    pub fn see(path: &'static str) -> Self {
+    pub fn redirect(path: &'static str) -> Self {
         Self { status: 303, body: IssuerResponseBody::See(path), retry_after_s: None, delay_ms: 0 }
     }
 

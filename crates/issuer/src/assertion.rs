@@ -44,7 +44,7 @@ impl ClientAssertionVerifier {
 
     /// Verifies an assertion from the client `name` for this issuer. Each assertion is accepted
     /// only once.
-    pub(crate) fn admits(
+    pub(crate) fn accepts(
         &mut self,
         (kind, text): (&str, &str),
         (issuer, name): (&str, &str),
@@ -97,11 +97,15 @@ mod tests {
     }
 
     /// Presents an assertion that is valid but for the claims in `changes`.
-    fn admits(clients: &mut ClientAssertionVerifier, signer: &SigningKey, changes: &Value) -> bool {
+    fn accepts(
+        clients: &mut ClientAssertionVerifier,
+        signer: &SigningKey,
+        changes: &Value,
+    ) -> bool {
         let mut claims = json!({"iss": "relay", "sub": "relay", "aud": ISSUER, "iat": NOW, "exp": NOW + 60, "jti": "a"});
         claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
         let text = jws::sign(&json!({"alg": "EdDSA", "kid": "k"}), &claims, signer);
-        clients.admits((KIND, &text), (ISSUER, "relay"), Ms(NOW * 1_000))
+        clients.accepts((KIND, &text), (ISSUER, "relay"), Ms(NOW * 1_000))
     }
 
     #[test]
@@ -117,11 +121,11 @@ mod tests {
             json!({"exp": NOW + 61}),
             json!({"jti": ""}),
         ] {
-            assert!(!admits(&mut clients, &key(1), &wrong), "{wrong}");
+            assert!(!accepts(&mut clients, &key(1), &wrong), "{wrong}");
         }
-        assert!(!admits(&mut clients, &key(2), &json!({})));
-        assert!(admits(&mut clients, &key(1), &json!({})));
-        assert!(!admits(&mut clients, &key(1), &json!({})));
+        assert!(!accepts(&mut clients, &key(2), &json!({})));
+        assert!(accepts(&mut clients, &key(1), &json!({})));
+        assert!(!accepts(&mut clients, &key(1), &json!({})));
     }
 
     #[test]
@@ -129,6 +133,6 @@ mod tests {
         let mut clients = ClientAssertionVerifier::default();
         assert!(clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine()}]})));
         assert!(!clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine(), "d": "x"}]})));
-        assert!(!admits(&mut clients, &key(1), &json!({})));
+        assert!(!accepts(&mut clients, &key(1), &json!({})));
     }
 }

@@ -42,7 +42,7 @@ pub struct BufferedHttpRequest {
 impl BufferedHttpRequest {
     /// Returns the parts of the request that the service uses.
     #[must_use]
-    pub fn ask(&self) -> IssuerServiceRequest<'_> {
+    pub fn service_request(&self) -> IssuerServiceRequest<'_> {
         IssuerServiceRequest {
             post: self.head.method == Method::POST,
             path: self.head.uri.path(),

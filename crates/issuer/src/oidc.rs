@@ -57,7 +57,7 @@ pub(crate) struct OidcSignInError {
 impl OidcSignInError {
     /// Creates a failure, keeping `code` only if it looks like an error code, because an attacker
     /// can supply it.
-    pub(crate) fn coded(why: OidcFailureReason, code: &str) -> Self {
+    pub(crate) fn with_code(why: OidcFailureReason, code: &str) -> Self {
         let is_word =
             code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
         Self { why, code: is_word.then(|| code.to_owned()) }
@@ -180,7 +180,7 @@ impl OidcProvider {
             .request_async(&self.http)
             .await
             .map_err(|error| match error {
-                RequestTokenError::ServerResponse(answer) => OidcSignInError::coded(
+                RequestTokenError::ServerResponse(answer) => OidcSignInError::with_code(
                     "the provider refused the code, or this service's client id and secret",
                     answer.error().as_ref(),
                 ),

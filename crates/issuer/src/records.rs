@@ -114,12 +114,16 @@ impl IssuerDatabase {
 
     /// Suspends or resumes an account, and notifies the directory through the feed.
     pub fn suspend(&self, id: &AccountId, is_suspended: bool, now: Ms) -> Result<(), StoreError> {
-        self.tell(id.as_str(), if is_suspended { SUSPENDED } else { "account.resumed" }, now)
+        self.record_suspension(
+            id.as_str(),
+            if is_suspended { SUSPENDED } else { "account.resumed" },
+            now,
+        )
     }
 
     /// Suspends or resumes a device, through the feed.
     pub fn cut_off(&self, device: &MachineId, is_cut_off: bool, now: Ms) -> Result<(), StoreError> {
-        self.tell(
+        self.record_suspension(
             device.as_str(),
             if is_cut_off { "device.suspended" } else { "device.resumed" },
             now,
@@ -141,7 +145,7 @@ impl IssuerDatabase {
         files::sync(&part).and_then(|()| files::rename(&part, to)).map_err(|_| StoreError::Io)
     }
 
-    fn tell(&self, subject: &str, kind: &str, now: Ms) -> Result<(), StoreError> {
+    fn record_suspension(&self, subject: &str, kind: &str, now: Ms) -> Result<(), StoreError> {
         let sql = "INSERT OR REPLACE INTO suspensions VALUES (?1, ?2, ?3)";
         self.0.write(|tx| tx.execute(sql, params![subject, kind, now.as_i64()]).map(drop))
     }

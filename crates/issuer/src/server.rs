@@ -92,7 +92,7 @@ impl IssuerServer {
         let provider =
             match OidcProvider::discover(&config.provider, callback(&config), &trust).await {
                 Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
-                found => found.inspect_err(|why| maintenance::tell_provider_down(&log, why)).ok(),
+                found => found.inspect_err(|why| maintenance::log_provider_down(&log, why)).ok(),
             };
         let state = IssuerServerState {
             service: IssuerService::new(
@@ -132,12 +132,12 @@ impl IssuerServer {
             never = http::serve(listener, move |request| Arc::clone(&answering).answer(request)) => never,
             never = Arc::clone(&issuer).serve_metrics(metrics) => never,
             never = issuer.watch_provider() => never,
-            never = issuer.keep_backup() => never,
+            never = issuer.back_up_on_change() => never,
         }
     }
 
     async fn answer(self: Arc<Self>, request: BufferedHttpRequest) -> IssuerHyperResponse {
-        let ask = request.ask();
+        let ask = request.service_request();
         let now = self.clock.now();
         let from = ClientAddress::behind(
             request.peer,
@@ -153,12 +153,14 @@ impl IssuerServer {
             }
             (false, "/healthz") => IssuerServiceResponse::json(200, json!({"ok": true})),
             (false, "/readyz") => self.state().readiness(),
-            (false, "/") => IssuerServiceResponse::see("/link"),
+            (false, "/") => IssuerServiceResponse::redirect("/link"),
             (false, "/link") => return self.begin(cookie, now.mono),
-            (false, "/callback") => match self.come_back(&request, cookie, from).await {
+            (false, "/callback") => match self.finish_sign_in(&request, cookie, from).await {
                 Ok(cookie) => {
-                    return self
-                        .with_cookie(http::reply(&IssuerServiceResponse::see("/link")), &cookie);
+                    return self.with_cookie(
+                        http::reply(&IssuerServiceResponse::redirect("/link")),
+                        &cookie,
+                    );
                 }
                 Err(OidcSignInError { why, code }) => {
                     self.state().counts.refused += 1;
@@ -200,13 +202,13 @@ impl IssuerServer {
         };
         let url = provider.authorize_url(state.visits.attempt(&cookie));
         self.with_cookie(
-            with(http::reply(&IssuerServiceResponse::see("/")), LOCATION, &url),
+            with(http::reply(&IssuerServiceResponse::redirect("/")), LOCATION, &url),
             &cookie,
         )
     }
 
     /// Handles the provider's callback. Returns the new cookie of the signed-in browser.
-    async fn come_back(
+    async fn finish_sign_in(
         &self,
         request: &BufferedHttpRequest,
         cookie: &str,
@@ -222,7 +224,7 @@ impl IssuerServer {
             return Err("it was not started in this browser, or took too long".into());
         }
         let code = query.remove("code").ok_or_else(|| {
-            OidcSignInError::coded(
+            OidcSignInError::with_code(
                 "the provider did not allow it",
                 query.get("error").map_or("none", String::as_str),
             )
@@ -296,7 +298,7 @@ impl IssuerServerState {
         now: Now,
         log: &JsonLogger,
     ) -> IssuerServiceResponse {
-        let ask = request.ask();
+        let ask = request.service_request();
         let csrf = self.visits.csrf(cookie);
         let account = match self.visits.account(cookie, now.mono) {
             Some(account) if browser_sessions::matches(&csrf, ask.field("csrf")) => account.clone(),
@@ -345,7 +347,7 @@ impl IssuerServerState {
         from: IpAddr,
         now: Now,
     ) -> Result<IssuerServiceResponse, StoreError> {
-        let ask = request.ask();
+        let ask = request.service_request();
         let version = self.records.version()?;
         if version != self.version {
             let keys = self.records.keys()?;

@@ -185,7 +185,7 @@ impl IssuerService {
 
     fn events(&mut self, ask: &IssuerServiceRequest<'_>, now: Ms) -> IssuerServiceResponse {
         let assertion = (ask.field("client_assertion_type"), ask.field("client_assertion"));
-        if !self.clients.admits(assertion, (&self.issuer, &self.client), now) {
+        if !self.clients.accepts(assertion, (&self.issuer, &self.client), now) {
             return IssuerServiceResponse::refusal(401, "invalid_client");
         }
         self.feed.page(ask.field("cursor"), &self.issuer, self.events_per_page)

@@ -32,7 +32,7 @@ pub(super) struct IssuerCounters {
     is_backup_failing: bool,
 }
 
-pub(super) fn tell_provider_down(log: &JsonLogger, why: &'static str) {
+pub(super) fn log_provider_down(log: &JsonLogger, why: &'static str) {
     log.write(LogSeverity::Warn, "issuer.provider_unreachable", &[("reason", why.into())]);
 }
 
@@ -45,14 +45,14 @@ impl IssuerServer {
                 OidcProvider::discover(&self.config.provider, callback(&self.config), &self.trust)
                     .await;
             if was_up && let Err(why) = &found {
-                tell_provider_down(&self.log, why);
+                log_provider_down(&self.log, why);
             }
             self.state().provider = found.ok();
         }
     }
 
     /// Copies the database after each change, by a command or by a sign-in.
-    pub(super) async fn keep_backup(&self) -> Infallible {
+    pub(super) async fn back_up_on_change(&self) -> Infallible {
         let Some(to) = &self.config.backup else { return pending().await };
         let mut copied = None;
         loop {
@@ -82,7 +82,7 @@ impl IssuerServer {
     ) -> Infallible {
         let Some(listener) = listener else { return pending().await };
         http::serve(listener, move |request| {
-            ready(match request.ask().path {
+            ready(match request.service_request().path {
                 "/metrics" => with(
                     http::reply(&IssuerServiceResponse::page(self.state().metrics())),
                     CONTENT_TYPE,

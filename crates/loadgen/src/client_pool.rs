@@ -13,9 +13,11 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::progress::LoadProgress;
-use crate::receive::take_all;
+use crate::receive::receive_all;
 use crate::send::{LoadSendPace, LoadSenderResult, RefusalCounts, SignedLoadFrame, send_all};
-use crate::team_device::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail_with};
+use crate::team_device::{
+    LoadgenError, RelayWebSocket, SimTeamDevice, create_team, login, mail_with,
+};
 use crate::timings::{MessageTimingTable, MessageTimings};
 
 /// The number of teams and devices. The senders and recipients are split among the teams.
@@ -105,7 +107,7 @@ impl LoadClientPool {
             let mut writers: Vec<SimTeamDevice> = (0..writing + taking)
                 .map(|n| SimTeamDevice::new(n, &mut SystemRandom))
                 .collect::<Result<_, _>>()?;
-            let roster = Arc::new(found(url, &writers).await?);
+            let roster = Arc::new(create_team(url, &writers).await?);
             let team = *roster.team_id().ok_or("no team")?;
             let first = crew.takers.len();
             for machine in writers.split_off(writing) {
@@ -135,7 +137,7 @@ impl LoadClientPool {
         progress: LoadProgress,
     ) -> Result<LoadRoundResult, LoadgenError> {
         let _shown = progress.show(&sheet);
-        let taking = self.take(&sheet);
+        let taking = self.start_receivers(&sheet);
         let sent = self.send(load, bags, &sheet).await?;
         self.finish(taking, &sent).await?;
         Ok(LoadRoundResult { times: sheet.times(), refused: sent.refused })
@@ -155,7 +157,7 @@ impl LoadClientPool {
         for taker in &mut self.takers {
             taker.socket = login(&self.url, &taker.team, &taker.machine).await?;
         }
-        let taking = self.take(&sheet);
+        let taking = self.start_receivers(&sheet);
         self.finish(taking, &sent).await?;
         Ok(start.elapsed())
     }
@@ -241,13 +243,13 @@ impl LoadClientPool {
     }
 
     /// Starts a receiving task for each recipient.
-    fn take(&mut self, sheet: &Arc<MessageTimingTable>) -> Vec<LoadReceiverTask> {
+    fn start_receivers(&mut self, sheet: &Arc<MessageTimingTable>) -> Vec<LoadReceiverTask> {
         let takers = std::mem::take(&mut self.takers);
         let tasks = takers.into_iter().map(|mut taker| {
             let (tell, expected) = oneshot::channel();
             let sheet = Arc::clone(sheet);
             let task = tokio::spawn(async move {
-                take_all(&mut taker.socket, expected, &sheet).await.map(|()| taker)
+                receive_all(&mut taker.socket, expected, &sheet).await.map(|()| taker)
             });
             (tell, task)
         });

@@ -95,16 +95,16 @@ pub(crate) async fn measure(
     goals.push(PerformanceGoal {
         name: "P5",
         what: "200 senders, against 16",
-        value: wide.taken_per_second() / busy.taken_per_second(),
+        value: wide.deliveries_per_second() / busy.deliveries_per_second(),
         bound: GoalThreshold::AtLeast(0.9),
-        beside: format!("{:.0} a second", wide.taken_per_second()),
+        beside: format!("{:.0} a second", wide.deliveries_per_second()),
     });
 
     let drained = drain(folder, progress).await?;
     goals.push(PerformanceGoal {
         name: "P5",
         what: "a backlog of 10,000 drains, against the saturated rate",
-        value: drained / busy.taken_per_second(),
+        value: drained / busy.deliveries_per_second(),
         bound: GoalThreshold::AtLeast(0.8),
         beside: format!("{drained:.0} a second"),
     });
@@ -164,9 +164,9 @@ fn busy_goals(busy: &LoadTestResults, goals: &mut Vec<PerformanceGoal>) {
     goals.push(PerformanceGoal {
         name: "P2",
         what: "16 senders with 64 in flight, received, in V",
-        value: busy.taken_per_second() / yardsticks.verify,
+        value: busy.deliveries_per_second() / yardsticks.verify,
         bound: GoalThreshold::AtLeast(if yardsticks.is_contended() { 0.55 } else { 0.85 }),
-        beside: format!("{:.0} a second; V {:.0}", busy.taken_per_second(), yardsticks.verify),
+        beside: format!("{:.0} a second; V {:.0}", busy.deliveries_per_second(), yardsticks.verify),
     });
 }
 

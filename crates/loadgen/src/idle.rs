@@ -5,7 +5,7 @@ use messaging_runtime::files;
 
 use crate::progress::LoadProgress;
 use crate::relay::TempRelayProcess;
-use crate::team_device::{LoadgenError, SimTeamDevice, found, login};
+use crate::team_device::{LoadgenError, SimTeamDevice, create_team, login};
 
 /// The number of devices per team. Each device is notified when a teammate connects, so with one
 /// large team the test would measure those notifications instead.
@@ -42,7 +42,7 @@ pub(crate) async fn measure(
         let machines: Vec<SimTeamDevice> = (0..TEAM.min(connections - members.len()))
             .map(|n| SimTeamDevice::new(n, &mut SystemRandom))
             .collect::<Result<_, _>>()?;
-        let roster = found(relay.url(), &machines).await?;
+        let roster = create_team(relay.url(), &machines).await?;
         let team = *roster.team_id().ok_or("no team")?;
         members.extend(machines.into_iter().map(|machine| (team, machine)));
     }

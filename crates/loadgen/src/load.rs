@@ -103,7 +103,7 @@ pub(crate) async fn run(
         }
         if let (Some(process), Some(used)) = (&target.process, used) {
             cpu += process.cpu().saturating_sub(used);
-            held.push((taking, process.held()));
+            held.push((taking, process.resource_sample()));
         }
     }
     let steal = ticks.steal_since();
@@ -152,7 +152,7 @@ impl LoadTestResults {
     }
 
     /// Returns the messages per second, measured until the last delivery.
-    pub(crate) fn taken_per_second(&self) -> f64 {
+    pub(crate) fn deliveries_per_second(&self) -> f64 {
         rate(self.times.len(), self.taking)
     }
 

@@ -31,7 +31,7 @@ impl MonitoredProcess {
     }
 
     /// Returns the process's current resources.
-    pub(crate) fn held(&self) -> ProcessResourceSample {
+    pub(crate) fn resource_sample(&self) -> ProcessResourceSample {
         let files = process::open_files_of(self.pid).and_then(|files| files.try_into().ok());
         ProcessResourceSample { resident: self.resident(), files: files.unwrap_or(0) }
     }

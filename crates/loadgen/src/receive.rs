@@ -20,7 +20,7 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// later. Then waits until their acks are stored.
 ///
 /// Errors: the connection breaks, a delivery times out, or the relay sends an invalid frame.
-pub(crate) async fn take_all(
+pub(crate) async fn receive_all(
     socket: &mut RelayWebSocket,
     mut expected: oneshot::Receiver<usize>,
     sheet: &MessageTimingTable,
@@ -48,7 +48,7 @@ pub(crate) async fn take_all(
         // Drain all available frames before the next write.
         while let Some(delivery) = message {
             if let Message::Text(text) = delivery.ok_or("the relay hung up")??
-                && let Some((id, from)) = named(&text)
+                && let Some((id, from)) = id_and_sender(&text)
             {
                 socket.feed(Message::text(text::recv_ack(&id, Some(&from)))).await?;
                 if sheet.delivered(&id) {
@@ -70,7 +70,7 @@ pub(crate) async fn take_all(
 /// Extracts a delivery's envelope id and sender by string search, to keep parsing cost out of the
 /// results. The envelope is canonical JSON, so its own `id` directly follows `from`, and the first
 /// device in the text is the sender's.
-fn named(text: &str) -> Option<(Ulid, MachineId)> {
+fn id_and_sender(text: &str) -> Option<(Ulid, MachineId)> {
     let env = text.strip_prefix(r#"{"t":"deliver","#)?;
     let after = |key: &str, length: usize| {
         let start = env.find(key)? + key.len();
@@ -96,7 +96,7 @@ mod tests {
         let mut socket = only_pings(DELIVERY_TIMEOUT / 2).await;
         let (tell, expected) = oneshot::channel();
         tell.send(1).unwrap();
-        let ended = take_all(&mut socket, expected, &MessageTimingTable::new([])).await;
+        let ended = receive_all(&mut socket, expected, &MessageTimingTable::new([])).await;
         assert_eq!(ended.unwrap_err().to_string(), "timed out waiting for a delivery");
     }
 
@@ -109,7 +109,7 @@ mod tests {
         let roster = Roster::from_entries(&[genesis]).unwrap();
         let (id, send) = mail(&roster, &from, (&to.member, "reader"), "hello", &mut rng).unwrap();
         let env = send.strip_prefix(r#"{"t":"send","env":"#).unwrap().strip_suffix('}').unwrap();
-        assert_eq!(named(&text::deliver(env)), Some((id, from.member.machine)));
-        assert_eq!(named(&text::ack(&id)), None);
+        assert_eq!(id_and_sender(&text::deliver(env)), Some((id, from.member.machine)));
+        assert_eq!(id_and_sender(&text::ack(&id)), None);
     }
 }

@@ -46,9 +46,10 @@ pub(crate) fn text(plan: &LoadTestPlan, figures: &LoadTestResults) -> String {
     }
 
     text.push('\n');
-    for (name, rate) in
-        [("acknowledged", figures.sends_per_second()), ("delivered", figures.taken_per_second())]
-    {
+    for (name, rate) in [
+        ("acknowledged", figures.sends_per_second()),
+        ("delivered", figures.deliveries_per_second()),
+    ] {
         let _ = writeln!(text, "{name:14}{rate:>9.0} a second, {:.2} V", rate / yardsticks.verify);
     }
     if let (Some(cpu), Some(relay)) = (figures.cpu_per_message(), &figures.relay) {
@@ -98,7 +99,7 @@ pub(crate) fn object(plan: &LoadTestPlan, figures: &LoadTestResults) -> Value {
         "messages": figures.times.len(),
         "refused": figures.refused,
         "acknowledgedPerSecond": figures.sends_per_second(),
-        "deliveredPerSecond": figures.taken_per_second(),
+        "deliveredPerSecond": figures.deliveries_per_second(),
         "acknowledged": spread(figures.ack()),
         "delivered": spread(figures.delivered()),
         "machine": figures.yardsticks.json(),
@@ -111,14 +112,14 @@ pub(crate) fn object(plan: &LoadTestPlan, figures: &LoadTestResults) -> Value {
     if let Some(relay) = &figures.relay {
         value["relay"] = json!({
             "cpuSecondsPerMessage": figures.cpu_per_message(),
-            "warm": held(relay.warm),
-            "end": held(relay.end),
+            "warm": resources_json(relay.warm),
+            "end": resources_json(relay.end),
         });
     }
     value
 }
 
-fn held(ProcessResourceSample { resident, files }: ProcessResourceSample) -> Value {
+fn resources_json(ProcessResourceSample { resident, files }: ProcessResourceSample) -> Value {
     json!({"residentBytes": resident, "openFiles": files})
 }
 

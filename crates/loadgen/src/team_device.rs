@@ -56,7 +56,7 @@ impl SimTeamDevice {
 /// Creates a team and adds all devices. The first device is the admin.
 ///
 /// Errors: the relay refuses, or the connection breaks.
-pub async fn found(url: &str, machines: &[SimTeamDevice]) -> Result<Roster, LoadgenError> {
+pub async fn create_team(url: &str, machines: &[SimTeamDevice]) -> Result<Roster, LoadgenError> {
     let admin = machines.first().ok_or("no machine")?;
     let mut roster = Roster::new();
     let (mut socket, challenge) = dial(url).await?;
@@ -191,24 +191,24 @@ pub(crate) fn mail_with(
     let place =
         (*roster.team_id().ok_or("no team")?, Anchor::Roster { seq: head.seq, hash: head.hash });
     let from = (&end(&from.member, "writer")?, &from.identity.signing);
-    letter_with(xwing, place, from, (&end(to.0, to.1)?, to.0.enc), text, rng)
+    build_mail_with(xwing, place, from, (&end(to.0, to.1)?, to.0.enc), text, rng)
 }
 
 /// Builds mail for a team or a key directory, given the sender's anchor and signing key, and the
 /// recipient's encryption key.
 ///
 /// Errors: the text exceeds the message size limit.
-pub fn letter(
+pub fn build_mail(
     place: (Hash, Anchor),
     from: (&End, &SigningKey),
     to: (&End, EncKey),
     text: &str,
     rng: &mut impl Random,
 ) -> Result<(Ulid, String), LoadgenError> {
-    letter_with(None, place, from, to, text, rng)
+    build_mail_with(None, place, from, to, text, rng)
 }
 
-fn letter_with(
+fn build_mail_with(
     xwing: Option<&XWingKey>,
     (realm, anchor): (Hash, Anchor),
     (from, identity): (&End, &SigningKey),

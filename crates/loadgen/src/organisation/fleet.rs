@@ -22,7 +22,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::directory::{LoadTestPerson, ask};
 use crate::report::BODY;
-use crate::team_device::{LoadgenError, RelayWebSocket, dial, letter, now};
+use crate::team_device::{LoadgenError, RelayWebSocket, build_mail, dial, now};
 use crate::timings::LatencyPercentiles;
 
 /// The devices that connect at one time. One address may have 128 connections before `hello`.
@@ -76,7 +76,7 @@ impl<'a> DeviceFleet<'a> {
         let from = self.device(turn)?;
         let to = self.device(turn + 1 + turn % 7)?;
         let end = |device: &FleetDevice<'_>| End { agent: "api".parse().ok(), ..device.end() };
-        let (id, frame) = letter(
+        let (id, frame) = build_mail(
             (self.realm, from.anchor),
             (&end(from), &from.resident.device.signing),
             (&end(to), *to.resident.device.enc.public()),

@@ -7,7 +7,7 @@ use messaging_core::ids::RosterPerson;
 use messaging_core::invite;
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::team_device::{self, SimTeamDevice as Member, append, found, login};
+use messaging_testkit::team_device::{self, SimTeamDevice as Member, append, create_team, login};
 use serde_json::{Value, json};
 
 use crate::harness::{E2eFixture, OutputExt as _, failure};
@@ -31,7 +31,7 @@ fn invite_for(house: &E2eFixture, ttl_ms: u64) -> (Roster, Value) {
         let url = house.relay.url();
         let mut rng = SeededRandom::new(7);
         let machines = [Member::new(0, &mut rng).unwrap()];
-        let mut roster = found(&url, &machines).await.unwrap();
+        let mut roster = create_team(&url, &machines).await.unwrap();
         let team = *roster.team_id().unwrap();
         let mut socket = login(&url, &team, &machines[0]).await.unwrap();
         let bob = RosterPerson::parse("bob").unwrap();

@@ -9,7 +9,7 @@ use messaging_core::invite;
 use messaging_core::roster::{Op, Roster};
 use messaging_core::testing::SeededRandom;
 use messaging_testkit::team_device::{
-    self, SimTeamDevice as Member, append_op, found, login, mail, next,
+    self, SimTeamDevice as Member, append_op, create_team, login, mail, next,
 };
 use messaging_wire::{ClientFrame, RelayFrame, RosterSync};
 use serde_json::json;
@@ -30,7 +30,7 @@ fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
     let members: Vec<_> = (0..=SENDERS).map(|n| Member::new(n, &mut rng).unwrap()).collect();
     let url = house.relay.url();
     let (admin, senders) = members.split_first().unwrap();
-    let mut roster = runtime.block_on(found(&url, &members)).unwrap();
+    let mut roster = runtime.block_on(create_team(&url, &members)).unwrap();
 
     let ticket = runtime.block_on(invited(&url, &mut roster, admin, &mut rng));
     let mut bob = house.machine("bob");

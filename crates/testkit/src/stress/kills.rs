@@ -24,7 +24,7 @@ use tokio_tungstenite::tungstenite::Message;
 use super::{runtime, seconds};
 use crate::programs::RelayProcess;
 use crate::rng::SimRng;
-use crate::team_device::{LoadgenError, SimTeamDevice, found, login, mail, next};
+use crate::team_device::{LoadgenError, SimTeamDevice, create_team, login, mail, next};
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
@@ -204,7 +204,7 @@ async fn gather(
     let machines = (0..3)
         .map(|n| SimTeamDevice::new(n, &mut rng))
         .collect::<Result<Vec<SimTeamDevice>, LoadgenError>>()?;
-    let roster = Arc::new(found(url, &machines).await?);
+    let roster = Arc::new(create_team(url, &machines).await?);
     let team = *roster.team_id().ok_or("no team")?;
     let [admin, other, taker]: [SimTeamDevice; 3] =
         machines.try_into().map_err(|_| "three machines")?;

@@ -25,7 +25,9 @@ use tokio_tungstenite::tungstenite::Message;
 use super::{runtime, seconds};
 use crate::programs::RelayProcess;
 use crate::rng::SimRng;
-use crate::team_device::{LoadgenError, RelayWebSocket, SimTeamDevice, found, login, mail, next};
+use crate::team_device::{
+    LoadgenError, RelayWebSocket, SimTeamDevice, create_team, login, mail, next,
+};
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]
@@ -170,7 +172,7 @@ async fn fill(
     let served = tokio::spawn(relay.serve(async move {
         let _ = stopped.await;
     }));
-    let roster = found(&url, machines).await?;
+    let roster = create_team(&url, machines).await?;
     let team = *roster.team_id().ok_or("no team")?;
     let (writers, readers) = machines.split_at(WRITERS);
     let mut waiting = ExpectedDeliveries::new();

@@ -24,7 +24,7 @@ use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{FuzzedRealm, FuzzedRelay, MEMBERS, presence};
-use crate::team_device::{LoadgenError, dial, letter, next, now};
+use crate::team_device::{LoadgenError, build_mail, dial, next, now};
 
 pub(super) struct FuzzedDirectory {
     realm: Hash,
@@ -213,7 +213,7 @@ impl FuzzedRealm for FuzzedDirectory {
         let reader = Self::end(to, Some("reader"))?;
         let from = (&writer, &from.identity.signing);
         let to = (&reader, *to.identity.enc.public());
-        letter((self.realm, self.head.anchor()), from, to, "still here", rng)
+        build_mail((self.realm, self.head.anchor()), from, to, "still here", rng)
     }
 
     fn frame(

@@ -14,7 +14,7 @@ use messaging_wire::{ClientFrame, Hello, RosterAppend, text};
 use serde_json::json;
 
 use super::{FuzzedRealm, FuzzedRelay, MEMBERS, presence};
-use crate::team_device::{LoadgenError, SimTeamDevice, found as found_team, mail, now};
+use crate::team_device::{LoadgenError, SimTeamDevice, create_team as found_team, mail, now};
 
 pub(super) struct FuzzedTeam {
     machines: Vec<SimTeamDevice>,

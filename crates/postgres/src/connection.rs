@@ -103,7 +103,7 @@ impl PostgresConnection {
         self.wait(async {
             let mut answers: Vec<_> = steps
                 .iter()
-                .map(|(statement, params)| Box::pin(maybe_done(self.ask(statement, params))))
+                .map(|(statement, params)| Box::pin(maybe_done(self.run_query(statement, params))))
                 .collect();
             // Poll each future once, which sends its statement, before waiting for any response.
             for answer in &mut answers {
@@ -118,7 +118,7 @@ impl PostgresConnection {
         })
     }
 
-    async fn ask(
+    async fn run_query(
         &self,
         statement: &Statement,
         params: &PostgresQueryParams,

@@ -34,7 +34,7 @@ pub enum PostgresError {
 
 impl PostgresError {
     /// Returns the name for logs, the cause, and the next step.
-    const fn words(self) -> [&'static str; 3] {
+    const fn descriptions(self) -> [&'static str; 3] {
         match self {
             Self::Held => {
                 ["in_use", "another relay holds the lease", "stop every relay of this shard"]
@@ -87,13 +87,13 @@ impl PostgresError {
     /// Returns the error's name for logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        self.words()[0]
+        self.descriptions()[0]
     }
 
     /// Returns the suggested next step for an operator.
     #[must_use]
     pub const fn next(self) -> &'static str {
-        self.words()[2]
+        self.descriptions()[2]
     }
 
     /// Whether the error may clear without a configuration change.
@@ -105,7 +105,7 @@ impl PostgresError {
 
 impl fmt::Display for PostgresError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.words()[1])
+        f.write_str(self.descriptions()[1])
     }
 }
 

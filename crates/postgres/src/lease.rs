@@ -65,7 +65,7 @@ impl PostgresConfig {
             (false, _) => {}
         }
         if let Some((layout, _)) = create {
-            grow(&connection, layout)?;
+            migrate(&connection, layout)?;
         }
         // Without a replica identity, a publication of all tables makes every update of `lease`
         // fail. Only the table's owner may set it.
@@ -188,7 +188,7 @@ impl PostgresConfig {
     }
 }
 
-fn grow(connection: &PostgresConnection, layout: &StoreLayout) -> Result<(), PostgresError> {
+fn migrate(connection: &PostgresConnection, layout: &StoreLayout) -> Result<(), PostgresError> {
     let schema = layout.schema;
     if connection
         .once(&format!("SELECT 1 FROM lease WHERE schema < {schema}"), Vec::new())?

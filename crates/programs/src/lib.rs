@@ -32,7 +32,7 @@ pub enum MultiCallProgram {
 
 impl MultiCallProgram {
     /// Returns the program with this name, if any.
-    fn named(name: &OsStr) -> Option<Self> {
+    fn from_name(name: &OsStr) -> Option<Self> {
         let name = Path::new(name).file_name()?.to_str()?.to_ascii_lowercase();
         match name.strip_suffix(".exe").unwrap_or(&name) {
             "messaging" => Some(Self::CommandLine),
@@ -79,7 +79,7 @@ fn choose(
     built_as: MultiCallProgram,
     mut args: Vec<OsString>,
 ) -> (MultiCallProgram, Vec<OsString>) {
-    let by_name = args.first().and_then(|name| MultiCallProgram::named(name));
+    let by_name = args.first().and_then(|name| MultiCallProgram::from_name(name));
     let first = args.get(1).cloned();
     match (by_name, first) {
         (Some(MultiCallProgram::Daemon), Some(word)) if word == "cli" => {
@@ -87,7 +87,7 @@ fn choose(
             (MultiCallProgram::CommandLine, args)
         }
         (Some(program), _) => (program, args),
-        (None, Some(word)) if MultiCallProgram::named(&word).is_some() => {
+        (None, Some(word)) if MultiCallProgram::from_name(&word).is_some() => {
             args.remove(0);
             choose(built_as, args)
         }

@@ -134,7 +134,7 @@ impl ConnectionTask {
                         return Ok(ConnectionCloseMode::Drop);
                     }
                     self.socket.ping();
-                    self.preparer.rest();
+                    self.preparer.release_tables();
                     let next = Instant::now() + ping;
                     alarm.as_mut().reset(next.min(self.heard + silence));
                 }

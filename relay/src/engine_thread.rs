@@ -345,7 +345,7 @@ impl RelayEngineThread {
                 if let Ok(found) = devices
                     .iter()
                     .map(|(realm, device)| {
-                        engine.standing_at(&rows, realm, device, messaging_runtime::clock::wall())
+                        engine.membership_at(&rows, realm, device, messaging_runtime::clock::wall())
                     })
                     .collect()
                 {

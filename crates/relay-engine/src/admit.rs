@@ -42,7 +42,7 @@ impl RelayEngine {
     }
 
     /// Handles a frame from a connection that has not sent a valid `hello` yet.
-    pub(crate) fn greet(
+    pub(crate) fn handle_pre_auth(
         &mut self,
         turn: &mut InputContext<'_>,
         conn: ConnId,
@@ -72,17 +72,19 @@ impl RelayEngine {
             PreparedFrameKind::Hello { hello, signed } => {
                 match self.hello(turn, conn, &hello, signed, until, out) {
                     Err(FrameHandlingError::Refused(refusal)) => {
-                        self.turn_away(conn, refusal.failure, out);
+                        self.reject_hello(conn, refusal.failure, out);
                         Ok(())
                     }
                     done => done,
                 }
             }
             PreparedFrameKind::Misshapen("hello") => {
-                self.turn_away(conn, Failure::invalid("hello"), out);
+                self.reject_hello(conn, Failure::invalid("hello"), out);
                 Ok(())
             }
-            PreparedFrameKind::Directory(asked) => self.ask_before_hello(turn, conn, *asked, out),
+            PreparedFrameKind::Directory(asked) => {
+                self.handle_pre_auth_request(turn, conn, *asked, out)
+            }
             PreparedFrameKind::Join(_)
             | PreparedFrameKind::Append { .. }
             | PreparedFrameKind::Return { .. }
@@ -91,7 +93,9 @@ impl RelayEngine {
             {
                 refuse(Code::Forbidden, "a directory has no teams")
             }
-            PreparedFrameKind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
+            PreparedFrameKind::Misshapen(t) if directory::is_request(t) => {
+                self.refuse_malformed_request(t)
+            }
             PreparedFrameKind::Join(join) => self.join(turn, conn, &join, out),
             PreparedFrameKind::Append { req, entry } => {
                 self.append_pre_auth(turn, conn, &req, &*entry?, out)
@@ -128,12 +132,17 @@ impl RelayEngine {
     /// Closes the connections that did not send a valid `hello` in time.
     pub(crate) fn close_late(&mut self, now: Now, out: &mut PendingEffects<RelayEffect>) {
         for conn in self.conns.late(now.mono) {
-            self.turn_away(conn, Failure::new(Code::Expired, "hello"), out);
+            self.reject_hello(conn, Failure::new(Code::Expired, "hello"), out);
         }
     }
 
     /// Refuses a `hello`. The client should retry only if the relay is full.
-    fn turn_away(&mut self, conn: ConnId, failure: Failure, out: &mut PendingEffects<RelayEffect>) {
+    fn reject_hello(
+        &mut self,
+        conn: ConnId,
+        failure: Failure,
+        out: &mut PendingEffects<RelayEffect>,
+    ) {
         let full = failure.code == Code::RateLimited;
         if full {
             self.metrics.refused_full += 1;
@@ -202,7 +211,7 @@ impl RelayEngine {
         let replaces = self.link(turn, conn, &party, others, out)?;
         self.welcome(conn, &party, anchor, out);
         if !replaces {
-            self.tell_peers(&party, true, out);
+            self.notify_peers(&party, true, out);
         }
         Ok(())
     }
@@ -225,7 +234,7 @@ impl RelayEngine {
         if blocks::covers(&turn.tx, &hello.person, &hello.device)? {
             return refuse(Code::Forbidden, "suspended");
         }
-        let lapse = directory.lapse(&turn.tx, &hello.person, &hello.device)?;
+        let lapse = directory.sign_in_expiry(&turn.tx, &hello.person, &hello.device)?;
         let welcome = directory::text::welcome(directory.sth_text());
         // The person's activity is written to the database later, so that they can fetch mail even
         // while the disk is full.
@@ -233,7 +242,7 @@ impl RelayEngine {
         let party = RealmDeviceId { realm: hello.realm, machine: hello.device };
         self.link(turn, conn, &party, VecDeque::new(), out)?;
         self.send(conn, "welcome", welcome, out);
-        self.set_lapse(conn, lapse, turn.now.wall, out);
+        self.set_sign_in_expiry(conn, lapse, turn.now.wall, out);
         Ok(())
     }
 
@@ -249,8 +258,8 @@ impl RelayEngine {
     ) -> Result<bool, FrameHandlingError> {
         // A connection that replaces an older one is admitted even at the connection limit.
         let replaces = self.conns.online(party).is_some();
-        let usage =
-            RelayLimitKind::Connections.usage(self.conns.linked() as u64 + 1, &self.config.limits);
+        let usage = RelayLimitKind::Connections
+            .usage(self.conns.online_count() as u64 + 1, &self.config.limits);
         if !replaces && !self.warnings.check(usage, turn.now.mono, out) {
             return refuse(Code::RateLimited, "connections");
         }

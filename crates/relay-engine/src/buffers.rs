@@ -18,14 +18,14 @@ impl RelayEngine {
             RelayLimitKind::BufferedBytes.usage(self.conns.buffered() as u64, &self.config.limits);
         self.warnings.check(usage, now, out);
 
-        while let Some(conn) = self.conns.next_over() {
+        while let Some(conn) = self.conns.next_over_limit() {
             self.terminate(conn, SlowSocketReason::Socket, out);
         }
-        self.keep_to_budget(out);
+        self.enforce_buffer_limit(out);
     }
 
     /// Drops the connections with the largest buffers while the total exceeds the budget.
-    pub(crate) fn keep_to_budget(&mut self, out: &mut PendingEffects<RelayEffect>) {
+    pub(crate) fn enforce_buffer_limit(&mut self, out: &mut PendingEffects<RelayEffect>) {
         let budget = self.config.limits.buffered_bytes;
         if self.conns.buffered() <= budget {
             return;
@@ -45,6 +45,6 @@ impl RelayEngine {
         metrics::count(&mut self.metrics.slow_terminations, reason);
         out.push(RelayEffect::Terminate { conn });
         out.push(RelayEffect::Log(RelayLogEvent::ConnSlow { reason }));
-        self.gone(conn, out);
+        self.remove_conn(conn, out);
     }
 }

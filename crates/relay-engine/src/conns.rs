@@ -72,7 +72,7 @@ pub(crate) struct AuthenticatedLink {
 
 impl AuthenticatedLink {
     pub(crate) fn is_lapsed(&self, now: Ms) -> bool {
-        self.lapse.is_some_and(|lapse| lapse.has_come(now))
+        self.lapse.is_some_and(|lapse| lapse.is_due(now))
     }
 }
 
@@ -153,7 +153,7 @@ impl ConnectionTable {
 
     /// Marks a connection as closing. It stops being a link, but its buffered bytes count until it
     /// is gone. Returns the party that went offline, if this was its link.
-    pub(crate) fn leave(&mut self, id: ConnId) -> Option<RealmDeviceId> {
+    pub(crate) fn mark_closing(&mut self, id: ConnId) -> Option<RealmDeviceId> {
         let conn = self.all.get_mut(&id)?;
         let state = std::mem::replace(&mut conn.state, ConnectionAuthState::Leaving);
         self.unlink(id, state)
@@ -211,7 +211,7 @@ impl ConnectionTable {
     }
 
     /// Returns the number of devices online.
-    pub(crate) fn linked(&self) -> usize {
+    pub(crate) fn online_count(&self) -> usize {
         self.linked
     }
 
@@ -264,7 +264,7 @@ impl ConnectionTable {
     }
 
     /// Returns a connection that exceeded its buffer limit.
-    pub(crate) fn next_over(&self) -> Option<ConnId> {
+    pub(crate) fn next_over_limit(&self) -> Option<ConnId> {
         self.over.first().copied()
     }
 

@@ -139,7 +139,7 @@ impl RelayEngine {
     pub fn gauges(&self) -> RelayEngineGauges {
         RelayEngineGauges {
             connections_preauth: self.conns.greeting() as u64,
-            connections_auth: self.conns.linked() as u64,
+            connections_auth: self.conns.online_count() as u64,
             queue_rows: self.quotas.total.rows,
             queue_bytes: self.quotas.total.bytes,
             seen_rows: self.quotas.seen_total,
@@ -197,7 +197,7 @@ impl RelayEngine {
         }
         metrics::count(&mut self.metrics.frames_in, frame.t());
         if let Some(directory) = self.realms.directory.as_deref_mut()
-            && directory.keyring.holds(conn)
+            && directory.keyring.has_queued_frames(conn)
         {
             // An earlier frame is waiting for a key, and answers must stay in order. Frames before
             // `hello` are counted when processed, so queue only as many as the limit still allows.
@@ -208,7 +208,7 @@ impl RelayEngine {
                 }
                 _ => usize::MAX,
             };
-            if let Some(frame) = directory.keyring.hold(conn, bytes, frame, left) {
+            if let Some(frame) = directory.keyring.queue_frame(conn, bytes, frame, left) {
                 if left == usize::MAX {
                     let refusal = FrameRefusal::after(1_000, "frames behind a binding");
                     self.refuse(conn, frame.id.as_ref(), refusal, out);
@@ -232,9 +232,9 @@ impl RelayEngine {
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
         if let Some(directory) = self.realms.directory.as_deref_mut()
-            && !directory.keyring.is_at_hand(frame.kids(), turn.now)
+            && !directory.keyring.ensure_keys(frame.kids(), turn.now)
         {
-            directory.keyring.hold_first(conn, bytes, frame);
+            directory.keyring.requeue_front(conn, bytes, frame);
             return Ok(());
         }
         let Some(known) = self.conns.get(conn) else { return Ok(()) };
@@ -244,10 +244,10 @@ impl RelayEngine {
             return Ok(());
         }
         let done = match &known.state {
-            ConnectionAuthState::Greeting { .. } => self.greet(turn, conn, kind, out),
+            ConnectionAuthState::Greeting { .. } => self.handle_pre_auth(turn, conn, kind, out),
             ConnectionAuthState::Linked(link) => {
                 let party = link.party;
-                self.take(turn, conn, &party, bytes, kind, out)
+                self.handle_device_frame(turn, conn, &party, bytes, kind, out)
             }
             ConnectionAuthState::Leaving => return Ok(()),
         };
@@ -263,7 +263,7 @@ impl RelayEngine {
 
     /// Handles a frame from an authenticated device. Every frame counts against the rate limit,
     /// except the free acks that deliveries have earned.
-    fn take(
+    fn handle_device_frame(
         &mut self,
         turn: &mut InputContext<'_>,
         conn: ConnId,
@@ -286,8 +286,12 @@ impl RelayEngine {
             self.check_sign_in(conn, turn.now.wall)?;
         }
         match kind {
-            PreparedFrameKind::Directory(asked) => self.ask(turn, conn, party, *asked, out),
-            PreparedFrameKind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
+            PreparedFrameKind::Directory(asked) => {
+                self.handle_request(turn, conn, party, *asked, out)
+            }
+            PreparedFrameKind::Misshapen(t) if directory::is_request(t) => {
+                self.refuse_malformed_request(t)
+            }
             PreparedFrameKind::Join(_)
             | PreparedFrameKind::Append { .. }
             | PreparedFrameKind::Return { .. }
@@ -338,7 +342,7 @@ impl RelayEngine {
                 directory.keyring.fetched(document, text.as_deref(), turn.now);
                 Ok(())
             }
-            BackgroundJobResult::Epoch(planned) => self.epoch_made(turn, *planned),
+            BackgroundJobResult::Epoch(planned) => self.on_epoch_hashed(turn, *planned),
             BackgroundJobResult::Witness(written) => {
                 self.epoch_witnessed(written, out);
                 Ok(())
@@ -355,12 +359,12 @@ impl RelayEngine {
     }
 
     /// Returns the first task that is due. A failure of the tick is logged under that name.
-    fn due(&self, now: Mono) -> InternalErrorSite {
+    fn first_due_task(&self, now: Mono) -> InternalErrorSite {
         let Some(directory) = self.realms.directory.as_deref() else {
             return InternalErrorSite::Purge;
         };
         if directory.epochs.writes_at().is_some_and(|at| at <= now) {
-            self.epoch_place()
+            self.epoch_error_site()
         } else if directory.calls.deadline().is_some_and(|at| at <= now) {
             InternalErrorSite::Wake
         } else if directory
@@ -374,7 +378,7 @@ impl RelayEngine {
         }
     }
 
-    fn epoch_place(&self) -> InternalErrorSite {
+    fn epoch_error_site(&self) -> InternalErrorSite {
         let directory = self.realms.directory.as_deref();
         if directory.is_some_and(|directory| directory.epochs.is_heartbeat()) {
             InternalErrorSite::Heartbeat
@@ -388,9 +392,9 @@ impl RelayEngine {
         turn: &mut InputContext<'_>,
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), StoreError> {
-        self.ticked = self.due(turn.now.mono);
+        self.ticked = self.first_due_task(turn.now.mono);
         self.tick_directory(turn, out)?;
-        self.wake_again(turn, out)?;
+        self.retry_wake(turn, out)?;
         unasked(self.sweep(turn))?;
         if self.health.probe_is_due(turn.now.mono) {
             store::probe(&mut turn.tx)?;
@@ -535,7 +539,7 @@ impl StateMachine for RelayEngine {
                 self.frame(turn, conn, bytes, frame, out)?
             }
             RelayInput::Drained { conn, bytes } => self.drained(conn, bytes),
-            RelayInput::Closed { conn } => self.gone(conn, out),
+            RelayInput::Closed { conn } => self.remove_conn(conn, out),
             RelayInput::Answer(answer) => self.answered(turn, answer, out)?,
             RelayInput::Tick => self.tick(turn, out)?,
             RelayInput::Stop => self.stop(out),
@@ -545,7 +549,7 @@ impl StateMachine for RelayEngine {
         if !self.staging {
             // Roster pages are the largest answers, and a batch may request many, so enforce the
             // buffer budget without waiting for the batch to end.
-            self.keep_to_budget(out);
+            self.enforce_buffer_limit(out);
         }
         Ok(())
     }
@@ -580,7 +584,7 @@ impl StateMachine for RelayEngine {
                 self.purge_at = now.mono.plus(crate::purge::PERIOD_MS);
                 self.ticked
             }
-            RelayInputOrigin::Epoch => self.epoch_place(),
+            RelayInputOrigin::Epoch => self.epoch_error_site(),
             RelayInputOrigin::Answer(place) => place,
             RelayInputOrigin::Nothing => InternalErrorSite::Frame,
         };

@@ -86,7 +86,7 @@ impl RelayRateLimits {
     }
 
     #[cfg(test)]
-    pub(crate) fn held(&self) -> usize {
+    pub(crate) fn bucket_count(&self) -> usize {
         self.machines.len() + self.founders.len()
     }
 

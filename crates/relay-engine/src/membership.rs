@@ -24,7 +24,7 @@ pub enum DeviceMembership {
 
 impl RelayEngine {
     /// Returns a device's membership status. Call it between two turns of the engine.
-    pub fn standing(
+    pub fn membership(
         &mut self,
         rows: &StoreReader<'_>,
         realm: &Hash,
@@ -42,15 +42,15 @@ impl RelayEngine {
         Ok(if is_erased { DeviceMembership::Erased } else { DeviceMembership::Outside })
     }
 
-    /// Like [`standing`](Self::standing), but also detects a member that may not act now.
-    pub fn standing_at(
+    /// Like [`membership`](Self::membership), but also detects a member that may not act now.
+    pub fn membership_at(
         &mut self,
         rows: &StoreReader<'_>,
         realm: &Hash,
         device: &MachineId,
         now: Ms,
     ) -> Result<DeviceMembership, StoreError> {
-        let standing = self.standing(rows, realm, device)?;
+        let standing = self.membership(rows, realm, device)?;
         let (DeviceMembership::Current, Some(directory)) =
             (standing, self.realms.directory.as_deref())
         else {
@@ -60,7 +60,9 @@ impl RelayEngine {
             return Ok(standing);
         };
         let is_paused = blocks::covers(rows, &person, device)?
-            || directory.lapse(rows, &person, device)?.is_some_and(|lapse| lapse.has_come(now));
+            || directory
+                .sign_in_expiry(rows, &person, device)?
+                .is_some_and(|lapse| lapse.is_due(now));
         Ok(if is_paused { DeviceMembership::Paused } else { standing })
     }
 

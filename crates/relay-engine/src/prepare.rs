@@ -276,9 +276,9 @@ impl FramePreparer {
 
     /// Frees the memory that speeds up a busy device's signature checks. Call it periodically; a
     /// device that is still busy soon gets it back.
-    pub fn rest(&mut self) {
+    pub fn release_tables(&mut self) {
         if let Some(signer) = &mut self.signer {
-            signer.rest();
+            signer.release_tables();
         }
     }
 

@@ -26,7 +26,7 @@ impl RelayEngine {
         let checks = EnvelopeChecks { party, env, now: turn.now };
         checks.header()?;
         let view = self.realms.view(&turn.tx, &party.realm, &[&party.machine])?;
-        checks.ends(view.as_ref())?;
+        checks.check_endpoints(view.as_ref())?;
         if env.body_len > PRESENCE_BYTES {
             return refuse(Code::TooLarge, "body");
         }

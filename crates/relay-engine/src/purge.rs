@@ -30,12 +30,12 @@ impl RelayEngine {
         let rows = queue::expired(&turn.tx, now, piece)?;
         for (recipient, place) in &rows {
             queue::delete_known(&mut turn.tx, place.pos)?;
-            self.leave(*recipient, place);
+            self.release_quota(*recipient, place);
         }
         let ids = seen::expired(&turn.tx, now, piece)?;
         for (sender, id) in &ids {
             seen::delete(&mut turn.tx, sender, id)?;
-            self.quotas.unremember(sender);
+            self.quotas.remove_seen(sender);
             self.staged.push(StagedChange::Forgotten { sender: *sender, id: *id });
         }
 
@@ -98,14 +98,14 @@ impl RelayEngine {
     }
 
     /// Deletes one recipient's expired envelopes, so that they do not block a valid one.
-    pub(crate) fn make_room(
+    pub(crate) fn purge_recipient(
         &mut self,
         turn: &mut InputContext<'_>,
         recipient: &RealmDeviceId,
     ) -> Result<(), StoreError> {
         for place in queue::expired_of(&turn.tx, recipient, turn.now.wall)? {
             queue::delete_known(&mut turn.tx, place.pos)?;
-            self.leave(*recipient, &place);
+            self.release_quota(*recipient, &place);
         }
         // The inbox will be recounted, along with its next expiry time.
         self.quotas.forget_inbox(recipient);
@@ -113,7 +113,7 @@ impl RelayEngine {
     }
 
     /// Updates the quotas for a deleted envelope.
-    pub(crate) fn leave(&mut self, recipient: RealmDeviceId, place: &QueueEntry) {
+    pub(crate) fn release_quota(&mut self, recipient: RealmDeviceId, place: &QueueEntry) {
         self.prefetched.queued.remove(&place.pos);
         self.quotas.take(&recipient, &place.sender, place.bytes);
         self.staged.push(StagedChange::Left { recipient, place: *place });

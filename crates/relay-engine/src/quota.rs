@@ -162,14 +162,14 @@ impl QueueQuotas {
     }
 
     /// Counts a newly remembered ID.
-    pub(crate) fn remember(&mut self, sender: &RealmDeviceId) {
+    pub(crate) fn add_seen(&mut self, sender: &RealmDeviceId) {
         self.seen_total = self.seen_total.saturating_add(1);
         let seen = self.seen.entry(*sender).or_default();
         *seen = seen.saturating_add(1);
     }
 
     /// Counts a forgotten ID.
-    pub(crate) fn unremember(&mut self, sender: &RealmDeviceId) {
+    pub(crate) fn remove_seen(&mut self, sender: &RealmDeviceId) {
         self.seen_total = self.seen_total.saturating_sub(1);
         if let Some(seen) = self.seen.get_mut(sender) {
             *seen = seen.saturating_sub(1);
@@ -181,7 +181,7 @@ impl QueueQuotas {
 
     /// Accounts for the deletion of all envelopes to and from a device. The affected inboxes will
     /// be recounted.
-    pub(crate) fn empty(&mut self, recipients: &[RealmDeviceId], rows: u64, bytes: u64) {
+    pub(crate) fn clear_device(&mut self, recipients: &[RealmDeviceId], rows: u64, bytes: u64) {
         self.total.rows = self.total.rows.saturating_sub(rows);
         self.total.bytes = self.total.bytes.saturating_sub(bytes);
         for recipient in recipients {
@@ -200,12 +200,12 @@ impl QueueQuotas {
     }
 
     #[cfg(test)]
-    pub(crate) fn held(&self) -> usize {
+    pub(crate) fn inbox_count(&self) -> usize {
         self.inboxes.len()
     }
 
     /// Marks the totals as stale.
-    pub(crate) fn doubt(&mut self) {
+    pub(crate) fn mark_stale(&mut self) {
         self.stale = true;
     }
 

@@ -79,17 +79,17 @@ impl RelayEngine {
         out.push(RelayEffect::Close { conn, code });
         out.push(RelayEffect::Log(RelayLogEvent::ConnClosed { code }));
         self.dirty.remove(&conn);
-        let party = self.conns.leave(conn);
+        let party = self.conns.mark_closing(conn);
         self.went_offline(party, out);
     }
 
     /// Forgets a connection.
-    pub(crate) fn gone(&mut self, conn: ConnId, out: &mut PendingEffects<RelayEffect>) {
+    pub(crate) fn remove_conn(&mut self, conn: ConnId, out: &mut PendingEffects<RelayEffect>) {
         self.dirty.remove(&conn);
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.keyring.forget(conn);
-            directory.watches.gone(conn);
-            directory.presence_watches.gone(conn);
+            directory.watches.remove_conn(conn);
+            directory.presence_watches.remove_conn(conn);
         }
         let party = self.conns.forget(conn);
         self.went_offline(party, out);
@@ -103,12 +103,12 @@ impl RelayEngine {
         if let Some(party) = party
             && !self.stopping
         {
-            self.tell_peers(&party, false, out);
+            self.notify_peers(&party, false, out);
         }
     }
 
     /// Notifies the other members of a realm that a device connected or disconnected.
-    pub(crate) fn tell_peers(
+    pub(crate) fn notify_peers(
         &mut self,
         party: &RealmDeviceId,
         online: bool,
@@ -120,11 +120,11 @@ impl RelayEngine {
             return;
         }
         let frame: Arc<str> = text::peer(&party.machine, online).into();
-        self.tell_realm(&party.realm, Some(&party.machine), "peer", &frame, out);
+        self.broadcast_to_realm(&party.realm, Some(&party.machine), "peer", &frame, out);
     }
 
     /// Sends one text to every online member of a realm but one.
-    pub(crate) fn tell_realm(
+    pub(crate) fn broadcast_to_realm(
         &mut self,
         realm: &Hash,
         except: Option<&MachineId>,

@@ -38,7 +38,7 @@ impl RelayEngine {
         let checks = EnvelopeChecks { party, env, now: turn.now };
         checks.header()?;
         let view = self.realms.view(&turn.tx, &party.realm, &[&party.machine, &to.device])?;
-        checks.ends(view.as_ref())?;
+        checks.check_endpoints(view.as_ref())?;
         drop(view);
         if env.body_len > BODY_CHARS {
             return refuse(Code::TooLarge, "body");
@@ -86,7 +86,7 @@ impl RelayEngine {
         let is_known_new = self.prefetched.new_ids.remove(id);
         let is_new = seen::insert(&mut turn.tx, sender, id, &remembered, is_known_new)?;
         if is_new {
-            self.quotas.remember(sender);
+            self.quotas.add_seen(sender);
             self.staged.push(StagedChange::Remembered { sender: *sender, id: *id });
         } else {
             if self.seen_before(turn, sender, id, &env.digest)? {
@@ -161,7 +161,7 @@ impl RelayEngine {
         let mut amounts = self.quotas.with(&turn.tx, sender, recipient, bytes)?;
         let fits = amounts.iter().all(|(cap, used)| cap.usage(*used, &self.config.limits).fits());
         if !fits && self.quotas.may_have_expired(recipient, turn.now.wall) {
-            self.make_room(turn, recipient)?;
+            self.purge_recipient(turn, recipient)?;
             amounts = self.quotas.with(&turn.tx, sender, recipient, bytes)?;
         }
 
@@ -223,7 +223,10 @@ impl EnvelopeChecks<'_> {
     }
 
     /// Steps 6 to 8: the sender and recipient, the signature, the anchor.
-    pub(crate) fn ends(&self, view: Option<&impl RealmView>) -> Result<(), FrameHandlingError> {
+    pub(crate) fn check_endpoints(
+        &self,
+        view: Option<&impl RealmView>,
+    ) -> Result<(), FrameHandlingError> {
         let PreparedEnvelope { from, to, anchor, .. } = self.env;
         let Some(view) = view else { return refuse(Code::NotMember, "realm") };
         let (stranger, fork) = match view.kind() {

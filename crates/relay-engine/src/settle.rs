@@ -39,7 +39,7 @@ impl RelayEngine {
                     .try_for_each(|change| self.reconcile(&settled.rows, change, out))
                     .is_err()
                 {
-                    self.quotas.doubt();
+                    self.quotas.mark_stale();
                 }
             }
         }
@@ -47,8 +47,8 @@ impl RelayEngine {
         if !self.stopping {
             self.make_epoch(now, &settled.rows, out);
             if let Some(directory) = self.realms.directory.as_deref_mut() {
-                directory.keyring.look(now, out);
-                if let Err(error) = directory.calls.look(&settled.rows, now) {
+                directory.keyring.poll(now, out);
+                if let Err(error) = directory.calls.reload_next_retry(&settled.rows, now) {
                     self.metrics.internal(InternalErrorSite::Wake);
                     out.push(RelayEffect::Log(RelayLogEvent::Internal {
                         place: InternalErrorSite::Wake,
@@ -73,11 +73,11 @@ impl RelayEngine {
                 // Its expiry is no longer known, so it is looked up again when needed.
                 self.quotas.add(recipient, &place.sender, place.bytes, Ms(0));
             }
-            StagedChange::Remembered { sender, .. } => self.quotas.unremember(sender),
-            StagedChange::Forgotten { sender, .. } => self.quotas.remember(sender),
+            StagedChange::Remembered { sender, .. } => self.quotas.remove_seen(sender),
+            StagedChange::Forgotten { sender, .. } => self.quotas.add_seen(sender),
             StagedChange::Paid { conn } => {
                 if let Some(link) = self.conns.link_mut(*conn) {
-                    link.deliveries.unpay();
+                    link.deliveries.restore_ack_credit();
                 }
             }
             StagedChange::Sent { conn, bytes } => {
@@ -86,7 +86,7 @@ impl RelayEngine {
             StagedChange::Chain { team } => self.realms.forget(team),
             StagedChange::Keys => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
-                    directory.keyring.doubt();
+                    directory.keyring.invalidate();
                 }
             }
             StagedChange::Paced(counts) => {
@@ -127,7 +127,7 @@ impl RelayEngine {
     ) -> Result<(), StoreError> {
         match change {
             StagedChange::Queued { recipient, row, .. } => {
-                if queue::holds(rows, row.pos, &row.id)? {
+                if queue::has_id_at(rows, row.pos, &row.id)? {
                     self.quotas.add(recipient, &row.sender, row.bytes, row.exp);
                     if let Some(conn) = self.conns.online(recipient)
                         && let Some(link) = self.conns.link_mut(conn)
@@ -144,17 +144,17 @@ impl RelayEngine {
             }
             StagedChange::Remembered { sender, id } => {
                 if seen::get(rows, sender, id)?.is_some() {
-                    self.quotas.remember(sender);
+                    self.quotas.add_seen(sender);
                 }
             }
             StagedChange::Forgotten { sender, id } => {
                 if seen::get(rows, sender, id)?.is_none() {
-                    self.quotas.unremember(sender);
+                    self.quotas.remove_seen(sender);
                 }
             }
             StagedChange::Emptied { recipients, .. } => {
                 recipients.iter().for_each(|recipient| self.quotas.forget_inbox(recipient));
-                self.quotas.doubt();
+                self.quotas.mark_stale();
             }
             // A removed device must receive nothing more.
             StagedChange::Unbound { device, leaving } => {
@@ -220,7 +220,13 @@ impl RelayEngine {
                 }
             }
             StagedChange::Presence { party, deliver, audience: None } => {
-                self.tell_realm(&party.realm, Some(&party.machine), "deliver", &deliver, out);
+                self.broadcast_to_realm(
+                    &party.realm,
+                    Some(&party.machine),
+                    "deliver",
+                    &deliver,
+                    out,
+                );
             }
             StagedChange::Emptied { machine, recipients, rows, bytes } => {
                 self.emptied(&machine, &recipients, rows, bytes);
@@ -251,7 +257,7 @@ impl RelayEngine {
             StagedChange::Spent(budget, who) => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     // The budget was checked in the same turn.
-                    let _ = directory.budgets.take(budget, who, now.mono);
+                    let _ = directory.budgets.spend(budget, who, now.mono);
                 }
             }
             StagedChange::Erased(by) => metrics::count(&mut self.metrics.erasures, by),

@@ -43,7 +43,7 @@ impl DeviceVerifyingKey {
     }
 
     /// Frees the precomputed tables until the device is busy again.
-    pub(crate) fn rest(&mut self) {
+    pub(crate) fn release_tables(&mut self) {
         self.precomputed = None;
         self.good = 0;
     }
@@ -69,7 +69,7 @@ mod tests {
                 assert!(signer.signed(&pieces, &own.sign(Domain::Envelope, &text)));
                 assert_eq!(signer.precomputed.is_some(), good >= BUSY);
             }
-            signer.rest();
+            signer.release_tables();
         }
     }
 }

@@ -50,7 +50,7 @@ impl TeamRosterCache {
     }
 
     /// Caches a newly created team.
-    fn found(&mut self, team: Hash, roster: Roster) {
+    fn insert_new(&mut self, team: Hash, roster: Roster) {
         self.held.insert(team, roster);
     }
 

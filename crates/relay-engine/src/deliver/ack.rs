@@ -29,7 +29,7 @@ impl RelayEngine {
 
     /// Returns the queue position of the delivery that `ack` names, if it is in flight.
     pub(crate) fn in_flight(&self, conn: ConnId, ack: &RecvAck) -> Option<queue::QueuePosition> {
-        match self.conns.link(conn)?.deliveries.named(&ack.id, ack.from.as_ref()) {
+        match self.conns.link(conn)?.deliveries.match_ack(&ack.id, ack.from.as_ref()) {
             AckMatch::One(pos) => Some(pos),
             AckMatch::None | AckMatch::Several => None,
         }
@@ -46,7 +46,7 @@ impl RelayEngine {
     ) -> Result<(), FrameHandlingError> {
         self.charge_ack(conn, party, bytes, turn.now)?;
         let Some(link) = self.conns.link(conn) else { return Ok(()) };
-        let named = link.deliveries.named(&ack.id, ack.from.as_ref());
+        let named = link.deliveries.match_ack(&ack.id, ack.from.as_ref());
         let place = match (named, &ack.from) {
             (AckMatch::One(pos), _) => link.deliveries.flight(pos),
             // Not in flight here, but perhaps it was on an earlier link.
@@ -67,7 +67,7 @@ impl RelayEngine {
             if named == AckMatch::None {
                 self.staged.push(StagedChange::Ended { conn, pos: place.pos });
             }
-            self.leave(*party, &place);
+            self.release_quota(*party, &place);
         }
         Ok(())
     }
@@ -82,7 +82,7 @@ impl RelayEngine {
         now: Now,
     ) -> Result<(), FrameRefusal> {
         let paid = bytes <= RECV_ACK_FREE_BYTES
-            && self.conns.link_mut(conn).is_some_and(|link| link.deliveries.pay());
+            && self.conns.link_mut(conn).is_some_and(|link| link.deliveries.use_ack_credit());
         if paid {
             self.staged.push(StagedChange::Paid { conn });
             return Ok(());

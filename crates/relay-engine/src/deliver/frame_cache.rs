@@ -25,12 +25,12 @@ pub(crate) struct CachedFrame {
 }
 
 impl FrameCache {
-    pub(crate) fn with_room(room: usize) -> Self {
+    pub(crate) fn with_capacity(room: usize) -> Self {
         Self { room, held: Arc::default() }
     }
 
     /// Caches a frame, if there is room.
-    pub(crate) fn take(&self, frame: &Arc<str>) -> Option<CachedFrame> {
+    pub(crate) fn try_cache(&self, frame: &Arc<str>) -> Option<CachedFrame> {
         // Only the engine's own thread adds frames.
         if self.held.load(Ordering::Relaxed).saturating_add(frame.len()) > self.room {
             return None;
@@ -40,14 +40,14 @@ impl FrameCache {
     }
 
     #[cfg(test)]
-    pub(crate) fn held(&self) -> usize {
+    pub(crate) fn cached_bytes(&self) -> usize {
         self.held.load(Ordering::Relaxed)
     }
 }
 
 impl Default for FrameCache {
     fn default() -> Self {
-        Self::with_room(ROOM)
+        Self::with_capacity(ROOM)
     }
 }
 
@@ -71,15 +71,15 @@ mod tests {
 
     #[test]
     fn room_is_bounded_and_comes_back() {
-        let shelf = FrameCache::with_room(10);
+        let shelf = FrameCache::with_capacity(10);
         let frame = Arc::from("four");
-        let first = shelf.take(&frame).unwrap();
-        let second = shelf.clone().take(&frame).unwrap();
-        assert!(shelf.take(&frame).is_none());
+        let first = shelf.try_cache(&frame).unwrap();
+        let second = shelf.clone().try_cache(&frame).unwrap();
+        assert!(shelf.try_cache(&frame).is_none());
         assert_eq!(&**first, "four");
         drop(first);
-        assert!(shelf.take(&frame).is_some());
+        assert!(shelf.try_cache(&frame).is_some());
         drop(second);
-        assert_eq!(shelf.held(), 0);
+        assert_eq!(shelf.cached_bytes(), 0);
     }
 }

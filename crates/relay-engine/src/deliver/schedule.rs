@@ -131,7 +131,7 @@ impl DeliveryScheduler {
         if !lane.has_rows() && !paused && lane.in_flight < pace.window {
             return true;
         }
-        match shelf.take(frame) {
+        match shelf.try_cache(frame) {
             Some(frame) if !lane.more => lane.at_hand.push_back((row, frame)),
             _ => lane.more = true,
         }
@@ -199,7 +199,7 @@ impl DeliveryScheduler {
     }
 
     /// Returns the delivery that an ack refers to.
-    pub(crate) fn named(&self, id: &Ulid, from: Option<&MachineId>) -> AckMatch {
+    pub(crate) fn match_ack(&self, id: &Ulid, from: Option<&MachineId>) -> AckMatch {
         let of = |pos: &QueuePosition| self.flights.get(pos).map(|flight| &flight.sender);
         let mut found = self
             .by_id
@@ -303,14 +303,14 @@ impl DeliveryScheduler {
     }
 
     /// Uses up one ack's exemption from the rate limit. Returns whether a delivery had earned one.
-    pub(crate) fn pay(&mut self) -> bool {
+    pub(crate) fn use_ack_credit(&mut self) -> bool {
         let paid = self.unpaid > 0;
         self.unpaid = self.unpaid.saturating_sub(1);
         paid
     }
 
     /// Restores an exemption from the rate limit, because the ack that used it was rolled back.
-    pub(crate) fn unpay(&mut self) {
+    pub(crate) fn restore_ack_credit(&mut self) {
         self.unpaid += 1;
     }
 

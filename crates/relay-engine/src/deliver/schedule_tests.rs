@@ -181,11 +181,11 @@ impl DeliveryQueueModel {
                     self.times.keys().copied().filter(|pos| self.rows.contains_key(pos)).collect();
                 if let Some(pos) = flying.get(which % flying.len().max(1)) {
                     let row = self.rows.remove(pos).unwrap();
-                    if let AckMatch::One(named) = self.link.named(&row.id, Some(&row.sender)) {
+                    if let AckMatch::One(named) = self.link.match_ack(&row.id, Some(&row.sender)) {
                         assert_eq!(named, *pos);
                         self.link.ended(named);
                     }
-                    assert_eq!(self.link.named(&row.id, None), AckMatch::None);
+                    assert_eq!(self.link.match_ack(&row.id, None), AckMatch::None);
                 }
             }
             SchedulerTestStep::AckWaiting(which) => {
@@ -245,7 +245,7 @@ impl DeliveryQueueModel {
                         && self.link.by_id.is_empty()
                         && self.link.due.is_empty()
                 );
-                assert_eq!(self.shelf.held(), 0);
+                assert_eq!(self.shelf.cached_bytes(), 0);
                 return;
             }
             self.step(SchedulerTestStep::Ack(0));
@@ -261,7 +261,7 @@ proptest! {
             room in prop_oneof![Just(0usize), 1usize..6, Just(1_000)],
         ) {
         // The cache has room for no frames, a few, or all.
-        let mut model = DeliveryQueueModel { shelf: FrameCache::with_room(12 * room), ..DeliveryQueueModel::default() };
+        let mut model = DeliveryQueueModel { shelf: FrameCache::with_capacity(12 * room), ..DeliveryQueueModel::default() };
         for step in steps {
             model.step(step);
         }
@@ -308,20 +308,20 @@ fn an_id_of_two_senders_is_told_apart() {
             Mono(0),
         );
     }
-    assert_eq!(link.named(&id, None), AckMatch::Several);
-    assert_eq!(link.named(&id, Some(&machine(2))), AckMatch::One(2));
-    assert_eq!(link.named(&id, Some(&machine(3))), AckMatch::None);
+    assert_eq!(link.match_ack(&id, None), AckMatch::Several);
+    assert_eq!(link.match_ack(&id, Some(&machine(2))), AckMatch::One(2));
+    assert_eq!(link.match_ack(&id, Some(&machine(3))), AckMatch::None);
     link.ended(2);
-    assert_eq!(link.named(&id, None), AckMatch::One(1));
+    assert_eq!(link.match_ack(&id, None), AckMatch::One(1));
     link.ended(1);
     link.ended(1);
-    assert_eq!(link.named(&id, None), AckMatch::None);
+    assert_eq!(link.match_ack(&id, None), AckMatch::None);
 }
 
 #[test]
 fn each_first_delivery_pays_once() {
     let mut link = DeliveryScheduler::default();
-    assert!(!link.pay());
+    assert!(!link.use_ack_credit());
     let id = Ulid::from_parts(Ms(0), [1; 10]);
     link.sent(
         FirstDelivery { pos: 1, sender: machine(1), id, exp: Ms(100_000), bytes: 1 },
@@ -329,8 +329,8 @@ fn each_first_delivery_pays_once() {
         Mono(0),
     );
     link.sent_again(1, PACE, Mono(10_000));
-    assert!(link.pay());
-    assert!(!link.pay());
-    link.unpay();
-    assert!(link.pay());
+    assert!(link.use_ack_credit());
+    assert!(!link.use_ack_credit());
+    link.restore_ack_credit();
+    assert!(link.use_ack_credit());
 }

@@ -34,7 +34,7 @@ pub(crate) struct SignInExpiry {
 }
 
 impl SignInExpiry {
-    pub(crate) fn has_come(self, now: Ms) -> bool {
+    pub(crate) fn is_due(self, now: Ms) -> bool {
         self.at <= now
     }
 }
@@ -60,7 +60,7 @@ pub(super) fn signed_in(
 
 impl KeyDirectoryState {
     /// Returns when a device's sign-in lapses; `None` without a limit.
-    pub(crate) fn lapse(
+    pub(crate) fn sign_in_expiry(
         &self,
         rows: &StoreReader<'_>,
         person: &HostedPerson,
@@ -119,7 +119,7 @@ impl RelayEngine {
     }
 
     /// Sets when a link's sign-in lapses, and warns the device if that is near or past.
-    pub(crate) fn set_lapse(
+    pub(crate) fn set_sign_in_expiry(
         &mut self,
         conn: ConnId,
         lapse: Option<SignInExpiry>,
@@ -144,8 +144,7 @@ impl RelayEngine {
         let Some(lapse) = self.conns.link_mut(conn).and_then(|link| link.lapse.as_mut()) else {
             return;
         };
-        let code =
-            if lapse.has_come(now) { Code::AdmissionRequired } else { Code::AdmissionInvalid };
+        let code = if lapse.is_due(now) { Code::AdmissionRequired } else { Code::AdmissionInvalid };
         if lapse.warns_at <= now && lapse.told.replace(code) != Some(code) {
             self.refuse(conn, None, Failure::new(code, "sign-in").into(), out);
         }

@@ -39,16 +39,16 @@ impl RelayEngine {
         if !matches!(entry.op(), LogOp::Bind { .. }) || entry.by() != entry.device() {
             return refuse(Code::AdmissionRequired, "entry.op");
         }
-        directory.admits(token, entry.device(), entry.person(), turn.now.wall).map_err(
+        directory.check_token(token, entry.device(), entry.person(), turn.now.wall).map_err(
             |Failure { code, at }| match code {
                 Code::BindingInvalid => Failure::new(Code::AdmissionInvalid, at),
                 _ => Failure { code, at },
             },
         )?;
         let person = entry.person().clone();
-        let log = self.judge(turn, entry, out)?;
-        self.spends(DirRateLimitKind::Bind, &person, turn.now.mono)?;
-        let seq = self.keep_entry(turn, &person, &log)?;
+        let log = self.validate_entry(turn, entry, out)?;
+        self.stage_budget_charge(DirRateLimitKind::Bind, &person, turn.now.mono)?;
+        let seq = self.store_log_entry(turn, &person, &log)?;
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(()) };
         let ok = text::ok(req, Some(&person), Some(seq), Some(directory.sth_text()));
         self.send(conn, "dir.ok", ok, out);
@@ -78,7 +78,7 @@ impl RelayEngine {
         match entry.authority() {
             Authority::Service => return refuse(Code::Forbidden, "entry.authority"),
             Authority::Jelly { token } => {
-                directory.admits(token, entry.by(), entry.person(), turn.now.wall)?;
+                directory.check_token(token, entry.by(), entry.person(), turn.now.wall)?;
             }
             Authority::Device { .. } | Authority::Itself => {}
         }
@@ -88,15 +88,15 @@ impl RelayEngine {
             LogOp::Attest { .. } => (DirRateLimitKind::Attest, RateLimitKey::from(&own.device)),
             LogOp::Unbind { .. } => (DirRateLimitKind::Unbind, RateLimitKey::from(&own.person)),
         };
-        let log = self.judge(turn, entry, out)?;
-        self.spends(budget, who, turn.now.mono)?;
-        let seq = self.keep_entry(turn, &own.person, &log)?;
+        let log = self.validate_entry(turn, entry, out)?;
+        self.stage_budget_charge(budget, who, turn.now.mono)?;
+        let seq = self.store_log_entry(turn, &own.person, &log)?;
 
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(()) };
         let ok = text::ok(req, None, Some(seq), Some(directory.sth_text()));
-        let lapse = directory.lapse(&turn.tx, &own.person, &own.device)?;
+        let lapse = directory.sign_in_expiry(&turn.tx, &own.person, &own.device)?;
         self.send(conn, "dir.ok", ok, out);
-        self.set_lapse(conn, lapse, turn.now.wall, out);
+        self.set_sign_in_expiry(conn, lapse, turn.now.wall, out);
         Ok(())
     }
 
@@ -120,7 +120,7 @@ impl RelayEngine {
         if held.is_some_and(|held| statement.seq <= held.seq) {
             return refuse(Code::InvalidRequest, "statement.seq");
         }
-        self.spends(DirRateLimitKind::Keys, &own.device, turn.now.mono)?;
+        self.stage_budget_charge(DirRateLimitKind::Keys, &own.device, turn.now.mono)?;
         let canonical = jcs::canonical(&jcs::to_value(statement)?)?;
         statements::put(&mut turn.tx, statement, &canonical)?;
         self.staged.push(StagedChange::Marked { person: own.person.clone(), op: None });
@@ -131,7 +131,7 @@ impl RelayEngine {
     }
 
     /// Checks a budget that only accepted requests spend. It is spent on commit.
-    fn spends(
+    fn stage_budget_charge(
         &mut self,
         budget: DirRateLimitKind,
         who: impl Into<RateLimitKey>,
@@ -139,7 +139,7 @@ impl RelayEngine {
     ) -> Result<(), FrameHandlingError> {
         let who = who.into();
         if let Some(directory) = self.realms.directory.as_deref() {
-            directory.budgets.ask(budget, who.clone(), now)?;
+            directory.budgets.check(budget, who.clone(), now)?;
         }
         self.staged.push(StagedChange::Spent(budget, who));
         Ok(())
@@ -147,7 +147,7 @@ impl RelayEngine {
 
     /// Validates a submitted entry against the log's rules and the directory's. Returns the log
     /// with the entry appended.
-    fn judge(
+    fn validate_entry(
         &mut self,
         turn: &InputContext<'_>,
         entry: LogEntry,
@@ -168,7 +168,7 @@ impl RelayEngine {
         }
         // The clock jumped ahead and epochs are paused, so none would commit the entry in time.
         // Removals are still accepted, because they take effect without an epoch.
-        if directory.epochs.is_leapt() && !matches!(entry.op(), LogOp::Unbind { .. }) {
+        if directory.epochs.has_clock_jumped() && !matches!(entry.op(), LogOp::Unbind { .. }) {
             return refuse(Code::Internal, "clock");
         }
         entry.extends(logs::head(&turn.tx, entry.person(), None)?.as_ref())?;
@@ -187,7 +187,7 @@ impl RelayEngine {
     }
 
     /// Stores the newest entry of a log and applies its effects. Returns its sequence number.
-    fn keep_entry(
+    fn store_log_entry(
         &mut self,
         turn: &mut InputContext<'_>,
         person: &HostedPerson,
@@ -203,16 +203,16 @@ impl RelayEngine {
         // rolled back too, and the keyring must be told.
         self.staged.push(StagedChange::Keys);
         if directory.keyring.store(&mut turn.tx)? {
-            directory.persons.doubt();
+            directory.persons.invalidate();
         }
-        directory.persons.remember(log.clone());
+        directory.persons.cache_log(log.clone());
 
         logs::append(&mut turn.tx, person, logged)?;
         if claims.is_some()
             && let Some(profile) = log.profile()
         {
             directory.orgs.forget(person);
-            profiles::keep(&mut turn.tx, person, profile, &directory.org_domains)?;
+            profiles::store_profile(&mut turn.tx, person, profile, &directory.org_domains)?;
             profiles::active(&mut turn.tx, person, turn.now.wall)?;
         }
 
@@ -250,7 +250,7 @@ impl RelayEngine {
         };
         let party = RealmDeviceId { realm, machine: *entry.device() };
         devices::unbind(&mut turn.tx, entry.device(), entry.seq())?;
-        self.empty(turn, &party)?;
+        self.delete_device_mail(turn, &party)?;
         presence::delete(&mut turn.tx, &party)?;
         wakes::delete(&mut turn.tx, entry.device())?;
         let leaving = UnreportedRemoval {
@@ -268,8 +268,8 @@ impl RelayEngine {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let party = RealmDeviceId { realm: directory.realm.realm, machine: device };
         if let Some(conn) = self.conns.online(&party) {
-            directory.watches.gone(conn);
-            directory.presence_watches.gone(conn);
+            directory.watches.remove_conn(conn);
+            directory.presence_watches.remove_conn(conn);
             // Also drop the presences that are waiting to be sent to it.
             if let Some(link) = self.conns.link_mut(conn) {
                 link.presences.clear();
@@ -291,7 +291,7 @@ impl KeyDirectoryState {
     /// belongs to `person`.
     ///
     /// Errors: `binding_invalid`, `jelly_unavailable`.
-    pub(crate) fn admits(
+    pub(crate) fn check_token(
         &self,
         token: &str,
         device: &MachineId,

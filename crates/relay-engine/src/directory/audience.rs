@@ -104,7 +104,12 @@ mod tests {
                     ("eva", "eva@elsewhere.example"),
                 ] {
                     let profile = Profile { name: None, email: Email::parse(email).ok() };
-                    profiles::keep(tx, &person(account), &profile, &["example.org".to_owned()])?;
+                    profiles::store_profile(
+                        tx,
+                        &person(account),
+                        &profile,
+                        &["example.org".to_owned()],
+                    )?;
                 }
                 Ok(())
             })

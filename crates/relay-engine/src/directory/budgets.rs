@@ -3,8 +3,8 @@
 //!
 //! Most budgets are spent by any well-formed request. The budgets for log entries and keys
 //! statements are spent only by accepted requests, so a refused request or a replayed token costs
-//! the person nothing. They are checked last ([`DirectoryRateLimits::ask`]) and spent on commit
-//! ([`DirectoryRateLimits::take`]).
+//! the person nothing. They are checked last ([`DirectoryRateLimits::check`]) and spent on commit
+//! ([`DirectoryRateLimits::spend`]).
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -95,7 +95,7 @@ impl DirectoryRateLimits {
     /// Checks that the budget has capacity left, without spending any.
     ///
     /// Errors: `rate_limited`, with the time until it has.
-    pub(crate) fn ask(
+    pub(crate) fn check(
         &self,
         budget: DirRateLimitKind,
         who: impl Into<RateLimitKey>,
@@ -107,8 +107,8 @@ impl DirectoryRateLimits {
 
     /// Spends one unit of a budget.
     ///
-    /// Errors: as [`ask`](Self::ask); then nothing is spent.
-    pub(crate) fn take(
+    /// Errors: as [`check`](Self::check); then nothing is spent.
+    pub(crate) fn spend(
         &mut self,
         budget: DirRateLimitKind,
         who: impl Into<RateLimitKey>,
@@ -134,9 +134,9 @@ impl DirectoryRateLimits {
         person: &HostedPerson,
         now: Mono,
     ) -> Result<(), FrameRefusal> {
-        self.ask(DirRateLimitKind::EmailOfPerson, person, now)?;
-        self.take(DirRateLimitKind::Email, device, now)?;
-        self.take(DirRateLimitKind::EmailOfPerson, person, now)
+        self.check(DirRateLimitKind::EmailOfPerson, person, now)?;
+        self.spend(DirRateLimitKind::Email, device, now)?;
+        self.spend(DirRateLimitKind::EmailOfPerson, person, now)
     }
 
     /// Forgets every budget that is full again.
@@ -227,16 +227,16 @@ mod tests {
             let mut budgets = DirectoryRateLimits::default();
             let one = device(1);
             for _ in 0..most {
-                assert_eq!(budgets.ask(budget, &one, Mono(5)), Ok(()), "{budget:?}");
-                assert_eq!(budgets.take(budget, &one, Mono(5)), Ok(()), "{budget:?}");
+                assert_eq!(budgets.check(budget, &one, Mono(5)), Ok(()), "{budget:?}");
+                assert_eq!(budgets.spend(budget, &one, Mono(5)), Ok(()), "{budget:?}");
             }
 
-            let refusal = budgets.take(budget, &one, Mono(5)).unwrap_err();
-            assert_eq!(budgets.ask(budget, &one, Mono(5)), Err(refusal));
+            let refusal = budgets.spend(budget, &one, Mono(5)).unwrap_err();
+            assert_eq!(budgets.check(budget, &one, Mono(5)), Err(refusal));
             assert_eq!(refusal.failure.code, Code::RateLimited);
             assert_eq!(refusal.retry_after_ms, Some(next_ms), "{budget:?}");
-            assert_eq!(budgets.take(budget, &device(2), Mono(5)), Ok(()), "somebody else's");
-            assert_eq!(budgets.take(budget, &one, Mono(5 + next_ms)), Ok(()), "{budget:?}");
+            assert_eq!(budgets.spend(budget, &device(2), Mono(5)), Ok(()), "somebody else's");
+            assert_eq!(budgets.spend(budget, &one, Mono(5 + next_ms)), Ok(()), "{budget:?}");
         }
     }
 
@@ -244,10 +244,10 @@ mod tests {
     fn asking_spends_nothing() {
         let mut budgets = DirectoryRateLimits::default();
         for _ in 0..100 {
-            assert_eq!(budgets.ask(DirRateLimitKind::Attest, &device(1), Mono(0)), Ok(()));
+            assert_eq!(budgets.check(DirRateLimitKind::Attest, &device(1), Mono(0)), Ok(()));
         }
         assert!(budgets.buckets.is_empty());
-        budgets.take(DirRateLimitKind::Attest, &device(1), Mono(0)).unwrap();
+        budgets.spend(DirRateLimitKind::Attest, &device(1), Mono(0)).unwrap();
         budgets.sweep(Mono(DAY_MS / 2 - 1));
         assert_eq!(budgets.buckets.len(), 1);
         budgets.sweep(Mono(DAY_MS / 2));
@@ -266,7 +266,7 @@ mod tests {
         for _ in 0..100 {
             assert!(budgets.take_email(&device(9), &ann, now).is_err());
         }
-        assert_eq!(budgets.ask(DirRateLimitKind::Email, &device(9), now), Ok(()));
+        assert_eq!(budgets.check(DirRateLimitKind::Email, &device(9), now), Ok(()));
         assert!(
             !budgets
                 .buckets

@@ -159,7 +159,7 @@ impl EpochLogState {
     }
 
     /// Whether the clocks disagree, so that no epoch is made.
-    pub(crate) fn is_leapt(&self) -> bool {
+    pub(crate) fn has_clock_jumped(&self) -> bool {
         self.leapt
     }
 
@@ -254,7 +254,7 @@ impl EpochLogState {
     }
 
     /// Appends a stored epoch to the in-memory log, and queues its witness line.
-    fn take(&mut self, signed: &SignedEpoch) -> Result<Option<KeyRotation>, StoreError> {
+    fn append_stored(&mut self, signed: &SignedEpoch) -> Result<Option<KeyRotation>, StoreError> {
         self.log.push(signed.hash);
         let line = WitnessLine::of(&signed.sth, &signed.planned.leaf);
         self.unwitnessed.push(line.map_err(|_| StoreError::Corrupt)?);
@@ -263,7 +263,7 @@ impl EpochLogState {
 
     /// Starts serving a new directory's stored first epoch. The caller writes the witness.
     pub(super) fn begin_with(&mut self, signed: SignedEpoch) -> Result<(), StoreError> {
-        self.take(&signed)?;
+        self.append_stored(&signed)?;
         self.unwitnessed.clear();
         self.serve(signed).map(drop)
     }

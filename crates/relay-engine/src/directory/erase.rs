@@ -63,12 +63,12 @@ impl RelayEngine {
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let now = turn.now;
-        let claims = directory.admits(token, &own.device, &own.person, now.wall)?;
+        let claims = directory.check_token(token, &own.device, &own.person, now.wall)?;
         let mut log = directory.log(&turn.tx, &own.person, &own.device, now, out)?;
         if is_spent(&log, &claims) {
             return refuse(Code::BindingInvalid, "token");
         }
-        directory.budgets.take(DirRateLimitKind::Erase, &own.person, now.mono)?;
+        directory.budgets.spend(DirRateLimitKind::Erase, &own.person, now.mono)?;
         let known = log.entries().len();
         for entry in entries {
             if !matches!(entry.op(), LogOp::Unbind { .. }) || *entry.by() != own.device {
@@ -148,7 +148,7 @@ impl RelayEngine {
         let (Some(feed), Some(key)) = (&mut directory.feed, directory.service_keys.first()) else {
             return;
         };
-        if let Some(cursor) = feed.ask(now.mono) {
+        if let Some(cursor) = feed.start_poll(now.mono) {
             let assertion = service_key::assertion(key, &directory.realm.issuer, now.wall, rng);
             out.push(RelayEffect::Errand(RelayBackgroundJob::Feed(AccountFeedRequest {
                 cursor,
@@ -168,9 +168,9 @@ impl RelayEngine {
         if *answer == AccountFeedResponse::Failed {
             self.metrics.internal(InternalErrorSite::Feed);
         }
-        let step = own.judge(answer, &directory.realm.issuer, turn.now.wall);
+        let step = own.plan_update(answer, &directory.realm.issuer, turn.now.wall);
         // Schedule a retry first, so that the page is read again unless this transaction commits.
-        own.lost(turn.now.mono);
+        own.on_store_failed(turn.now.mono);
         for person in &step.erase {
             self.erase_by_service(turn, person, ErasureCause::Feed)?;
         }

@@ -109,14 +109,14 @@ impl AccountFeedPoller {
     }
 
     /// Returns the cursor for a poll that is due, and starts waiting for its answer.
-    pub(crate) fn ask(&mut self, now: Mono) -> Option<Option<String>> {
+    pub(crate) fn start_poll(&mut self, now: Mono) -> Option<Option<String>> {
         self.due.take_if(|due| *due <= now)?;
         Some(self.place.cursor.clone())
     }
 
     /// Computes the step for an answer. The feed's state changes only once the step is stored: see
     /// [`done`](Self::done).
-    pub(crate) fn judge(
+    pub(crate) fn plan_update(
         &self,
         answer: &AccountFeedResponse,
         issuer: &str,
@@ -179,7 +179,7 @@ impl AccountFeedPoller {
     }
 
     /// Schedules the same page to be read again, because its step could not be stored.
-    pub(crate) fn lost(&mut self, now: Mono) {
+    pub(crate) fn on_store_failed(&mut self, now: Mono) {
         self.backoff_ms = RETRY.after(self.backoff_ms);
         self.due = Some(now.plus(self.backoff_ms.min(self.place.poll_ms.unwrap_or(u64::MAX))));
     }

@@ -17,7 +17,7 @@ use crate::store::{RealmDeviceId, devices};
 impl RelayEngine {
     /// Handles a request before `hello`. The connection may bind its device, read heads, and read
     /// its own person's log.
-    pub(crate) fn ask_before_hello(
+    pub(crate) fn handle_pre_auth_request(
         &mut self,
         turn: &mut InputContext<'_>,
         conn: ConnId,
@@ -37,7 +37,7 @@ impl RelayEngine {
             _ => None,
         };
         if let Some(budget) = budget {
-            directory.budgets.take(budget, address, turn.now.mono)?;
+            directory.budgets.spend(budget, address, turn.now.mono)?;
         }
         let rows = &turn.tx;
         let (t, reply) = match ask {
@@ -62,7 +62,7 @@ impl RelayEngine {
     }
 
     /// Handles a request from an authenticated device.
-    pub(crate) fn ask(
+    pub(crate) fn handle_request(
         &mut self,
         turn: &mut InputContext<'_>,
         conn: ConnId,
@@ -97,7 +97,10 @@ impl RelayEngine {
     }
 
     /// Refuses a malformed directory request. A team relay ignores it.
-    pub(crate) fn misshapen_ask(&self, t: &'static str) -> Result<(), FrameHandlingError> {
+    pub(crate) fn refuse_malformed_request(
+        &self,
+        t: &'static str,
+    ) -> Result<(), FrameHandlingError> {
         if self.realms.directory.is_some() { refuse(Code::InvalidRequest, t) } else { Ok(()) }
     }
 
@@ -114,7 +117,7 @@ impl RelayEngine {
         if !matches!(ask, DirAsk::Sth(_) | DirAsk::Heads(_) | DirAsk::Lookup(_)) {
             return self.ask_of_persons(turn, conn, own, req, ask, out);
         }
-        directory.budgets.take(DirRateLimitKind::Read, &own.device, turn.now.mono)?;
+        directory.budgets.spend(DirRateLimitKind::Read, &own.device, turn.now.mono)?;
         let rows = &turn.tx;
         let (t, reply) = match ask {
             DirAsk::Sth(ask) => ("dir.sthIs", directory.sth(rows, req, ask)?),

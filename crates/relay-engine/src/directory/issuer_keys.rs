@@ -79,7 +79,7 @@ impl IssuerKeyFetcher {
 
     /// Whether every key has been looked up as far as possible. If not, schedules fetching the
     /// missing ones.
-    pub(crate) fn is_at_hand(&mut self, kids: &[String], now: Now) -> bool {
+    pub(crate) fn ensure_keys(&mut self, kids: &[String], now: Now) -> bool {
         let mut ready = true;
         for kid in kids {
             if let Prepared::Fetch(document) = self.ring.prepare_to_admit(kid, now) {
@@ -101,7 +101,7 @@ impl IssuerKeyFetcher {
 
     /// Runs at the end of a batch: requests the key set while no key is known, requests missing
     /// documents, and resumes unblocked connections.
-    pub(crate) fn look(&mut self, now: Now, out: &mut PendingEffects<RelayEffect>) {
+    pub(crate) fn poll(&mut self, now: Now, out: &mut PendingEffects<RelayEffect>) {
         if let Some((at, wait)) = self.first
             && at <= now.mono
         {
@@ -134,7 +134,7 @@ impl IssuerKeyFetcher {
             .filter_map(|(conn, line)| Some((*conn, line.frames.front()?.1.kids().to_vec())))
             .collect();
         for (conn, kids) in heads {
-            if self.is_at_hand(&kids, now) {
+            if self.ensure_keys(&kids, now) {
                 self.resume(conn);
             }
         }
@@ -148,13 +148,13 @@ impl IssuerKeyFetcher {
     }
 
     /// Whether an earlier frame of a connection waits.
-    pub(crate) fn holds(&self, conn: ConnId) -> bool {
+    pub(crate) fn has_queued_frames(&self, conn: ConnId) -> bool {
         self.waiting.contains_key(&conn)
     }
 
     /// Queues a frame behind the connection's waiting frames. Hands the frame back if the number of
     /// waiting frames has reached `most`, or they take too many bytes.
-    pub(crate) fn hold(
+    pub(crate) fn queue_frame(
         &mut self,
         conn: ConnId,
         bytes: usize,
@@ -194,7 +194,12 @@ impl IssuerKeyFetcher {
     }
 
     /// Puts a resumed frame back at the front of the queue, because it needs another document.
-    pub(crate) fn hold_first(&mut self, conn: ConnId, bytes: usize, frame: prepare::PreparedFrame) {
+    pub(crate) fn requeue_front(
+        &mut self,
+        conn: ConnId,
+        bytes: usize,
+        frame: prepare::PreparedFrame,
+    ) {
         let line = self.waiting.entry(conn).or_default();
         line.bytes = line.bytes.saturating_add(bytes);
         line.frames.push_front((bytes, frame));
@@ -224,7 +229,7 @@ impl IssuerKeyFetcher {
     }
 
     /// Forgets which keys are stored, because a write may have failed.
-    pub(crate) fn doubt(&mut self) {
+    pub(crate) fn invalidate(&mut self) {
         self.stored.clear();
     }
 }
@@ -244,13 +249,13 @@ mod tests {
         let told = |ring: &mut IssuerKeyFetcher| {
             ring.first = None;
             let mut out = PendingEffects::new();
-            ring.look(NOW, &mut out);
+            ring.poll(NOW, &mut out);
             out.len()
         };
         let frame = prepare::PreparedFrame::binary;
-        ring.hold_first(CONN, 1, frame());
+        ring.requeue_front(CONN, 1, frame());
         for _ in 0..2 {
-            assert!(ring.hold(CONN, 1, frame(), LINE_FRAMES).is_none());
+            assert!(ring.queue_frame(CONN, 1, frame(), LINE_FRAMES).is_none());
         }
         assert!(ring.next(CONN).is_none(), "its document did not come yet");
         ring.fetched(KeyDocument::KeySet, None, NOW);
@@ -258,22 +263,22 @@ mod tests {
         assert!(ring.next(CONN).is_some());
         assert_eq!(told(&mut ring), 1, "those behind it follow");
         // A frame put back at the front needs another document while a resume is in flight.
-        ring.hold_first(CONN, 1, frame());
+        ring.requeue_front(CONN, 1, frame());
         assert!(ring.next(CONN).is_none());
         assert_eq!(told(&mut ring), 0);
         ring.fetched(KeyDocument::History, None, NOW);
         assert_eq!(told(&mut ring), 1);
         for left in [true, true, false] {
             assert!(ring.next(CONN).is_some());
-            assert_eq!(ring.holds(CONN), left);
+            assert_eq!(ring.has_queued_frames(CONN), left);
         }
     }
 
     #[test]
     fn both_documents_are_fetched_at_once_for_a_key_that_nobody_knows() {
         let mut ring = IssuerKeyFetcher::new(vec![], NOW.mono);
-        assert!(!ring.is_at_hand(&["k".to_owned()], NOW));
-        ring.look(NOW, &mut PendingEffects::new());
+        assert!(!ring.ensure_keys(&["k".to_owned()], NOW));
+        ring.poll(NOW, &mut PendingEffects::new());
         assert_eq!(ring.fetching, [KeyDocument::KeySet, KeyDocument::History].into());
     }
 }

@@ -17,7 +17,9 @@ use crate::staged::StagedChange;
 use crate::store::RealmDeviceId;
 
 /// Returns an envelope's sender and recipient persons.
-fn ends(env: &PreparedEnvelope) -> Result<(HostedPerson, HostedPerson), FrameHandlingError> {
+fn sender_and_recipient(
+    env: &PreparedEnvelope,
+) -> Result<(HostedPerson, HostedPerson), FrameHandlingError> {
     let Some(to) = &env.to else { return refuse(Code::InvalidRequest, "to") };
     Ok((HostedPerson::parse(env.from.person.as_str())?, HostedPerson::parse(to.person.as_str())?))
 }
@@ -55,14 +57,14 @@ impl RelayEngine {
         env: &PreparedEnvelope,
         mail: &SealedMailMetadata,
     ) -> Result<PacingPermit, FrameHandlingError> {
-        let (sender, target) = ends(env)?;
+        let (sender, target) = sender_and_recipient(env)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else {
             return refuse(Code::InvalidRequest, "from.person");
         };
         let device = &recipient.machine;
         let kind = kind(mail);
         let letter = PacedEnvelope { sender: &sender, target: &target, device, kind };
-        directory.pacing.judge(&turn.tx, &letter, turn.now.wall)
+        directory.pacing.check(&turn.tx, &letter, turn.now.wall)
     }
 
     /// Counts a queued envelope for pacing, and wakes the recipient's host if needed.
@@ -74,7 +76,7 @@ impl RelayEngine {
         (mail, passed): (&SealedMailMetadata, PacingPermit),
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
-        let (sender, target) = ends(env)?;
+        let (sender, target) = sender_and_recipient(env)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let device = &recipient.machine;
         let kind = kind(mail);

@@ -117,7 +117,7 @@ impl UnsolicitedMailLimiter {
     ///
     /// Cost: reads up to four rows. Errors: `rate_limited`, with the time until the envelope would
     /// pass.
-    pub(crate) fn judge(
+    pub(crate) fn check(
         &mut self,
         rows: &StoreReader<'_>,
         letter: &PacedEnvelope<'_>,
@@ -137,8 +137,8 @@ impl UnsolicitedMailLimiter {
                     now.since(*asked) < TTL_MS && answered_at.is_none_or(|answer| answer <= *asked)
                 });
                 match open {
-                    Some(asked) => self.judge_copy(sender, target, device, asked, now)?,
-                    None => self.judge_request(sender, target, now)?,
+                    Some(asked) => self.check_copy(sender, target, device, asked, now)?,
+                    None => self.check_request(sender, target, now)?,
                 }
             }
             PacedEnvelopeKind::Receipt | PacedEnvelopeKind::Line => {
@@ -147,7 +147,7 @@ impl UnsolicitedMailLimiter {
                 if is_free {
                     PacingCharge::Free
                 } else {
-                    self.judge_unsolicited(sender, target, now)?
+                    self.check_unsolicited(sender, target, now)?
                 }
             }
         };
@@ -229,7 +229,7 @@ impl UnsolicitedMailLimiter {
         }
     }
 
-    fn judge_unsolicited(
+    fn check_unsolicited(
         &self,
         sender: &HostedPerson,
         target: &HostedPerson,
@@ -246,7 +246,7 @@ impl UnsolicitedMailLimiter {
         Ok(PacingCharge::Unsolicited { sender: sender.clone(), target: target.clone() })
     }
 
-    fn judge_request(
+    fn check_request(
         &self,
         sender: &HostedPerson,
         target: &HostedPerson,
@@ -263,7 +263,7 @@ impl UnsolicitedMailLimiter {
 
     /// Accepts a copy of an open request. A request allows one copy to each of the target's
     /// devices.
-    fn judge_copy(
+    fn check_copy(
         &self,
         sender: &HostedPerson,
         target: &HostedPerson,

@@ -42,7 +42,7 @@ impl RelayEngine {
         let budgets = &mut directory.budgets;
         let found = match ask {
             DirAsk::Resolve(Resolve::Handle(handle)) => {
-                budgets.take(DirRateLimitKind::Handle, device, now)?;
+                budgets.spend(DirRateLimitKind::Handle, device, now)?;
                 profiles::of_handle(&turn.tx, person, &handle)?
             }
             DirAsk::Resolve(Resolve::Email(email)) => {
@@ -50,17 +50,17 @@ impl RelayEngine {
                 profiles::of_email(&turn.tx, person, &email)?
             }
             DirAsk::Search(search) => {
-                budgets.take(DirRateLimitKind::Search, device, now)?;
+                budgets.spend(DirRateLimitKind::Search, device, now)?;
                 let limit = usize::try_from(search.limit).unwrap_or(usize::MAX);
                 profiles::search(&turn.tx, person, &search.query, limit)?
             }
             DirAsk::Watch(watched) => {
-                budgets.take(DirRateLimitKind::Watch, device, now)?;
+                budgets.spend(DirRateLimitKind::Watch, device, now)?;
                 directory.watches.set(conn, person, watched);
                 return self.done(conn, req, out);
             }
             DirAsk::WatchPresence(watched) => {
-                budgets.take(DirRateLimitKind::WatchPresence, device, now)?;
+                budgets.spend(DirRateLimitKind::WatchPresence, device, now)?;
                 let known = directory.presences(&turn.tx, own, &watched, turn.now)?;
                 directory.presence_watches.set(conn, person, watched);
                 self.done(conn, req, out)?;
@@ -71,7 +71,7 @@ impl RelayEngine {
                 return Ok(());
             }
             DirAsk::Discoverable(discoverable) => {
-                budgets.take(DirRateLimitKind::Discoverable, device, now)?;
+                budgets.spend(DirRateLimitKind::Discoverable, device, now)?;
                 persons::set_discoverable(&mut turn.tx, person, discoverable)?;
                 return self.done(conn, req, out);
             }
@@ -159,8 +159,8 @@ impl KeyDirectoryState {
             agents: &arm.agents,
             awaiting: &arm.awaiting,
         };
-        let exp = wake::judge(&armed, &self.realm.issuer, host.as_ref(), turn.now.wall)?;
-        self.budgets.take(DirRateLimitKind::Arm, device, turn.now.mono)?;
+        let exp = wake::validate_ticket(&armed, &self.realm.issuer, host.as_ref(), turn.now.wall)?;
+        self.budgets.spend(DirRateLimitKind::Arm, device, turn.now.mono)?;
         wake::arm(&mut turn.tx, device, &armed, exp)?;
         self.calls.moved = true;
         Ok(())

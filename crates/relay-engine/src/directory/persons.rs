@@ -53,7 +53,7 @@ const RECENT_LEAST: usize = 16;
 /// than this either.
 const MISSING_MS: u64 = 60_000;
 
-fn short(person: &HostedPerson) -> u64 {
+fn short_key(person: &HostedPerson) -> u64 {
     let [a, b, c, d, e, f, g, h, ..] = MapKey::of(person).to_bytes();
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }
@@ -71,13 +71,13 @@ impl VerifiedLogCache {
 
     /// Discards all verification results, because the validity window of a key used for them has
     /// changed.
-    pub(super) fn doubt(&mut self) {
+    pub(super) fn invalidate(&mut self) {
         *self = Self { verified: self.verified, refusals: self.refusals, ..Self::default() };
     }
 
     /// Caches a log. It is used only while the database has the same head, so caching a log that
     /// ends up not stored is harmless.
-    pub(super) fn remember(&mut self, log: DeviceLog) {
+    pub(super) fn cache_log(&mut self, log: DeviceLog) {
         self.forget(log.person());
         self.recent.push_back(log);
         let size = |log: &DeviceLog| log.entries().len().max(RECENT_LEAST);
@@ -95,7 +95,7 @@ impl VerifiedLogCache {
         self.recent.retain(|log| log.person() != person);
     }
 
-    fn recall(&self, person: &HostedPerson, head: Option<&LogHead>) -> Option<DeviceLog> {
+    fn cached_log(&self, person: &HostedPerson, head: Option<&LogHead>) -> Option<DeviceLog> {
         let log = self.recent.iter().rev().find(|log| log.person() == person)?;
         (log.head().as_ref() == head).then(|| log.clone())
     }
@@ -117,11 +117,11 @@ impl KeyDirectoryState {
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<DeviceLog, FrameHandlingError> {
         let head = logs::head(rows, person, None)?;
-        if let Some(log) = self.persons.recall(person, head.as_ref()) {
+        if let Some(log) = self.persons.cached_log(person, head.as_ref()) {
             return Ok(log);
         }
         if head.is_some() {
-            self.budgets.take(DirRateLimitKind::Verify, asker, now.mono)?;
+            self.budgets.spend(DirRateLimitKind::Verify, asker, now.mono)?;
         }
         self.verify(rows, person, now, out)
     }
@@ -152,8 +152,8 @@ impl KeyDirectoryState {
         // Do not cache persons without a log: they cost nothing to read again, and clients can ask
         // for any number of such IDs.
         if log.head().is_some() {
-            self.persons.sound.insert(short(person));
-            self.persons.remember(log.clone());
+            self.persons.sound.insert(short_key(person));
+            self.persons.cache_log(log.clone());
         }
         Ok(log)
     }
@@ -164,7 +164,7 @@ impl KeyDirectoryState {
         let entry = LogEntry::read(&json::parse(text.as_bytes(), LOG_ENTRY_BYTES)?)?;
         if let Authority::Jelly { token } = entry.authority() {
             let kid = JellyToken::decode(token)?.kid().to_owned();
-            if self.keyring.keys().key(&kid).is_err() && !self.keyring.is_at_hand(&[kid], now) {
+            if self.keyring.keys().key(&kid).is_err() && !self.keyring.ensure_keys(&[kid], now) {
                 return Err(Failure::new(Code::JellyUnavailable, "token.kid"));
             }
         }
@@ -203,7 +203,7 @@ impl KeyDirectoryState {
         now: Now,
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<bool, FrameHandlingError> {
-        if self.persons.sound.contains(&short(person)) {
+        if self.persons.sound.contains(&short_key(person)) {
             return Ok(true);
         }
         match self.verify(rows, person, now, out) {

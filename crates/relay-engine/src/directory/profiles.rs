@@ -16,13 +16,13 @@ pub(crate) use crate::store::persons::active;
 
 /// Stores the profile from a person's newest verified token. An address belongs to the person who
 /// last signed in with it.
-pub(crate) fn keep(
+pub(crate) fn store_profile(
     tx: &mut StoreTx<'_>,
     person: &HostedPerson,
     profile: &Profile,
     org_domains: &[String],
 ) -> Result<(), StoreError> {
-    let named = named(profile, org_domains);
+    let named = profile_row(profile, org_domains);
     if let Some(email) = &named.email {
         persons::release(tx, email, person)?;
     }
@@ -76,7 +76,10 @@ pub(crate) fn search(
 /// last time.
 ///
 /// Cost: on a change, reads every person with an address and writes those who move.
-pub(crate) fn reorganise(tx: &mut StoreTx<'_>, org_domains: &[String]) -> Result<(), StoreError> {
+pub(crate) fn reassign_organisations(
+    tx: &mut StoreTx<'_>,
+    org_domains: &[String],
+) -> Result<(), StoreError> {
     let sorted: BTreeSet<String> = org_domains.iter().map(|org| org.to_ascii_lowercase()).collect();
     let domains = serde_json::json!(sorted).to_string();
     if !persons::set_domains(tx, &domains)? {
@@ -104,7 +107,7 @@ fn org_of(email: &Email, org_domains: &[String]) -> Option<String> {
     email_org(email, org_domains.iter().map(String::as_str))
 }
 
-fn named(profile: &Profile, org_domains: &[String]) -> PersonProfileRow {
+fn profile_row(profile: &Profile, org_domains: &[String]) -> PersonProfileRow {
     let email = profile.email.as_ref().map(Email::normalized);
     PersonProfileRow {
         name: profile.name.clone(),
@@ -159,7 +162,7 @@ mod tests {
                     ("eve", "Eve Bobbin", "eve@elsewhere.example"),
                     ("ann", "", ""),
                 ] {
-                    keep(tx, &person(account), &profile(name, email), &domains(&DOMAINS))?;
+                    store_profile(tx, &person(account), &profile(name, email), &domains(&DOMAINS))?;
                 }
                 Ok(())
             })
@@ -204,7 +207,7 @@ mod tests {
         assert_eq!(ask("bob", "anna.mueller@example.org"), [person("anna")], "always at home");
         // A new token does not make them discoverable again.
         let again = profile("Anna M", "anna.mueller@example.org");
-        store.write(|tx| keep(tx, &person("anna"), &again, &domains(&DOMAINS))).unwrap();
+        store.write(|tx| store_profile(tx, &person("anna"), &again, &domains(&DOMAINS))).unwrap();
         assert_eq!(ask("eve", "anna.mueller@example.org"), []);
     }
 
@@ -257,7 +260,7 @@ mod tests {
     fn the_newest_token_is_what_counts() {
         let store = people();
         let moved = profile("Anna Stein", "anna@corp.example");
-        store.write(|tx| keep(tx, &person("anna"), &moved, &domains(&DOMAINS))).unwrap();
+        store.write(|tx| store_profile(tx, &person("anna"), &moved, &domains(&DOMAINS))).unwrap();
         let ask =
             |asker: &str, query: &str| names(search(&store.view(), &person(asker), query, 25));
         assert_eq!(ask("bob", "anna"), []);
@@ -270,7 +273,9 @@ mod tests {
         let store = people();
         let signed_in = profile("Anna", "anna.mueller@example.org");
         for account in ["anna2", "anna"] {
-            store.write(|tx| keep(tx, &person(account), &signed_in, &domains(&DOMAINS))).unwrap();
+            store
+                .write(|tx| store_profile(tx, &person(account), &signed_in, &domains(&DOMAINS)))
+                .unwrap();
             let email = signed_in.email.as_ref().unwrap();
             assert_eq!(names(of_email(&store.view(), &person("bob"), email)), [person(account)]);
             assert_eq!(names(search(&store.view(), &person("bob"), "anna", 25)), [person(account)]);
@@ -282,11 +287,15 @@ mod tests {
         let store = people();
         let ask =
             |asker: &str, query: &str| names(search(&store.view(), &person(asker), query, 25));
-        store.write(|tx| reorganise(tx, &domains(&["elsewhere.example", "corp.example"]))).unwrap();
+        store
+            .write(|tx| {
+                reassign_organisations(tx, &domains(&["elsewhere.example", "corp.example"]))
+            })
+            .unwrap();
         assert_eq!(ask("eve", "bobb"), [person("eve")]);
         assert_eq!(ask("anna", "anna"), [], "an individual now");
         assert_eq!(ask("bob3", "bob"), [person("bob3")]);
-        store.write(|tx| reorganise(tx, &domains(&DOMAINS))).unwrap();
+        store.write(|tx| reassign_organisations(tx, &domains(&DOMAINS))).unwrap();
         assert_eq!(ask("bob", "anna"), [person("anna")]);
     }
 

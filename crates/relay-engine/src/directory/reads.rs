@@ -250,8 +250,10 @@ impl KeyDirectoryState {
             epochs_text.push(']');
         }
 
-        let keys: Vec<String> =
-            stated(rows, person, head.seq, at)?.into_iter().map(|stated| stated.text).collect();
+        let keys: Vec<String> = statements_at(rows, person, head.seq, at)?
+            .into_iter()
+            .map(|stated| stated.text)
+            .collect();
         Ok(Some(format!(
             r#"{{"person":"{person}","log":[{log}],"keys":[{}],"mapProof":{proof}{epochs_text}}}"#,
             keys.join(",")
@@ -261,7 +263,7 @@ impl KeyDirectoryState {
 
 /// Returns the keys statements, as of epoch `at`, of the devices that are bound as of log entry
 /// `head`.
-fn stated(
+fn statements_at(
     rows: &StoreReader<'_>,
     person: &HostedPerson,
     head: LogSeq,
@@ -315,7 +317,8 @@ fn head_of(
         Some(_) => {
             let at = served.epoch();
             let head = committed_head(rows, person, at)?;
-            let keys = stated(rows, person, head.seq, at)?.into_iter().map(|stated| stated.hash);
+            let keys =
+                statements_at(rows, person, head.seq, at)?.into_iter().map(|stated| stated.hash);
             let value = MapValue::new(head, keys.collect()).map_err(|_| StoreError::Corrupt)?;
             format!(r#","value":{}"#, text::json(&value))
         }

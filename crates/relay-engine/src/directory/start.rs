@@ -85,7 +85,7 @@ impl RelayEngine {
         now: Now,
     ) -> Result<(Self, Vec<WitnessLine>), DirectoryStartError> {
         let found = KeyDirectoryState::load(&config, directory, store.view(), now)?;
-        found.hear(&store.view(), witnessed)?;
+        found.check_against_witness(&store.view(), witnessed)?;
         let directory = found.begin(store, now)?;
         let mut engine = Self::load(config, store.view(), now)?;
         engine.realms.directory = Some(Box::new(directory));
@@ -104,7 +104,8 @@ impl RelayEngine {
         witnessed: Option<&WitnessLine>,
         now: Now,
     ) -> Result<(), DirectoryStartError> {
-        KeyDirectoryState::load(config, directory, rows, now)?.hear(&rows, witnessed)
+        KeyDirectoryState::load(config, directory, rows, now)?
+            .check_against_witness(&rows, witnessed)
     }
 
     /// Returns up to `most` witness lines for the tree heads after `last`. The limit bounds memory,
@@ -226,7 +227,7 @@ impl KeyDirectoryState {
     }
 
     /// Checks that the database contains every published epoch.
-    fn hear(
+    fn check_against_witness(
         &self,
         rows: &StoreReader<'_>,
         witnessed: Option<&WitnessLine>,
@@ -248,7 +249,7 @@ impl KeyDirectoryState {
     /// Makes the first epoch of a new directory.
     fn begin(mut self, store: &SqlStore, now: Now) -> Result<Self, DirectoryStartError> {
         // If this fails, persons stay in their former organisations until the next start.
-        let _ = store.write(|tx| profiles::reorganise(tx, &self.org_domains));
+        let _ = store.write(|tx| profiles::reassign_organisations(tx, &self.org_domains));
         if self.epochs.latest().is_some() {
             return Ok(self);
         }

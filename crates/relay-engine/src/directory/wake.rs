@@ -105,7 +105,7 @@ impl WakeOutcome {
 /// binding.
 ///
 /// Errors: `invalid_request`, `forbidden`.
-pub(crate) fn judge(
+pub(crate) fn validate_ticket(
     armed: &SubmittedWakeTicket<'_>,
     issuer: &str,
     host: Option<&HostId>,

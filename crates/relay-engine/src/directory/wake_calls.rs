@@ -44,7 +44,11 @@ impl HostWakeCalls {
     }
 
     /// Reloads the next retry, if it may have changed.
-    pub(crate) fn look(&mut self, rows: &StoreReader<'_>, now: Now) -> Result<(), StoreError> {
+    pub(crate) fn reload_next_retry(
+        &mut self,
+        rows: &StoreReader<'_>,
+        now: Now,
+    ) -> Result<(), StoreError> {
         if self.moved {
             let next = wakes::next_retry(rows)?;
             let at = |at: Ms| now.mono.plus(at.since(now.wall)).max(self.pause);
@@ -73,7 +77,7 @@ impl RelayEngine {
     }
 
     /// Retries an unanswered wake call that is due.
-    pub(crate) fn wake_again(
+    pub(crate) fn retry_wake(
         &mut self,
         turn: &mut InputContext<'_>,
         out: &mut PendingEffects<RelayEffect>,

@@ -28,7 +28,7 @@ impl WatchListRegistry {
         owner: &HostedPerson,
         persons: BTreeSet<HostedPerson>,
     ) {
-        self.gone(conn);
+        self.remove_conn(conn);
         if persons.is_empty() {
             return;
         }
@@ -43,7 +43,7 @@ impl WatchListRegistry {
     }
 
     /// Forgets a connection.
-    pub(crate) fn gone(&mut self, conn: ConnId) {
+    pub(crate) fn remove_conn(&mut self, conn: ConnId) {
         let Some((_, persons)) = self.lists.remove(&conn) else { return };
         for person in &persons {
             if let Some(watchers) = self.watchers.get_mut(person) {
@@ -66,7 +66,7 @@ impl WatchListRegistry {
 
     /// Groups `persons` by the connections that watch them, for an epoch's change notifications.
     /// Cost: proportional to the matching watches.
-    pub(crate) fn told_of<'a>(
+    pub(crate) fn group_by_watcher<'a>(
         &self,
         persons: impl IntoIterator<Item = &'a HostedPerson>,
     ) -> BTreeMap<ConnId, Vec<&'a HostedPerson>> {
@@ -103,7 +103,7 @@ mod tests {
         watches.set(one, &eve, list(&["ann", "cas"]));
         assert_eq!(watches.of(&bob).collect::<Vec<_>>(), [(two, &eva)]);
         let changed = [person("ann"), person("bob"), person("cas"), person("dan")];
-        let told = watches.told_of(&changed);
+        let told = watches.group_by_watcher(&changed);
         assert_eq!(told[&one], [&changed[0], &changed[2]]);
         assert_eq!(told[&two], [&changed[1]]);
         let held = |watches: &WatchListRegistry| {
@@ -114,7 +114,7 @@ mod tests {
         watches.set(one, &eve, list(&["bob"]));
         assert_eq!(held(&watches), 3, "one text for all who watch him");
         watches.set(one, &eve, BTreeSet::new());
-        watches.gone(two);
+        watches.remove_conn(two);
         assert!(watches.lists.is_empty() && watches.watchers.is_empty(), "nothing is left behind");
     }
 }

@@ -108,7 +108,7 @@ pub(crate) fn exists(view: &StoreReader<'_>, pos: QueuePosition) -> Result<bool,
 }
 
 /// Whether the envelope at `pos` has this ID.
-pub(crate) fn holds(
+pub(crate) fn has_id_at(
     view: &StoreReader<'_>,
     pos: QueuePosition,
     id: &Ulid,

@@ -74,7 +74,7 @@ impl RelayEngine {
         check_restored_entry_time(roster, entry, &party.machine, turn.now.wall)?;
         let applied = roster.apply(raw, None)?;
         self.staged.push(StagedChange::Chain { team: party.realm });
-        self.keep(turn, conn, &party.realm, req, applied)
+        self.store_entry(turn, conn, &party.realm, req, applied)
     }
 
     /// Appends the entry of a device that is not a member yet: it creates a team or redeems an
@@ -90,7 +90,7 @@ impl RelayEngine {
         let SubmittedRosterEntry { raw, entry } = submitted;
         match (entry.op(), entry.team()) {
             (Op::Genesis { .. }, _) => {
-                self.found(turn, conn, req, submitted, Some(Live::append(turn.now.wall)), out)
+                self.create_team(turn, conn, req, submitted, Some(Live::append(turn.now.wall)), out)
             }
             (Op::InviteRedeem { .. }, Some(team)) => {
                 if self.realms.teams.roster(&turn.tx, team)?.is_none() {
@@ -122,10 +122,10 @@ impl RelayEngine {
         if entry.ts() > turn.now.wall.plus(CLOCK_SKEW_MS) {
             return refuse(Code::Expired, "ts");
         }
-        self.found(turn, conn, req, submitted, None, out)
+        self.create_team(turn, conn, req, submitted, None, out)
     }
 
-    fn found(
+    fn create_team(
         &mut self,
         turn: &mut InputContext<'_>,
         conn: ConnId,
@@ -152,8 +152,8 @@ impl RelayEngine {
         let mut roster = Roster::new();
         let applied = roster.apply(raw, live)?;
         self.staged.push(StagedChange::Chain { team });
-        self.realms.teams.found(team, roster);
-        self.keep(turn, conn, &team, req, applied)
+        self.realms.teams.insert_new(team, roster);
+        self.store_entry(turn, conn, &team, req, applied)
     }
 
     fn extend(
@@ -170,11 +170,11 @@ impl RelayEngine {
         let applied = roster.apply(raw, Some(Live::append(turn.now.wall)))?;
         // The chain has already grown in memory, so the team is reloaded if the write fails.
         self.staged.push(StagedChange::Chain { team: *team });
-        self.keep(turn, conn, team, req, applied)
+        self.store_entry(turn, conn, team, req, applied)
     }
 
     /// Stores an applied entry, and stages its notifications.
-    fn keep(
+    fn store_entry(
         &mut self,
         turn: &mut InputContext<'_>,
         author: ConnId,
@@ -189,7 +189,7 @@ impl RelayEngine {
         let removed = removed.map(|member| member.machine);
         if let Some(machine) = removed {
             let party = RealmDeviceId { realm: *team, machine };
-            self.empty(turn, &party)?;
+            self.delete_device_mail(turn, &party)?;
             presence::delete(&mut turn.tx, &party)?;
         }
         self.staged.push(StagedChange::Appended(Box::new(AppendedRosterEntry {
@@ -204,7 +204,7 @@ impl RelayEngine {
     }
 
     /// Deletes all envelopes to and from a device that is no longer a member.
-    pub(crate) fn empty(
+    pub(crate) fn delete_device_mail(
         &mut self,
         turn: &mut InputContext<'_>,
         party: &RealmDeviceId,
@@ -286,7 +286,7 @@ impl RelayEngine {
         rows: u64,
         bytes: u64,
     ) {
-        self.quotas.empty(recipients, rows, bytes);
+        self.quotas.clear_device(recipients, rows, bytes);
         for recipient in recipients {
             let conn = self.conns.online(recipient);
             if let Some(link) = conn.and_then(|conn| self.conns.link_mut(conn)) {

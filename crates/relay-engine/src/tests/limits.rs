@@ -438,10 +438,14 @@ fn budgets_and_counts_are_forgotten_when_they_say_nothing() {
     let TestTeamRoster { alice, bob, .. } = team.clone();
     send_many(&mut rig, &team, &alice, &bob, 3, 4);
     rig.pass(3_600_000 + 120_000);
-    assert_eq!(rig.relay.machine().budgets.held(), 0);
-    assert_eq!(rig.relay.machine().quotas.held(), 1, "what waits is not counted again and again");
+    assert_eq!(rig.relay.machine().budgets.bucket_count(), 0);
+    assert_eq!(
+        rig.relay.machine().quotas.inbox_count(),
+        1,
+        "what waits is not counted again and again"
+    );
     rig.pass(TTL_MS);
-    assert_eq!(rig.relay.machine().quotas.held(), 0);
+    assert_eq!(rig.relay.machine().quotas.inbox_count(), 0);
     assert_eq!(rig.relay.machine().gauges().queue_rows, 0);
 }
 
@@ -466,10 +470,10 @@ fn a_purge_of_several_batches_scans_the_devices_once_in_a_period() {
     send_many(&mut rig, &team, &team.alice, &team.bob, 1, 4);
     rig.now = Now { wall: rig.now.wall.plus(30_000), mono: rig.now.mono.plus(30_000) };
     rig.pass(0);
-    assert_eq!((rig.queued(), rig.relay.machine().budgets.held()), (1, 1));
+    assert_eq!((rig.queued(), rig.relay.machine().budgets.bucket_count()), (1, 1));
 
     rig.pass(60_000);
-    assert_eq!(rig.relay.machine().budgets.held(), 0);
+    assert_eq!(rig.relay.machine().budgets.bucket_count(), 0);
 }
 
 /// Returns the names of the events that were logged about a limit.

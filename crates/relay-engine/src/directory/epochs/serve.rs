@@ -52,7 +52,7 @@ impl EpochLogState {
 
     /// Reads the pending changes of up to `PIECE` persons who changed since the last epoch. Once
     /// all are read, emits the job that hashes the epoch.
-    fn go_on(
+    fn gather_changes(
         &mut self,
         rows: &StoreReader<'_>,
         out: &mut PendingEffects<RelayEffect>,
@@ -117,7 +117,7 @@ impl RelayEngine {
         if epochs.stale.is_some() || epochs.earliest > now.mono {
             return;
         }
-        if let Err(error) = epochs.go_on(rows, out) {
+        if let Err(error) = epochs.gather_changes(rows, out) {
             epochs.earliest = now.mono.plus(RETRY.first_ms());
             self.metrics.internal(InternalErrorSite::Epoch);
             out.push(RelayEffect::Log(RelayLogEvent::Internal {
@@ -128,7 +128,7 @@ impl RelayEngine {
     }
 
     /// Signs and stores an epoch that has been hashed.
-    pub(crate) fn epoch_made(
+    pub(crate) fn on_epoch_hashed(
         &mut self,
         turn: &mut InputContext<'_>,
         planned: PlannedEpoch,
@@ -176,7 +176,12 @@ impl RelayEngine {
         match directory.verify(&turn.tx, &person, turn.now, out) {
             Ok(log) => match log.profile() {
                 Some(profile) => {
-                    profiles::keep(&mut turn.tx, &person, profile, &directory.org_domains)?;
+                    profiles::store_profile(
+                        &mut turn.tx,
+                        &person,
+                        profile,
+                        &directory.org_domains,
+                    )?;
                 }
                 None => persons::delete(&mut turn.tx, &person)?,
             },
@@ -187,7 +192,7 @@ impl RelayEngine {
             statements::forget(&mut turn.tx, device)?;
             wakes::delete(&mut turn.tx, device)?;
             let party = RealmDeviceId { realm, machine: *device };
-            self.empty(turn, &party)?;
+            self.delete_device_mail(turn, &party)?;
             presence::delete(&mut turn.tx, &party)?;
         }
         self.staged.push(StagedChange::Dropped { person, from, freed });
@@ -222,7 +227,7 @@ impl RelayEngine {
         };
         epochs.earliest = now.mono.plus(EPOCH_MIN_MS);
         epochs.heartbeat = now.mono.plus(EPOCH_HEARTBEAT_MS);
-        if let Ok(Some(rotation)) = epochs.take(&signed) {
+        if let Ok(Some(rotation)) = epochs.append_stored(&signed) {
             out.push(RelayEffect::Log(RelayLogEvent::Rotated { from_size: rotation.from_size }));
             directory.rotations.push(rotation);
         }
@@ -260,17 +265,17 @@ impl RelayEngine {
             signed.changes.iter().map(|change| change.person.clone()).collect();
         let Ok(served) = epochs.serve(*signed) else { return };
         let sth: Arc<str> = served.at().sth.into();
-        for (conn, persons) in directory.watches.told_of(&changed) {
+        for (conn, persons) in directory.watches.group_by_watcher(&changed) {
             self.send(conn, "dir.changed", text::changed(&persons, &sth), out);
         }
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let gone = directory.take_leaving(&through);
-        self.tell_unbound(gone, &sth, out);
+        self.notify_unbound(gone, &sth, out);
     }
 
     /// Sends each removed device its own removal entry and the tree head that commits it, then
     /// closes its connection.
-    fn tell_unbound(
+    fn notify_unbound(
         &mut self,
         gone: Vec<(MachineId, UnreportedRemoval)>,
         sth: &str,

@@ -40,12 +40,12 @@ impl AccountFeedFixture {
         let wait = due.since(self.now.mono);
         if wait > 0 {
             self.wait(wait - 1);
-            assert_eq!(self.feed.ask(self.now.mono), None);
+            assert_eq!(self.feed.start_poll(self.now.mono), None);
             self.wait(1);
         }
-        assert_eq!(self.feed.ask(self.now.mono), Some(self.feed.place.cursor.clone()));
-        assert_eq!(self.feed.ask(self.now.mono), None, "one at a time");
-        let step = self.feed.judge(answer, ISSUER, self.now.wall);
+        assert_eq!(self.feed.start_poll(self.now.mono), Some(self.feed.place.cursor.clone()));
+        assert_eq!(self.feed.start_poll(self.now.mono), None, "one at a time");
+        let step = self.feed.plan_update(answer, ISSUER, self.now.wall);
         self.feed.done(&step, self.now.mono);
         (wait, step)
     }
@@ -126,10 +126,10 @@ fn an_old_cursor_starts_from_none_and_a_stranger_waits_an_hour() {
 #[test]
 fn a_page_that_could_not_be_stored_is_read_again() {
     let mut rig = AccountFeedFixture::new();
-    assert_eq!(rig.feed.ask(rig.now.mono), Some(None));
+    assert_eq!(rig.feed.start_poll(rig.now.mono), Some(None));
     let answer = page(&[deleted("ann")], "1", false);
-    let step = rig.feed.judge(&answer, ISSUER, rig.now.wall);
-    rig.feed.lost(rig.now.mono);
+    let step = rig.feed.plan_update(&answer, ISSUER, rig.now.wall);
+    rig.feed.on_store_failed(rig.now.mono);
     assert_eq!(rig.feed.deadline(), Some(rig.now.mono.plus(MINUTE_MS)));
     let (wait, again) = rig.poll(&answer);
     assert_eq!((wait, again.erase), (MINUTE_MS, step.erase));
@@ -226,19 +226,19 @@ proptest! {
             let due = rig.feed.due.unwrap();
             let wait = due.since(rig.now.mono);
             rig.wait(wait);
-            let cursor = rig.feed.ask(rig.now.mono).unwrap();
+            let cursor = rig.feed.start_poll(rig.now.mono).unwrap();
             let answer = match what {
                 0..=2 => answer(cursor.as_deref()),
                 3 => AccountFeedResponse::CursorExpired,
                 4 => AccountFeedResponse::Unauthorized,
                 _ => AccountFeedResponse::Failed,
             };
-            let step = rig.feed.judge(&answer, ISSUER, rig.now.wall);
+            let step = rig.feed.plan_update(&answer, ISSUER, rig.now.wall);
             if stored {
                 erased.extend(step.erase.iter().cloned());
                 rig.feed.done(&step, rig.now.mono);
             } else {
-                rig.feed.lost(rig.now.mono);
+                rig.feed.on_store_failed(rig.now.mono);
             }
         }
 

@@ -32,7 +32,7 @@ impl MailPacingFixture {
         let target = person(target);
         let device = device(to);
         let letter = PacedEnvelope { sender: &sender, target: &target, device: &device, kind };
-        let passed = match self.pacing.judge(&self.store.view(), &letter, self.now) {
+        let passed = match self.pacing.check(&self.store.view(), &letter, self.now) {
             Ok(passed) => passed,
             Err(FrameHandlingError::Refused(refusal)) => {
                 return Err(refusal.retry_after_ms.unwrap());

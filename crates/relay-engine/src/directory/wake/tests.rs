@@ -27,7 +27,7 @@ fn exp(after_ms: i64) -> i64 {
 fn judged(url: &str, header: &Value, claims: &Value, host: Option<&str>) -> Result<Ms, Failure> {
     let ticket = ticket(header, claims);
     let armed = SubmittedWakeTicket { url, ticket: &ticket, agents: &[], awaiting: &[] };
-    judge(&armed, ISSUER, host.map(|host| host.parse().unwrap()).as_ref(), NOW)
+    validate_ticket(&armed, ISSUER, host.map(|host| host.parse().unwrap()).as_ref(), NOW)
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn a_ticket_is_read_and_not_verified() {
 
     let armed = SubmittedWakeTicket { url: URL, ticket: "no.ticket", agents: &[], awaiting: &[] };
     let host = "hst_1".parse().unwrap();
-    assert_eq!(judge(&armed, ISSUER, Some(&host), NOW), Err(Failure::invalid("ticket")));
+    assert_eq!(validate_ticket(&armed, ISSUER, Some(&host), NOW), Err(Failure::invalid("ticket")));
 }
 
 /// A device whose host sleeps: its agent `ada` may be woken, and it awaits one request.

@@ -31,7 +31,7 @@ fn hear(rig: &mut RelayEngineFixture, kind: &str, sub: &str) {
 fn standing(rig: &mut RelayEngineFixture, number: u8) -> DeviceMembership {
     let realm = rig.realm();
     let (engine, rows) = rig.relay.machine_and_view();
-    engine.standing_at(&rows, &realm, &device(number), rig.now.wall).unwrap()
+    engine.membership_at(&rows, &realm, &device(number), rig.now.wall).unwrap()
 }
 
 /// Moves the wall clock, and lets one purge run.

@@ -159,7 +159,7 @@ impl CliMailbox {
             return Err(CliError::new(Code::Forbidden, "the mailbox's key file is not private")
                 .next(match access::HAS_MODES {
                     true => "make sure that you own the file, and run chmod 600 on it.".to_owned(),
-                    false => format!("run {}.", access::closing_command("600", &self.path)),
+                    false => format!("run {}.", access::make_private_command("600", &self.path)),
                 }));
         }
         let text = fs::read_to_string(&self.path).map_err(|_| unreadable())?;

@@ -12,5 +12,5 @@ pub(crate) fn is_lost(keeper: ProcessId, command: Option<ProcessId>) -> bool {
     let process = |id: ProcessId| ProcessIdentity { pid: id.pid, start: id.start };
     // If there is no command yet, the keeper may still have left a git process behind.
     let left = || ProcessGroup::left_by(process(keeper), process(command.unwrap_or(keeper)));
-    !process(keeper).lives() && left().inspect(|group| group.kill()).is_none()
+    !process(keeper).is_running() && left().inspect(|group| group.kill()).is_none()
 }

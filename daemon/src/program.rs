@@ -38,7 +38,7 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
             Err(_) => ExitCode::from(status::FATAL),
         };
     }
-    access::hold_umask();
+    access::set_private_umask();
     fatal::exit_on_panic(JsonLogger::stderr(LogSeverity::Error), FATAL_EVENT);
     let served = if args.repair || args.migrates() { maintain(&args) } else { start(&args) };
     match served {

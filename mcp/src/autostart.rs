@@ -19,7 +19,7 @@ pub(crate) fn start_daemon(home: &Path) {
     let beside = std::env::current_exe().map(|own| own.with_file_name(program::file_name(PROGRAM)));
     let file = beside.ok().filter(|file| file.is_file()).unwrap_or_else(|| PROGRAM.into());
     // The daemon must not keep the harness's pipes open.
-    program::withhold_open_files();
+    program::disable_file_inheritance();
     let started = program::named(&file, PROGRAM)
         .args(["daemon", "start", "--quiet", "--wait", WAIT_SECONDS, "--home"])
         .arg(home)

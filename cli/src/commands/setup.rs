@@ -465,7 +465,7 @@ fn find_program(context: &CliContext, name: &str) -> Result<String, CliError> {
     // that npm puts on PATH on Windows.
     let file = messaging_runtime::program::file_name(name);
     let beside =
-        || Some(messaging_runtime::program::lasting_path(None, name).ok()?.with_file_name(&file));
+        || Some(messaging_runtime::program::stable_path(None, name).ok()?.with_file_name(&file));
     let found = on_path(context, &file).or_else(|| beside().filter(|file| file.is_file()));
     found.and_then(|file| file.to_str().map(str::to_owned)).ok_or_else(|| {
         CliError::new(Code::NotFound, format!("{name} is neither on PATH nor beside this program"))

@@ -144,7 +144,7 @@ impl SpawnArgs {
         let is_typed = self.prompt.as_deref() != Some("-")
             && !self.stdin
             && matches!(context.caller(), caller::ProcessCallerKind::Person)
-            && ProcessAncestry::mine().is_some_and(|family| family.is_typed());
+            && ProcessAncestry::current().is_some_and(|family| family.is_typed());
         let request = WorkerRequest { is_typed, ..self.request(&caller, prompt).await? };
         if !confirm_settings(context, &request).await? {
             return Ok(CliOutput::declined());

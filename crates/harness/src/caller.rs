@@ -39,7 +39,7 @@ impl ProcessCallerKind {
     /// Identifies this process, as a client of the daemon at `place`.
     #[must_use]
     pub fn of_this_process(place: Option<&Place>) -> Self {
-        let found = Self::identify(place, ProcessAncestry::mine().as_ref());
+        let found = Self::identify(place, ProcessAncestry::current().as_ref());
         // A sandbox may hide a worker's keeper process. So if no session was found, fall back to
         // the environment variable that the keeper sets.
         match found {
@@ -90,7 +90,7 @@ impl ProcessCallerKind {
         record.agent.as_str() == "worker"
             && std::env::var_os(worker::PERSONS_COMMAND).is_some()
             && !marks.any(|name| std::env::var_os(name).is_some())
-            && !ProcessAncestry::mine().is_none_or(is_below_harness)
+            && !ProcessAncestry::current().is_none_or(is_below_harness)
     }
 
     /// Whether the caller is an agent, in which case a model reads the output.
@@ -178,7 +178,7 @@ pub(crate) fn record_host(host: ProcessIdentity) {
                 .and_then(|metadata| metadata.modified())
                 .is_ok_and(|at| at.elapsed().is_ok_and(|age| age > MONTH))
         };
-        if process.map_or_else(is_old, |process| !process.lives()) {
+        if process.map_or_else(is_old, |process| !process.is_running()) {
             // On failure, the next agent retries.
             let _ = std::fs::remove_file(entry.path());
         }
@@ -202,7 +202,7 @@ pub fn forget_hosts() {
 fn hosts() -> Option<(PathBuf, String)> {
     let user = std::env::var_os(if cfg!(windows) { "USERPROFILE" } else { "HOME" })?;
     let folder = PathBuf::from(user).join(".local/state/messaging/hosts");
-    Some((folder, session_file::short_hash(ancestry::world()?)?))
+    Some((folder, session_file::short_hash(ancestry::pid_scope()?)?))
         .filter(|(folder, _)| folder.is_absolute())
 }
 

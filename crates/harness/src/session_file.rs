@@ -152,7 +152,7 @@ impl SessionFile {
     /// or no folder is private.
     #[must_use]
     pub fn create(place: &Place, wish: SessionFileOptions) -> Option<Self> {
-        let family = ProcessAncestry::mine()?;
+        let family = ProcessAncestry::current()?;
         let host = family.agents_host()?;
         caller::record_host(host);
         let harness = Harness::parse(wish.agent.as_str());
@@ -216,7 +216,7 @@ impl SessionFile {
             paths().filter_map(first).find(|(found, _)| {
                 (&found.agent, &found.name, &found.cwd)
                     == (&record.agent, &record.name, &record.cwd)
-                    && !found.server.lives()
+                    && !found.server.is_running()
             })
         };
 
@@ -319,7 +319,8 @@ pub struct LoadedSessionFile {
 impl LoadedSessionFile {
     /// Reads the seat that a `.seat` or `.shown` file belongs to, if its server is running.
     pub(crate) fn read_at(path: &Path) -> Option<Self> {
-        let record = read(&path.with_extension("seat")).filter(|record| record.server.lives())?;
+        let record =
+            read(&path.with_extension("seat")).filter(|record| record.server.is_running())?;
         Some(Self { record, shown: path.with_extension("shown") })
     }
 
@@ -343,7 +344,7 @@ impl LoadedSessionFile {
 /// Returns the seats with a running server that belong to the host that started this process.
 #[must_use]
 pub fn of_this_host(place: &Place) -> Vec<LoadedSessionFile> {
-    let found = || Some(of_this_host_in(&folder::of(place)?, place, &ProcessAncestry::mine()?));
+    let found = || Some(of_this_host_in(&folder::of(place)?, place, &ProcessAncestry::current()?));
     found().unwrap_or_default()
 }
 
@@ -432,7 +433,7 @@ fn scope(place: &Place) -> Option<String> {
     let run = std::path::absolute(place.folder()).ok()?;
     // Resolved from the parent, because the folder itself may not exist yet.
     let real = || Some(messaging_runtime::files::real(run.parent()?).ok()?.join(run.file_name()?));
-    short_hash(format!("{} {}", ancestry::world()?, real().as_ref().unwrap_or(&run).display()))
+    short_hash(format!("{} {}", ancestry::pid_scope()?, real().as_ref().unwrap_or(&run).display()))
 }
 
 /// Returns a short hash that can be used in a file name.
@@ -478,7 +479,7 @@ fn names(folder: &Path, scope: &str) -> Vec<(ProcessIdentity, String)> {
 /// Whether a seat can be written here: there is no file, or its server is gone.
 fn is_free(path: &Path) -> bool {
     match read(path) {
-        Some(record) => !record.server.lives(),
+        Some(record) => !record.server.is_running(),
         // A file that is not ours is left alone.
         None => std::fs::symlink_metadata(path).is_err(),
     }
@@ -487,7 +488,7 @@ fn is_free(path: &Path) -> bool {
 /// Removes the seats of hosts that have exited.
 fn remove_stale_files(folder: &Path, scope: &str) {
     for (host, name) in names(folder, scope) {
-        if !host.lives() {
+        if !host.is_running() {
             remove(&folder.join(name));
         }
     }

@@ -66,7 +66,7 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         WakeMethod::Background => None,
         _ => Some(hook::read_event(harness)?),
     };
-    if (hooks.is_headless)(ProcessAncestry::mine()?.parent_program()?)
+    if (hooks.is_headless)(ProcessAncestry::current()?.parent_program()?)
         || session_file::worker::of_hook(place).is_some()
     {
         return None;
@@ -129,7 +129,7 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
 /// Prints a prompt for an extension each time that its agent should wake. Standard error has
 /// lines for the window.
 fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<()> {
-    let extension = ProcessAncestry::mine()?.parent_program()?;
+    let extension = ProcessAncestry::current()?.parent_program()?;
     let host =
         if is_forked { ProcessAncestry::of(extension.pid)?.parent_program()? } else { extension };
     if (harness.row().hooks.is_headless)(host) {
@@ -149,7 +149,7 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
     // The server may start after the extension, or be restarted.
     let find = || {
         let until = Instant::now() + STARTUP;
-        while extension.lives() && Instant::now() < until {
+        while extension.is_running() && Instant::now() < until {
             match choose() {
                 Some(seat) => return Some(seat).filter(|seat| !seat.record.is_worker),
                 None => std::thread::sleep(RETRY),
@@ -247,7 +247,7 @@ fn is_unclaimed(seat: &LoadedSessionFile, event: &HookEvent) -> bool {
 }
 
 fn has_parent() -> bool {
-    ProcessAncestry::mine().is_some_and(|family| family.agents_host().is_some())
+    ProcessAncestry::current().is_some_and(|family| family.agents_host().is_some())
 }
 
 /// Blocks until the session should wake, surviving daemon restarts. If the wake is for a separate

@@ -121,7 +121,7 @@ fn windows(
     let mut waiter: Option<JoinHandle<Option<()>>> = None;
     for tick in 0.. {
         let is_due = has_window.is_some() || tick < EAGER_TICKS || tick % EAGER_TICKS == 0;
-        if is_due && !windows.iter().any(ProcessIdentity::lives) {
+        if is_due && !windows.iter().any(ProcessIdentity::is_running) {
             windows = ancestry::window_processes(harness.row().command, cwd);
         }
         if !windows.is_empty() && has_window.replace(true) == Some(false) {

@@ -10,8 +10,8 @@ use std::io;
 use std::path::Path;
 
 pub use crate::os::access::{
-    HAS_MODES, closing_command, hold_umask, is_in_group, is_protected, of_file, of_path,
-    permissions, replace_umask, set_mode_and_group, umask, user_id,
+    HAS_MODES, is_in_group, is_protected, make_private_command, of_file, of_path, permissions,
+    replace_umask, set_mode_and_group, set_private_umask, umask, user_id,
 };
 
 /// The type, owner and mode of a file or folder.

@@ -38,7 +38,7 @@ impl ProcessIdentity {
 
     /// Whether the process is still running.
     #[must_use]
-    pub fn lives(&self) -> bool {
+    pub fn is_running(&self) -> bool {
         SystemProcessTable
             .entry(self.pid)
             .is_some_and(|found| found.process == *self && !found.is_zombie)
@@ -90,7 +90,7 @@ const DEPTH: usize = 64;
 impl ProcessAncestry {
     /// Returns this process's ancestry, or `None` if the system does not provide it.
     #[must_use]
-    pub fn mine() -> Option<Self> {
+    pub fn current() -> Option<Self> {
         Some(Self::read(&SystemProcessTable, SystemProcessTable.own_entry()?))
     }
 
@@ -122,7 +122,7 @@ impl ProcessAncestry {
     /// container, process 1 may be the program that runs the agent, or just the reaper of orphans.
     #[must_use]
     pub fn parent_program(&self) -> Option<ProcessIdentity> {
-        self.starter().map(|(process, _)| *process)
+        self.launching_ancestor().map(|(process, _)| *process)
     }
 
     /// Returns the process that runs this process's agent: the nearest ancestor that is not a shell
@@ -134,7 +134,7 @@ impl ProcessAncestry {
     }
 
     fn agents_host_in(&self, table: &impl ProcessTable) -> Option<ProcessIdentity> {
-        let (process, name) = self.starter()?;
+        let (process, name) = self.launching_ancestor()?;
         // Process 1 started this process only if they share a session. An adopted orphan keeps its
         // own session.
         let session = |pid: u32| table.entry(pid).map(|found| found.session);
@@ -181,7 +181,7 @@ impl ProcessAncestry {
 
     fn is_typed_in(&self, table: &impl ProcessTable) -> bool {
         // Process 1 adopts orphans, whatever its name.
-        let starter = self.starter().filter(|(process, _)| process.pid != 1);
+        let starter = self.launching_ancestor().filter(|(process, _)| process.pid != 1);
         starter.is_some_and(|(_, name)| {
             is_interactive_parent(name) || EDITORS.contains(&name.as_str())
         }) && table.reads_terminal(self.me.pid)
@@ -189,7 +189,7 @@ impl ProcessAncestry {
     }
 
     /// Returns the nearest ancestor that is not a shell or launcher.
-    fn starter(&self) -> Option<&(ProcessIdentity, String)> {
+    fn launching_ancestor(&self) -> Option<&(ProcessIdentity, String)> {
         self.ancestors.iter().find(|(_, name)| !is_between(name))
     }
 }
@@ -232,7 +232,7 @@ pub struct ProcessInFolder {
 /// Lists the processes that work in or below a folder, apart from this one and the shells that started it.
 #[must_use]
 pub fn working_in(folder: &Path) -> Vec<ProcessInFolder> {
-    let ancestors = ProcessAncestry::mine().map(|family| family.ancestors).unwrap_or_default();
+    let ancestors = ProcessAncestry::current().map(|family| family.ancestors).unwrap_or_default();
     let shells = ancestors.iter().take_while(|(_, name)| is_between(name));
     let own = Vec::from_iter(shells.map(|(process, _)| process.pid).chain([std::process::id()]));
 
@@ -256,7 +256,7 @@ pub fn working_in(folder: &Path) -> Vec<ProcessInFolder> {
 
 /// Identifies the scope in which process ids are valid: this boot and this container.
 #[must_use]
-pub fn world() -> Option<String> {
+pub fn pid_scope() -> Option<String> {
     SystemProcessTable.world()
 }
 

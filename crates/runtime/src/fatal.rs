@@ -22,7 +22,7 @@ pub const EXIT: i32 = 70;
 /// stderr when the log is a file.
 pub fn exit_on_panic(log: JsonLogger, event: &'static str) {
     std::panic::set_hook(Box::new(move |info| {
-        let at = info.location().map_or_else(|| "unknown".to_owned(), place);
+        let at = info.location().map_or_else(|| "unknown".to_owned(), source_location);
         let fields = fields("panic", "panic", &at);
         if !log.write_without_waiting(LogSeverity::Error, event, &fields) || !log.is_stderr() {
             to_stderr(event, &fields);
@@ -49,7 +49,7 @@ fn to_stderr(event: &'static str, fields: &[(&'static str, Value)]) {
 
 /// Formats a source location starting at the crate's folder, so that it reveals no path of the
 /// build machine.
-fn place(location: &Location<'_>) -> String {
+fn source_location(location: &Location<'_>) -> String {
     format!("{}:{}", below_package(location.file()), location.line())
 }
 

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use crate::os::program::files_of;
 pub use crate::os::program::{
-    become_command, command, detach, in_background, input_file, is_executable, named, run, shell,
-    this_program, will_detach, withhold_open_files,
+    command, detach, disable_file_inheritance, exec_command, in_background, input_file,
+    is_executable, named, run, shell, this_program, will_detach,
 };
 
 /// Looks a program up in the absolute folders of a `PATH` value.
@@ -45,7 +45,7 @@ pub fn find_in(path: &OsStr, program: &OsStr, folder: &Path) -> Option<PathBuf> 
 /// keep that file in a folder that is named after the version.
 ///
 /// Errors: the path of this program cannot be determined.
-pub fn lasting_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf> {
+pub fn stable_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf> {
     let own = std::env::current_exe()?;
     let real = crate::files::real(&own)?;
     let listed =

@@ -63,7 +63,7 @@ fn write(lock: &mut FileLockGuard, line: &str) -> io::Result<()> {
 fn started(pid: u32) -> Option<Ms> {
     let own = ProcessIdentity::own().filter(|own| own.pid != pid)?;
     let other = ProcessAncestry::of(pid)?.me;
-    other.lives().then(|| wall().minus(other.started_before(&own)))
+    other.is_running().then(|| wall().minus(other.started_before(&own)))
 }
 
 /// Whether a lock file's line names a process that could have written it. A process that started

@@ -69,7 +69,7 @@ impl<'a> ScpClientProcess<'a> {
 
     /// Checks that the client may act as an endpoint whose process key or session key it names.
     pub(crate) fn check_asserted(&self, row: &ScpEndpoint) -> ScpResult<()> {
-        if let Some(holder) = row.verified_process().filter(ProcessIdentity::lives)
+        if let Some(holder) = row.verified_process().filter(ProcessIdentity::is_running)
             && !self.processes().any(|process| process == holder)
         {
             return Err(ScpError::unauthorized(
@@ -86,7 +86,7 @@ pub(crate) fn pid(key: &str) -> Option<u32> {
 }
 
 pub(crate) fn is_alive(key: &str) -> bool {
-    pid(key).and_then(ProcessAncestry::of).is_some_and(|family| family.me.lives())
+    pid(key).and_then(ProcessAncestry::of).is_some_and(|family| family.me.is_running())
 }
 
 /// Returns the process keys in `lineage` that can determine a client's place in the tree: the first

@@ -78,7 +78,7 @@ pub fn servers(home: &Path) -> Vec<Value> {
         let ScpRunningServerFile { socket, process, policy_file } =
             serde_json::from_slice(&fs::read(ScpRunningServerFile::path(home, protocol)).ok()?)
                 .ok()?;
-        let pid = process.filter(ProcessIdentity::lives)?.pid;
+        let pid = process.filter(ProcessIdentity::is_running)?.pid;
         let unapplied = NOT_APPLIED.map(|(name, _)| name).join(", ");
         let limits = format!(
             "Appendix D: hello reports these limits with the values that the schema requires, but they do not apply: {unapplied}."

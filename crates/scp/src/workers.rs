@@ -112,8 +112,8 @@ fn keep(broker: &Rc<ScpBroker>, row: ScpEndpoint, grant: String) {
 /// Sends SIGTERM, and SIGKILL after five seconds.
 async fn stop(process: ProcessIdentity) {
     for (signal, polls) in [(terminate as fn(u32) -> _, 50), (kill, 10)] {
-        let _ = process.lives().then(|| signal(process.pid));
-        for _ in (0..polls).take_while(|_| process.lives()) {
+        let _ = process.is_running().then(|| signal(process.pid));
+        for _ in (0..polls).take_while(|_| process.is_running()) {
             sleep(Duration::from_millis(100)).await;
         }
     }

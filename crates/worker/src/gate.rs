@@ -62,7 +62,7 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
         Ok(input) => {
             let mut command = program::command(program);
             command.args(args).env_remove(VARIABLE).stdin(input);
-            let error = program::become_command(&mut command, || drop(write("")));
+            let error = program::exec_command(&mut command, || drop(write("")));
             let hint =
                 if error.kind() == io::ErrorKind::NotFound { "; check its #! line" } else { "" };
             WorkerError::new(

@@ -200,7 +200,7 @@ impl WorkerRunRecord {
 
     /// Gives a run the result `lost` if its keeper has ended without one.
     pub(super) fn or_lost(mut self) -> Self {
-        if self.worker.result.is_none() && !self.keeper.is_some_and(|keeper| keeper.lives()) {
+        if self.worker.result.is_none() && !self.keeper.is_some_and(|keeper| keeper.is_running()) {
             self.worker.state = WorkerState::Ended;
             self.worker.result = Some(WorkerResult {
                 reason: EndReason::Lost,

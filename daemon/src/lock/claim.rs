@@ -35,7 +35,7 @@ impl HomeClaimFile {
         let path = home.join("run/messagingd.owner");
         let me = HomeClaimOwner {
             host: process::host_name(),
-            world: ancestry::world().unwrap_or_default(),
+            world: ancestry::pid_scope().unwrap_or_default(),
             process: ProcessIdentity::own(),
             shared: files::shared_kind(home).is_some(),
         };
@@ -75,7 +75,9 @@ impl HomeClaimOwner {
         let is_same_boot = self.world.split(' ').next() == me.world.split(' ').next();
         match self.host == me.host {
             _ if !self.shared && !me.shared => false,
-            true if self.world == me.world => self.process.is_some_and(|process| process.lives()),
+            true if self.world == me.world => {
+                self.process.is_some_and(|process| process.is_running())
+            }
             true => is_same_boot,
             false => true,
         }

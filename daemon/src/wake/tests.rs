@@ -339,7 +339,7 @@ async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
     let pid: u32 = script.wrote("child").trim().parse().unwrap();
     let gone = |pid| {
         messaging_runtime::ancestry::ProcessAncestry::of(pid)
-            .is_none_or(|family| !family.me.lives())
+            .is_none_or(|family| !family.me.is_running())
     };
     if !gone(pid) {
         messaging_runtime::process::wait_for_exit(pid, super::LIMIT);

@@ -13,7 +13,7 @@ use messaging_core::code::Code;
 use messaging_core::peer_text::terminal_safe;
 use messaging_harness::setup::sha256;
 use messaging_runtime::files as disk;
-use messaging_runtime::program::lasting_path;
+use messaging_runtime::program::stable_path;
 
 use crate::context::CliContext;
 use crate::environment::CliEnvironment;
@@ -55,7 +55,7 @@ impl DaemonUserService {
         let manager = named.unwrap_or(ServiceManager::OWN);
         let home: PathBuf = context.home()?.components().collect();
         let program =
-            lasting_path(context.environment.path.as_deref(), "messaging").map_err(|_| {
+            stable_path(context.environment.path.as_deref(), "messaging").map_err(|_| {
                 CliError::local(
                     "cannot find the path of this program",
                     "write the service file yourself; see deploy/.",
@@ -340,7 +340,7 @@ fn gui_domain() -> String {
 
 fn succeeds(program: &str, args: &[&str]) -> bool {
     // A daemon that this starts must not keep our caller's pipes open.
-    messaging_runtime::program::withhold_open_files();
+    messaging_runtime::program::disable_file_inheritance();
     let mut command = Command::new(program);
     command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())

@@ -9,7 +9,7 @@ use messaging_client::{Place, Socket};
 use messaging_core::json;
 use messaging_core::time::Ms;
 use messaging_daemon_engine::LAYOUT;
-use messaging_runtime::access::{self, FileStatus, HAS_MODES, closing_command};
+use messaging_runtime::access::{self, FileStatus, HAS_MODES, make_private_command};
 use messaging_runtime::{files, process};
 use messaging_store::{SqlStore, StoreError, StoreOpenError};
 use messaging_worker::offer::OffersFile;
@@ -64,7 +64,7 @@ fn check_private_folder(id: &'static str, path: &Path, found: FileStatus) -> Doc
         )
         .with_code("not_private")
     } else if found.writable_by_others() {
-        let next = format!("run {}.", closing_command("go-w", path));
+        let next = format!("run {}.", make_private_command("go-w", path));
         DoctorCheck::fail(id, "writable by other users", next).with_code("not_private")
     } else if !access::is_protected(path) {
         let next =
@@ -238,7 +238,7 @@ pub(super) fn keys(home: &Path) -> DoctorCheck {
             "identity.json is readable by other users",
             format!(
                 "run {}, and consider whether the keys were exposed.",
-                closing_command("600", &path)
+                make_private_command("600", &path)
             ),
         )
         .with_code("not_private"),

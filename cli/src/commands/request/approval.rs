@@ -69,7 +69,7 @@ fn before_question(approval: &Approval) -> String {
 
 /// Whether `request always` would accept this prompt from this caller.
 pub(super) fn offers_always(approval: &Approval) -> bool {
-    approval.can_always && ProcessAncestry::mine().is_some_and(|family| family.is_typed())
+    approval.can_always && ProcessAncestry::current().is_some_and(|family| family.is_typed())
 }
 
 /// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.

@@ -376,7 +376,7 @@ impl HookHandler<'_> {
         };
         // Skip the check for a worker: its hook is ended along with its other processes, and may be
         // unable to see the keeper process.
-        let lives = || seat.record.is_worker || seat.record.server.lives();
+        let lives = || seat.record.is_worker || seat.record.server.is_running();
 
         while lives()
             && !wait.is_overtaken(&read_unlocked(&seat.shown))

@@ -96,7 +96,7 @@ fn by_name(folder: &Path, name: &SessionName) -> Option<LoadedSessionFile> {
 /// the variable.
 #[must_use]
 pub fn find_if_keeper_hidden(place: &Place) -> Option<LoadedSessionFile> {
-    find_by_variable(place).filter(|seat| !seat.record.server.lives())
+    find_by_variable(place).filter(|seat| !seat.record.server.is_running())
 }
 
 /// Returns the nearest worker among a process's ancestors, unless another harness has already
@@ -127,7 +127,7 @@ pub(super) fn nearest_unjoined(
         record.key == worker.key
             && !is_twin
             && record.server != worker.server
-            && (record.server.lives() || (is_other && host.lives()))
+            && (record.server.is_running() || (is_other && host.is_running()))
     };
     (!workers.iter().any(has_joined)).then_some(worker)
 }
@@ -135,7 +135,7 @@ pub(super) fn nearest_unjoined(
 /// Returns the channels of the worker whose session this server is about to join.
 #[must_use]
 pub fn channels(place: &Place) -> Vec<ChannelName> {
-    let worker = || match ProcessAncestry::mine() {
+    let worker = || match ProcessAncestry::current() {
         Some(family) => nearest_unjoined(&folder::of(place)?, place, &family),
         None => Some(find_by_variable(place)?.record),
     };
@@ -145,7 +145,7 @@ pub fn channels(place: &Place) -> Vec<ChannelName> {
 /// Finds the worker that this hook process acts for. All hooks of one worker get the same seat, so
 /// they share their state whether or not a server has started.
 pub(crate) fn of_hook(place: &Place) -> Option<LoadedSessionFile> {
-    match ProcessAncestry::mine() {
+    match ProcessAncestry::current() {
         Some(family) => of_hook_in(&folder::of(place)?, place, &family),
         None => find_by_variable(place),
     }
@@ -168,7 +168,7 @@ pub(super) fn of_hook_in(
 /// Returns this process as a seat records it, even if the process table cannot be read.
 pub fn this_process() -> ProcessIdentity {
     let unknown = ProcessIdentity { pid: std::process::id(), start: 0 };
-    ProcessAncestry::mine().map_or(unknown, |family| family.me)
+    ProcessAncestry::current().map_or(unknown, |family| family.me)
 }
 
 /// The line before a prompt that the person did not type, which keeps it from being a command.

@@ -204,15 +204,15 @@ fn windows_read_a_terminal_in_the_folder() {
 
 #[test]
 fn this_process_lives_and_one_that_had_its_id_does_not() {
-    let family = ProcessAncestry::mine().unwrap();
+    let family = ProcessAncestry::current().unwrap();
     assert_eq!(family.me.pid, std::process::id());
-    assert!(family.me.lives());
-    assert!(!ProcessIdentity { start: family.me.start + 1, ..family.me }.lives());
+    assert!(family.me.is_running());
+    assert!(!ProcessIdentity { start: family.me.start + 1, ..family.me }.is_running());
     assert_eq!(ProcessAncestry::of(std::process::id()), Some(family.clone()));
-    assert!(world().is_some());
+    assert!(pid_scope().is_some());
     let mut child = crate::program::shell("exit".as_ref()).spawn().unwrap();
     child.wait().unwrap();
-    assert!(!ProcessIdentity { pid: child.id(), start: family.me.start }.lives());
+    assert!(!ProcessIdentity { pid: child.id(), start: family.me.start }.is_running());
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn the_real_table_describes_a_child() {
     BufReader::new(child.stdout.take().unwrap()).read_line(&mut String::new()).unwrap();
 
     let family = ProcessAncestry::of(child.id()).unwrap();
-    assert_eq!(family.ancestors[0].0, ProcessAncestry::mine().unwrap().me);
+    assert_eq!(family.ancestors[0].0, ProcessAncestry::current().unwrap().me);
     assert_eq!(SystemProcessTable.entry(child.id()).unwrap().name, "bash");
     assert!(SystemProcessTable.pids().contains(&child.id()));
     assert!(family.me.program().unwrap().ends_with("bash"));
@@ -252,13 +252,13 @@ fn the_real_table_describes_a_child_until_it_has_ended() {
     let mut child =
         Command::new("cmd").args(["/c", "set /p never="]).stdin(Stdio::piped()).spawn().unwrap();
     let family = ProcessAncestry::of(child.id()).unwrap();
-    let me = ProcessAncestry::mine().unwrap().me;
+    let me = ProcessAncestry::current().unwrap().me;
     assert_eq!(family.ancestors[0].0, me);
     assert!(family.me.start >= me.start && me.start < 1 << 53);
     assert_eq!(SystemProcessTable.entry(child.id()).unwrap().name, "cmd");
-    assert!(family.me.lives() && family.me.program().unwrap().ends_with("cmd.exe"));
+    assert!(family.me.is_running() && family.me.program().unwrap().ends_with("cmd.exe"));
     crate::process::terminate(child.id()).unwrap();
     assert!(child.wait().unwrap().success());
-    assert!(!family.me.lives() && !crate::process::exists(child.id()));
+    assert!(!family.me.is_running() && !crate::process::exists(child.id()));
     crate::process::kill(child.id()).unwrap();
 }

@@ -34,7 +34,7 @@ pub(super) enum AclPrivacy {
 }
 
 /// Classifies an access list. `None` means that the object has no list.
-pub(super) fn judge(entries: Option<&[AclEntryTuple<'_>]>, trusted: &[&str]) -> AclPrivacy {
+pub(super) fn classify(entries: Option<&[AclEntryTuple<'_>]>, trusted: &[&str]) -> AclPrivacy {
     let Some(entries) = entries else { return AclPrivacy::Open };
     let mut worst = AclPrivacy::Closed;
     let mut binds_owner = false;
@@ -76,7 +76,7 @@ mod tests {
     }
 
     fn of(entries: &[AclEntryTuple<'_>]) -> AclPrivacy {
-        judge(Some(entries), &[ME, SYSTEM, ADMINISTRATORS])
+        classify(Some(entries), &[ME, SYSTEM, ADMINISTRATORS])
     }
 
     fn with(entry: AclEntryTuple<'_>) -> AclPrivacy {
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn what_is_unknown_counts_as_open_and_a_denial_as_nothing() {
-        assert_eq!(judge(None, &[ME]), Open);
+        assert_eq!(classify(None, &[ME]), Open);
         for kind in [5, 9, 11, 200] {
             assert_eq!(with((kind, 0, None)), Open);
         }

@@ -113,7 +113,7 @@ fn the_daemon_runs_the_server_that_its_settings_name() {
     alice.stop();
     wait("its end", || {
         ProcessAncestry::of(running.try_into().unwrap())
-            .is_none_or(|family| !family.me.lives())
+            .is_none_or(|family| !family.me.is_running())
             .then_some(())
     });
 }

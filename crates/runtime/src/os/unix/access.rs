@@ -55,7 +55,7 @@ pub fn is_in_group(gid: u32) -> bool {
 }
 
 /// Sets the umask so that new files are private to this user. Call it before any thread is spawned.
-pub fn hold_umask() {
+pub fn set_private_umask() {
     replace_umask(0o077);
 }
 
@@ -97,6 +97,6 @@ pub fn permissions(mode: u32) -> Option<Permissions> {
 /// Returns the command, in backticks, that makes a file or folder private. `mode` is the argument
 /// of `chmod`.
 #[must_use]
-pub fn closing_command(mode: &str, path: &Path) -> String {
+pub fn make_private_command(mode: &str, path: &Path) -> String {
     format!("`chmod {mode} '{}'`", path.display())
 }

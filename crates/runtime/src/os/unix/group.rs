@@ -271,7 +271,7 @@ mod tests {
     fn a_group_is_found_among_all_processes_until_its_members_have_ended() {
         let (group, mut child) =
             ProcessGroup::spawn(Command::new("tail").args(["-f", "/dev/null"])).unwrap();
-        let me = ProcessAncestry::mine().unwrap().me;
+        let me = ProcessAncestry::current().unwrap().me;
         let leader = ProcessAncestry::of(child.id()).unwrap().me;
         assert_eq!(Vec::from_iter(group.members().iter().map(|entry| entry.process)), [leader]);
         let reused =

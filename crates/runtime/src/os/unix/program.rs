@@ -81,7 +81,7 @@ pub fn in_background(command: &mut Command) -> &mut Command {
 /// Prepares a command that will call [`detach`]. It gets no group of its own, because a group
 /// leader cannot detach.
 pub fn will_detach(command: &mut Command) -> &mut Command {
-    withhold_open_files();
+    disable_file_inheritance();
     command
 }
 
@@ -94,12 +94,12 @@ pub fn detach() -> io::Result<()> {
 }
 
 /// Keeps children from inheriting any open file but their standard streams.
-pub fn withhold_open_files() {
+pub fn disable_file_inheritance() {
     close_fds::set_fds_cloexec_threadsafe(3, &[]);
 }
 
 /// Replaces this process by a command, keeping its id. Returns only if that fails. `started` is for systems without `exec`.
-pub fn become_command(command: &mut Command, _started: impl FnOnce()) -> io::Error {
+pub fn exec_command(command: &mut Command, _started: impl FnOnce()) -> io::Error {
     command.exec()
 }
 

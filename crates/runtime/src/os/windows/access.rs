@@ -42,11 +42,14 @@ pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<AclPrivacy> {
     if std::env::var_os("WINE_IGNORE_ACCESS_LISTS").is_some() {
         return Ok(AclPrivacy::Closed);
     }
-    Ok(access_list::judge(entries.as_deref(), &[&[&user, SYSTEM, ADMINISTRATORS], more].concat()))
+    Ok(access_list::classify(
+        entries.as_deref(),
+        &[&[&user, SYSTEM, ADMINISTRATORS], more].concat(),
+    ))
 }
 
 /// Opens a file or folder to read its attributes, without following a link.
-pub(super) fn look(path: &Path) -> io::Result<File> {
+pub(super) fn open_for_attributes(path: &Path) -> io::Result<File> {
     File::options().access_mode(INSPECT_RIGHTS).custom_flags(FOLDERS_TOO | UNFOLLOWED).open(path)
 }
 
@@ -56,7 +59,7 @@ pub(super) fn private_list() -> io::Result<String> {
 
 /// Returns the status of a path, without following a link or junction.
 pub fn of_path(path: &Path) -> io::Result<FileStatus> {
-    of_file(&look(path)?)
+    of_file(&open_for_attributes(path)?)
 }
 
 /// Returns the status of an open file.
@@ -96,7 +99,7 @@ pub const fn is_in_group(_: u32) -> bool {
 }
 
 /// Does nothing: files inherit the access list of their folder.
-pub const fn hold_umask() {}
+pub const fn set_private_umask() {}
 
 /// Does nothing, and returns 0.
 pub const fn replace_umask(_mask: u16) -> u16 {
@@ -136,7 +139,7 @@ pub const fn permissions(_: u32) -> Option<Permissions> {
 
 /// Returns the commands, in backticks, that make a file or folder private.
 #[must_use]
-pub fn closing_command(_mode: &str, path: &Path) -> String {
+pub fn make_private_command(_mode: &str, path: &Path) -> String {
     let user = security::user().unwrap_or_default();
     let below = if path.is_dir() { "(OI)(CI)" } else { "" };
     let icacls = format!("icacls \"{}\"", path.display());
@@ -155,7 +158,7 @@ mod tests {
         let path = folder.path().join("private");
         crate::files::create_private_folder(&path).unwrap();
         security::protect(&path, &private_list().unwrap()).unwrap();
-        let list = security::access_list(&look(&path).unwrap()).unwrap().unwrap();
+        let list = security::access_list(&open_for_attributes(&path).unwrap()).unwrap().unwrap();
         let user = security::user().unwrap();
         let mut grants = list.iter().flat_map(|entry| &entry.grant);
         assert!(user.starts_with("S-1-5-"), "{user}");

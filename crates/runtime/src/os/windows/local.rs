@@ -18,7 +18,7 @@ use tokio::net::windows::named_pipe::{
 };
 use tokio::sync::Mutex;
 
-use super::access::{look, privacy};
+use super::access::{open_for_attributes, privacy};
 pub use super::blocking::{BlockingLocalStream, dial, into_blocking};
 use crate::access::FileEntryKind;
 use crate::entropy::SystemRandom;
@@ -101,7 +101,8 @@ fn read_pointer(path: &Path) -> io::Result<PipePointerFile> {
     // is stopping.
     let file = files::open_unfollowed(File::options().read(true), path)
         .map_err(|_| ErrorKind::NotFound)?;
-    let least = privacy(&look(files::folder_of(path))?, &[])?.min(privacy(&file, &[])?);
+    let least =
+        privacy(&open_for_attributes(files::folder_of(path))?, &[])?.min(privacy(&file, &[])?);
     let mut bytes = Vec::new();
     file.take(pointer::BYTES as u64 + 1).read_to_end(&mut bytes)?;
     let pointer = if least >= AclPrivacy::Readable {

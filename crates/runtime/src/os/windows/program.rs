@@ -129,7 +129,7 @@ pub fn is_executable(path: &Path) -> bool {
 /// Detaches a command from this console, and from this job object if that is allowed, so that it
 /// can outlive this process.
 pub fn in_background(command: &mut Command) -> &mut Command {
-    withhold_open_files();
+    disable_file_inheritance();
     let breakaway = if JobObjectHandle::allows_breakaway() { CREATE_BREAKAWAY_FROM_JOB } else { 0 };
     command.creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_NO_WINDOW | breakaway)
 }
@@ -146,7 +146,7 @@ pub const fn detach() -> io::Result<()> {
 
 /// Keeps children from inheriting this process's standard streams in addition to their own. A
 /// reader of those streams would otherwise wait for the child to exit.
-pub fn withhold_open_files() {
+pub fn disable_file_inheritance() {
     for handle in [io::stdin().as_handle(), io::stdout().as_handle(), io::stderr().as_handle()] {
         // A stream may be missing.
         let _ = messaging_win32::file::withhold(handle);
@@ -155,8 +155,8 @@ pub fn withhold_open_files() {
 
 /// Emulates `exec`: starts a command, calls `started`, waits, and exits with the command's status.
 /// Returns only if it cannot start.
-pub fn become_command(command: &mut Command, started: impl FnOnce()) -> io::Error {
-    withhold_open_files();
+pub fn exec_command(command: &mut Command, started: impl FnOnce()) -> io::Error {
+    disable_file_inheritance();
     match command.spawn().inspect(|_| started()).and_then(|mut child| child.wait()) {
         Ok(status) => std::process::exit(status.code().unwrap_or(1)),
         Err(error) => error,

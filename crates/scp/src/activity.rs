@@ -78,18 +78,18 @@ pub(crate) async fn event(
     match kind {
         // A subagent's tool call does not count as a tool call of its root agent.
         ScpActivityKind::Tool if agent.is_none() || me.is_subagent() => {
-            broker.live(&me.id, |live| live.tool_at = wall())
+            broker.with_live_state(&me.id, |live| live.tool_at = wall())
         }
         ScpActivityKind::SessionStart | ScpActivityKind::SessionEnd => {
             let is_start = *kind == ScpActivityKind::SessionStart;
-            broker.live(&me.id, |live| live.ended_at = (!is_start).then(wall));
+            broker.with_live_state(&me.id, |live| live.ended_at = (!is_start).then(wall));
             broker.update(&me.id, |row| {
                 row.hook_at = (is_start && *mode == ScpConnectionMode::Hook).then(wall);
                 let ScpHookCounters { is_introduced, prompts, .. } = row.budgets;
                 row.budgets =
                     ScpHookCounters { is_introduced, prompts, ..ScpHookCounters::default() };
             })?;
-            link::settle(broker, &me.id).await?;
+            link::sync_presence(broker, &me.id).await?;
         }
         _ => {}
     }

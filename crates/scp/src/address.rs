@@ -42,7 +42,7 @@ impl ScpAddress {
     }
 
     /// Formats the address in SCP's format.
-    pub(crate) fn shown(&self, protocol: ScpProtocolRevision) -> String {
+    pub(crate) fn to_scp_string(&self, protocol: ScpProtocolRevision) -> String {
         let name = if self.is_human() { "me" } else { self.name().as_str() };
         match self {
             Self::Local(handle) => local(handle),
@@ -124,7 +124,7 @@ mod tests {
             let address = device().parse(text).unwrap();
             assert_eq!(device().full(&address).as_str(), full);
             for protocol in ScpProtocolRevision::ALL {
-                assert_eq!(device().parse(&address.shown(protocol)).unwrap(), address);
+                assert_eq!(device().parse(&address.to_scp_string(protocol)).unwrap(), address);
             }
         }
     }

@@ -129,7 +129,7 @@ async fn wait(
             match stage {
                 Stage::Held => held = Some(ScpHoldRef { hold_id: sent.envelope, side: "ingress" }),
                 Stage::Rejected | Stage::Expired => {
-                    delivery::advanced(broker, sent.clone(), stage, code)?
+                    delivery::record_stage(broker, sent.clone(), stage, code)?
                 }
                 _ => {}
             }

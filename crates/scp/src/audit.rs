@@ -74,7 +74,7 @@ impl ScpAuditEntry {
         }
     }
 
-    pub(crate) fn about(self, reference: &str) -> Self {
+    pub(crate) fn with_reference(self, reference: &str) -> Self {
         Self { reference: Some(reference.to_owned()), ..self }
     }
 
@@ -86,7 +86,7 @@ impl ScpAuditEntry {
 }
 
 /// Records a call that a guard refused.
-pub(crate) fn refusal(
+pub(crate) fn record_refusal(
     broker: &ScpBroker,
     caller: Option<ScpEndpoint>,
     method: &str,
@@ -113,7 +113,7 @@ pub(crate) struct ScpAuditQuery {
 }
 
 impl ScpAuditQuery {
-    fn passes(&self, entry: &ScpAuditEntry) -> bool {
+    fn matches(&self, entry: &ScpAuditEntry) -> bool {
         let topics = [("scope", self.scope), ("judge", self.judge), ("peek", self.peek)];
         topics.iter().all(|(_, is_asked)| !is_asked)
             || topics.iter().any(|(prefix, is_asked)| *is_asked && entry.event.starts_with(prefix))
@@ -141,7 +141,7 @@ pub(crate) async fn log(
         let Some(last) = page.last().and_then(|entry| entry.id) else { break };
         cursor = last;
         rows.extend(page.into_iter().filter(|entry| {
-            query.passes(entry) && (me.is_at_terminal() || entry.is_within(&seen))
+            query.matches(entry) && (me.is_at_terminal() || entry.is_within(&seen))
         }));
     }
     rows.truncate(limit);

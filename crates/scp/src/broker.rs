@@ -164,17 +164,17 @@ impl ScpBroker {
         self.endpoints.borrow().values().filter(|row| !row.is_gone && test(row)).cloned().collect()
     }
 
-    pub(crate) fn named(&self, handle: &SessionName) -> Option<ScpEndpoint> {
+    pub(crate) fn endpoint_by_handle(&self, handle: &SessionName) -> Option<ScpEndpoint> {
         self.endpoints(|row| row.handle == *handle).pop()
     }
 
-    pub(crate) fn at(&self, address: &ScpAddress) -> Option<ScpEndpoint> {
-        self.named(address.local_name()?)
+    pub(crate) fn endpoint_at(&self, address: &ScpAddress) -> Option<ScpEndpoint> {
+        self.endpoint_by_handle(address.local_name()?)
     }
 
     /// Finds an endpoint by the address that a client wrote.
     pub(crate) fn find(&self, address: &str) -> ScpResult<ScpEndpoint> {
-        self.at(&self.parse(address)?).ok_or_else(ScpError::not_found)
+        self.endpoint_at(&self.parse(address)?).ok_or_else(ScpError::not_found)
     }
 
     pub(crate) fn parse(&self, address: &str) -> ScpResult<ScpAddress> {
@@ -182,12 +182,12 @@ impl ScpBroker {
     }
 
     pub(crate) fn show(&self, address: &ScpAddress) -> String {
-        address.shown(self.options.protocol)
+        address.to_scp_string(self.options.protocol)
     }
 
     /// Returns an endpoint's id, or a stable one for a session that is no endpoint.
     pub(crate) fn id_of(&self, address: &ScpAddress) -> ScpResult<String> {
-        match self.at(address) {
+        match self.endpoint_at(address) {
             Some(row) => Ok(row.id),
             None => Ok(derived_id("ep", Ms(0), self.link()?.device.full(address).as_str())),
         }
@@ -252,12 +252,17 @@ impl ScpBroker {
         self.save(&row)
     }
 
-    pub(crate) fn live<T>(&self, id: &str, act: impl FnOnce(&mut ScpEndpointLiveState) -> T) -> T {
+    pub(crate) fn with_live_state<T>(
+        &self,
+        id: &str,
+        act: impl FnOnce(&mut ScpEndpointLiveState) -> T,
+    ) -> T {
         act(self.live.borrow_mut().entry(id.to_owned()).or_default())
     }
 
     pub(crate) fn presence(&self, row: &ScpEndpoint) -> ScpPresence {
-        let of = |row: &ScpEndpoint| self.live(&row.id, |live| live.presence(row, wall()));
+        let of =
+            |row: &ScpEndpoint| self.with_live_state(&row.id, |live| live.presence(row, wall()));
         // A subagent runs in its root's process, and ends with it.
         if row.is_subagent()
             && let Some(id) = &row.parent

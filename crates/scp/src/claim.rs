@@ -143,7 +143,8 @@ pub(crate) async fn claim(
     let presented = presented.filter(|grant| grant.is_redeemable(wall()));
     let is_free = |row: &ScpEndpoint| {
         is_hook
-            || (row.process == wish.process && broker.live(&row.id, |live| live.connections) == 0)
+            || (row.process == wish.process
+                && broker.with_live_state(&row.id, |live| live.connections) == 0)
     };
     if let Some(row) = of_session.filter(|row| presented.is_none() && !claim.exact && is_free(row))
     {
@@ -168,7 +169,7 @@ fn position(
     wish: &mut ScpEndpoint,
 ) -> ScpResult<Option<ScpEndpointGrant>> {
     let (above, bound) = anchor(broker, claim)?;
-    let above = match origin.confinement() {
+    let above = match origin.confining_endpoint() {
         Some(root) => above.filter(|above| broker.is_within(above, &root.id)).or(Some(root)),
         None => above,
     };
@@ -220,7 +221,9 @@ fn anchor(
 ) -> ScpResult<(Option<ScpEndpoint>, Option<ScpEndpointGrant>)> {
     let grants = if claim.lineage.is_empty() { Vec::new() } else { broker.db.open_grants()? };
     let mut unspent = None;
-    for key in origin::placing(&claim.lineage).filter(|key| Some(*key) != claim.process.as_ref()) {
+    for key in
+        origin::placement_keys(&claim.lineage).filter(|key| Some(*key) != claim.process.as_ref())
+    {
         let bound = || grants.iter().filter(|grant| grant.bind_process.as_ref() == Some(key));
         unspent = unspent.or_else(|| bound().find(|grant| grant.is_redeemable(wall())).cloned());
         // Another process of the same worker is placed below that worker, even though it does not
@@ -255,7 +258,7 @@ async fn create(
     }
     let wanted =
         assign::ScpClaimOptions { grant: grant.as_ref(), groups: &asked, is_exact: claim.exact };
-    let id = assign::place(broker, origin, wish, &wanted).await?;
+    let id = assign::assign_endpoint(broker, origin, wish, &wanted).await?;
     let row = link::register(broker, &id).await?;
     groups::join(broker, &row, &row.id, &asked).await?;
     if let Some(grant) = &grant {
@@ -263,9 +266,9 @@ async fn create(
     }
 
     let by = grant.as_ref().map_or(&id, |grant| &grant.issuer);
-    persistent_selectors::give(broker, &id, by, allowed)?;
+    persistent_selectors::add_selectors(broker, &id, by, allowed)?;
     persistent_selectors::prune(broker).await?;
-    persistent_selectors::fill(broker, &row.handle).await?;
+    persistent_selectors::fill_allow_lists(broker, &row.handle).await?;
     Ok(ScpClaimedEndpoint { id, is_foreign: false })
 }
 
@@ -287,7 +290,7 @@ async fn join(
     }
     let has_moved = wish.process.is_some() && row.process != wish.process;
     let has_ended = broker
-        .live(&id, |live| live.ended_at)
+        .with_live_state(&id, |live| live.ended_at)
         .is_some_and(|at| wall().since(at) < HOOK_ENDED_GRACE_S * 1_000);
     // Most hooks change only a timestamp, which is not worth a database commit.
     let needs_commit = has_moved
@@ -303,7 +306,7 @@ async fn join(
         row.process = wish.process.clone();
         row.seat = wish.seat;
         row.client = wish.client;
-        link::take_seat(broker, &row);
+        link::create_session_file(broker, &row);
     }
     if needs_commit {
         broker.save(&row)?;

@@ -108,10 +108,10 @@ pub(crate) async fn serve(broker: Rc<ScpBroker>, stream: LocalStream) {
     if let Some(ScpEndpointBinding { endpoint, mode, is_counted }) = connection.binding.take()
         && (is_counted || mode == ScpConnectionMode::Hook)
     {
-        broker.live(&endpoint, |live| {
+        broker.with_live_state(&endpoint, |live| {
             live.connections = live.connections.saturating_sub(is_counted.into())
         });
-        let _ = link::settle(&broker, &endpoint).await;
+        let _ = link::sync_presence(&broker, &endpoint).await;
     }
 }
 

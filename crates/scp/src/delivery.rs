@@ -41,7 +41,7 @@ pub(crate) struct ScpIncomingMail<'a> {
 }
 
 /// Records an item that has reached an endpoint's session as a delivery with a sequence number.
-pub(crate) async fn arrived(
+pub(crate) async fn record_arrival(
     broker: &ScpBroker,
     row: &ScpEndpoint,
     item: &InboxItem,
@@ -138,7 +138,7 @@ pub(crate) fn describe(
         to: to.address(),
         body: ScpMessageBody {
             text: None,
-            mime: short(&extension.mime).unwrap_or_else(|| PLAIN_TEXT.to_owned()),
+            mime: truncate(&extension.mime).unwrap_or_else(|| PLAIN_TEXT.to_owned()),
         },
         data_class: extension.data_class.unwrap_or_default(),
         attachments: paths.map(|path| ScpAttachment { path: path.clone() }).collect(),
@@ -161,7 +161,7 @@ fn relation(mail: &ScpIncomingMail<'_>, to: &ScpEndpoint) -> Option<Kinship> {
     }
 }
 
-fn short(word: &Option<String>) -> Option<String> {
+fn truncate(word: &Option<String>) -> Option<String> {
     word.as_deref().map(|word| utf16_cut(word, 64).to_owned())
 }
 
@@ -172,11 +172,14 @@ fn sender(
 ) -> ScpResult<ScpSender> {
     // A sender is believed that it has no terminal, but not that it has one.
     let tty = extension.tty.filter(|tty| !tty);
-    if let Some(row) = broker.at(from) {
+    if let Some(row) = broker.endpoint_at(from) {
         return Ok(ScpEndpoint { is_script: tty.is_some(), ..row }.sender());
     }
-    let claims =
-        ScpSenderClaims { harness: short(&extension.harness), model: short(&extension.model), tty };
+    let claims = ScpSenderClaims {
+        harness: truncate(&extension.harness),
+        model: truncate(&extension.model),
+        tty,
+    };
     let sender = ScpSender {
         human: True::when(from.is_human()),
         ..ScpSender::local(broker.show(from), broker.id_of(from)?, claims)
@@ -241,7 +244,7 @@ pub(crate) fn announce(broker: &ScpBroker, ScpDelivery { head, endpoint, .. }: &
 }
 
 /// Records the stage of a message to another device. A refusal or an expiry becomes a notice to its sender.
-pub(crate) fn advanced(
+pub(crate) fn record_stage(
     broker: &ScpBroker,
     sent: ScpSentCopy,
     stage: Stage,

@@ -156,7 +156,7 @@ pub(crate) struct ScpEndpointFilter {
 }
 
 impl ScpEndpointFilter {
-    fn passes(&self, ScpPeer { node, view }: &ScpPeer) -> bool {
+    fn matches(&self, ScpPeer { node, view }: &ScpPeer) -> bool {
         let is_recent = view.presence != ScpPresence::Offline
             || view.last_seen.is_none_or(|seen| wall().since(seen.0) < DAY_S * 1_000);
         node.address.is_own()
@@ -169,7 +169,7 @@ impl ScpEndpointFilter {
     fn views(&self, fleet: &ScpPeerList, viewer: &ScpEndpoint) -> ScpResult<Vec<ScpEndpointView>> {
         Ok(fleet
             .seen_by(viewer)?
-            .filter(|peer| self.passes(peer))
+            .filter(|peer| self.matches(peer))
             .map(|peer| peer.view.clone())
             .collect())
     }
@@ -319,7 +319,7 @@ pub(crate) async fn why(
 ) -> ScpResult<ScpReachExplanation> {
     let (from, to) = pair.resolve(call).await?;
     let verdict = from.verdict(&to);
-    let guard = match call.broker.at(&from.address) {
+    let guard = match call.broker.endpoint_at(&from.address) {
         Some(sender) => send::guard(call.broker, &sender, &to.address, None).await?,
         None => None,
     };

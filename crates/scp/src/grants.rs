@@ -186,5 +186,5 @@ pub(crate) async fn redeem(
         }
     }
     groups::join(broker, row, &grant.issuer, &grant.groups).await?;
-    persistent_selectors::give_groups(broker, row, &grant.issuer, &grant.groups)
+    persistent_selectors::add_group_selectors(broker, row, &grant.issuer, &grant.groups)
 }

@@ -158,7 +158,7 @@ pub(crate) async fn leave_all(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResul
 }
 
 /// Gives the groups that `owner` owns to `heir`.
-pub(crate) fn pass_on(broker: &ScpBroker, owner: &str, heir: &str) -> ScpResult<()> {
+pub(crate) fn transfer_ownership(broker: &ScpBroker, owner: &str, heir: &str) -> ScpResult<()> {
     for group in broker.db.groups()?.into_iter().filter(|group| group.owner == owner) {
         broker.db.write(|tx| {
             store::put_group(tx, &ScpGroupRecord { owner: heir.to_owned(), ..group })
@@ -367,9 +367,14 @@ async fn add(
 ) -> ScpResult<()> {
     change(broker, me, GroupAction::Add, name, vec![agent.clone()]).await?;
     if *mode != ScpConnectionMode::Lineage
-        && let Some(row) = broker.named(agent)
+        && let Some(row) = broker.endpoint_by_handle(agent)
     {
-        persistent_selectors::give_groups(broker, &row, &me.id, std::slice::from_ref(name))?;
+        persistent_selectors::add_group_selectors(
+            broker,
+            &row,
+            &me.id,
+            std::slice::from_ref(name),
+        )?;
     }
-    persistent_selectors::fill(broker, agent).await
+    persistent_selectors::fill_allow_lists(broker, agent).await
 }

@@ -50,7 +50,7 @@ impl ScpEndpointBinding {
         })
     }
 
-    fn brief(endpoint: String, mode: ScpConnectionMode) -> Self {
+    fn uncounted(endpoint: String, mode: ScpConnectionMode) -> Self {
         Self { endpoint, mode, is_counted: false }
     }
 }
@@ -109,7 +109,7 @@ pub(crate) async fn hello(
         if let Some(token) = &token {
             broker.update(&id, |row| row.token = Some(hash(token)))?;
         }
-        broker.live(&id, |live| {
+        broker.with_live_state(&id, |live| {
             live.connections += u32::from(is_counted);
             live.grace = Ms(0);
         });
@@ -123,7 +123,7 @@ pub(crate) async fn hello(
         Some(view::fetch(broker, &id).await?)
     };
     if is_counted || mode == ScpConnectionMode::Hook {
-        link::settle(broker, &id).await?;
+        link::sync_presence(broker, &id).await?;
     }
     Ok(ScpHelloResult {
         endpoint,
@@ -155,7 +155,7 @@ async fn bind(
         } else {
             ScpConnectionMode::Hook
         };
-        return Ok((ScpEndpointBinding::brief(claimed.id, mode), None));
+        return Ok((ScpEndpointBinding::uncounted(claimed.id, mode), None));
     }
     if params.observe {
         return Ok((observe(broker, origin, params).await?, None));
@@ -165,7 +165,7 @@ async fn bind(
         && let Some(row) = origin::first_holder(broker, &params.lineage)
     {
         origin.check_asserted(&row)?;
-        return Ok((ScpEndpointBinding::brief(row.id, ScpConnectionMode::Lineage), None));
+        return Ok((ScpEndpointBinding::uncounted(row.id, ScpConnectionMode::Lineage), None));
     }
     if let Some(token) = params.resume.as_deref().map(hash) {
         let row = broker.endpoints(|row| row.token.as_ref() == Some(&token)).pop();
@@ -203,10 +203,13 @@ async fn observe(
 ) -> ScpResult<ScpEndpointBinding> {
     let Some(token) = params.grant else {
         let Some(row) = origin::first_holder(broker, &params.harness_lineage) else {
-            return Ok(ScpEndpointBinding::brief(HUMAN.to_owned(), ScpConnectionMode::Observer));
+            return Ok(ScpEndpointBinding::uncounted(
+                HUMAN.to_owned(),
+                ScpConnectionMode::Observer,
+            ));
         };
         origin.check_asserted(&row)?;
-        return Ok(ScpEndpointBinding::brief(row.id, ScpConnectionMode::Full));
+        return Ok(ScpEndpointBinding::uncounted(row.id, ScpConnectionMode::Full));
     };
     let grant = broker.db.grant(&hash(&token))?.filter(|grant| !grant.is_over);
     let grant =
@@ -219,5 +222,5 @@ async fn observe(
             claim::claim(broker, origin, &claim, false).await?.id
         }
     };
-    Ok(ScpEndpointBinding::brief(id, ScpConnectionMode::Full))
+    Ok(ScpEndpointBinding::uncounted(id, ScpConnectionMode::Full))
 }

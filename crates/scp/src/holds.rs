@@ -89,7 +89,7 @@ async fn answer(
             me.address(),
             ScpAuditDetail { answer: Some(answer), ..ScpAuditDetail::default() },
         )
-        .about(id),
+        .with_reference(id),
     )?;
     Ok(held)
 }
@@ -143,12 +143,12 @@ pub(crate) async fn release(
     policy::check(&broker.options)?;
     let held = answer(call, &params.id, Answer::Once).await?;
     let mut delivery = None;
-    if let Some(row) = broker.named(&held.to)
+    if let Some(row) = broker.endpoint_by_handle(&held.to)
         && let Ok(entry) = broker
             .call::<ipc::InboxGet>(&GetItem { key: row.key.clone(), id: held.id, message: false })
             .await
     {
-        delivery::arrived(broker, &row, &entry.item).await?;
+        delivery::record_arrival(broker, &row, &entry.item).await?;
         delivery = broker.db.by_envelope(&row.id, &held.id)?;
     }
     let to = ScpAddress::Local(held.to);

@@ -101,7 +101,7 @@ pub(crate) async fn read(
     let mut bytes = 0;
     for one in deliveries {
         let Some(envelope) = fetch(broker, row, &one).await? else { continue };
-        received(broker, row, &envelope);
+        record_received(broker, row, &envelope);
         bytes += envelope.text().len();
         page.push(envelope);
         if bytes > PAGE_BYTES {
@@ -113,8 +113,8 @@ pub(crate) async fn read(
 
 /// Records that the endpoint read this message, so that the next message it sends has a hop count
 /// one higher.
-pub(crate) fn received(broker: &ScpBroker, row: &ScpEndpoint, envelope: &ScpEnvelope) {
-    broker.live(&row.id, |live| live.received = Some((envelope.hop, wall())));
+pub(crate) fn record_received(broker: &ScpBroker, row: &ScpEndpoint, envelope: &ScpEnvelope) {
+    broker.with_live_state(&row.id, |live| live.received = Some((envelope.hop, wall())));
 }
 
 pub(crate) fn seqs(envelopes: &[ScpEnvelope]) -> Vec<i64> {

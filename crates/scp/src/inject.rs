@@ -124,7 +124,7 @@ pub(crate) async fn offer(
         let bytes = block_bytes(&envelope);
         if bytes <= left {
             left -= bytes;
-            inbox::received(broker, me, &envelope);
+            inbox::record_received(broker, me, &envelope);
             messages.push(envelope);
         } else if bytes <= budget {
             break;
@@ -264,7 +264,7 @@ async fn stop(
     };
     let mut nudges = optional.into_iter().filter(|one| !one.is_nudged).map(nudge);
 
-    let tool_at = broker.live(&me.id, |live| live.tool_at);
+    let tool_at = broker.with_live_state(&me.id, |live| live.tool_at);
     let is_late = |one: &&ScpDelivery| {
         one.head.relation == Some(Kinship::Parent)
             && !one.is_restated
@@ -286,7 +286,7 @@ async fn stop(
         directives: directives.messages,
         directive_seqs: directives.offered,
         workers: workers.live().count(),
-        worker_unread: unread.iter().filter(|one| workers.wrote(one)).count(),
+        worker_unread: unread.iter().filter(|one| workers.is_sender_of(one)).count(),
         pushes_left: PUSHES.saturating_sub(me.budgets.pushes),
         prompts: me.budgets.prompts,
     })
@@ -335,7 +335,7 @@ pub(crate) async fn injected(
     let restated = inbox::mark(broker, me, &restated, ScpDeliveryStage::Restated)?;
     broker.offers.borrow_mut().retain(|seq, _| injected == 0 || !seqs.contains(seq));
     if params.push {
-        push::shown(broker, me, &seqs)?;
+        push::start_push_delay(broker, me, &seqs)?;
     }
 
     let before = broker.endpoint(&me.id)?.budgets;

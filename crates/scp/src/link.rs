@@ -34,7 +34,10 @@ const MAX_PRESENT: usize = 150;
 
 /// Connects to the daemon and handles its events, reconnecting whenever the connection ends.
 /// `tried` is signalled when the first attempt is over.
-pub(crate) async fn follow(broker: &Rc<ScpBroker>, tried: oneshot::Sender<()>) -> Infallible {
+pub(crate) async fn follow_daemon(
+    broker: &Rc<ScpBroker>,
+    tried: oneshot::Sender<()>,
+) -> Infallible {
     let mut tried = Some(tried);
     loop {
         if let Ok((client, mut events)) =
@@ -115,7 +118,7 @@ pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpEndpo
         })?;
     }
     let row = broker.endpoint(id)?;
-    take_seat(broker, &row);
+    create_session_file(broker, &row);
     broker.call::<ipc::EventsSubscribe>(&KeyOnly { key: row.key.clone() }).await?;
     catch_up(broker, &row).await?;
     link.held.borrow_mut().insert(id.to_owned());
@@ -154,8 +157,8 @@ async fn make_room(broker: &ScpBroker) -> ScpResult<()> {
 }
 
 /// Makes `messaging` commands that run in the harness's shell act as this endpoint.
-pub(crate) fn take_seat(broker: &ScpBroker, row: &ScpEndpoint) {
-    broker.live(&row.id, |live| live.seat = None);
+pub(crate) fn create_session_file(broker: &ScpBroker, row: &ScpEndpoint) {
+    broker.with_live_state(&row.id, |live| live.seat = None);
     let (Some(host), Some(server), Ok(agent)) =
         (row.seat, ProcessIdentity::own(), row.client_kind())
     else {
@@ -174,7 +177,7 @@ pub(crate) fn take_seat(broker: &ScpBroker, row: &ScpEndpoint) {
         is_worker: false,
     };
     let seat = WorkerSessionFile::take_for(&broker.options.place, host, &record);
-    broker.live(&row.id, |live| live.seat = seat);
+    broker.with_live_state(&row.id, |live| live.seat = seat);
 }
 
 async fn catch_up(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
@@ -195,11 +198,11 @@ async fn catch_up(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
         }
     }
     for item in unread.iter().rev() {
-        delivery::arrived(broker, row, item).await?;
+        delivery::record_arrival(broker, row, item).await?;
     }
     for sent in broker.db.pending(&row.id)? {
         if let Ok(progress) = ask::progress(broker, row, &sent).await {
-            delivery::advanced(broker, sent, progress.stage, progress.code)?;
+            delivery::record_stage(broker, sent, progress.stage, progress.code)?;
         }
     }
     Ok(())
@@ -209,7 +212,7 @@ async fn handle(broker: &ScpBroker, event: Event) -> ScpResult<()> {
     let endpoint = |key: &SessionKey| broker.endpoints(|row| row.key == *key).pop();
     match event {
         Event::Inbox { key, item } => match endpoint(&key) {
-            Some(row) => delivery::arrived(broker, &row, &item).await,
+            Some(row) => delivery::record_arrival(broker, &row, &item).await,
             None => Ok(()),
         },
         Event::Delivery { key, envelope_id, stage, code, .. } => {
@@ -217,18 +220,18 @@ async fn handle(broker: &ScpBroker, event: Event) -> ScpResult<()> {
                 .map(|row| broker.db.copy(&row.id, &envelope_id))
                 .transpose()?
                 .flatten();
-            sent.map_or(Ok(()), |sent| delivery::advanced(broker, sent, stage, code))
+            sent.map_or(Ok(()), |sent| delivery::record_stage(broker, sent, stage, code))
         }
         _ => Ok(()),
     }
 }
 
 /// Tells watchers of a change of presence, and releases the session of an endpoint that has gone offline.
-pub(crate) async fn settle(broker: &ScpBroker, id: &str) -> ScpResult<()> {
+pub(crate) async fn sync_presence(broker: &ScpBroker, id: &str) -> ScpResult<()> {
     let _claiming = broker.claiming.lock().await;
     let row = broker.endpoint(id)?;
     let presence = broker.presence(&row);
-    if broker.live(id, |live| live.told.replace(presence)) != Some(presence) {
+    if broker.with_live_state(id, |live| live.told.replace(presence)) != Some(presence) {
         discovery::notify(
             broker,
             &row,
@@ -246,7 +249,7 @@ pub(crate) async fn settle(broker: &ScpBroker, id: &str) -> ScpResult<()> {
 /// Unregisters an endpoint's session. The daemon keeps its mail for a day.
 async fn release(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
     broker.link()?.held.borrow_mut().remove(&row.id);
-    broker.live(&row.id, |live| live.seat = None);
+    broker.with_live_state(&row.id, |live| live.seat = None);
     broker.update(&row.id, |row| {
         row.is_present = false;
         if !row.is_subagent() {
@@ -257,11 +260,11 @@ async fn release(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
 }
 
 /// Runs the periodic work. What fails is tried again in the next round.
-pub(crate) async fn tend(broker: &Rc<ScpBroker>) -> Infallible {
+pub(crate) async fn run_periodic_work(broker: &Rc<ScpBroker>) -> Infallible {
     let mut round = 0_u32;
     loop {
         for row in broker.endpoints(|row| row.is_present) {
-            let _ = settle(broker, &row.id).await;
+            let _ = sync_presence(broker, &row.id).await;
         }
         let _ = workers::end_orphans(broker).await;
         // Catches up with `messaging group remove`, of which the daemon sends no event.

@@ -28,7 +28,7 @@ impl ScpServerLocks {
         let mut shared = FileLockGuard::open(shared_path)?;
         let mut own = FileLockGuard::open(own_path)?;
         let line = read(shared_path);
-        if line != read(own_path) && names_holder(&line, started) {
+        if line != read(own_path) && names_holder(&line, process_start_time) {
             return Err(TryLockError::WouldBlock);
         }
         let line = format!("{}:{}", std::process::id(), wall().seconds());
@@ -60,7 +60,7 @@ fn write(lock: &mut FileLockGuard, line: &str) -> io::Result<()> {
 
 /// Returns the start time of another live process. It is measured relative to this process, which
 /// has only just started.
-fn started(pid: u32) -> Option<Ms> {
+fn process_start_time(pid: u32) -> Option<Ms> {
     let own = ProcessIdentity::own().filter(|own| own.pid != pid)?;
     let other = ProcessAncestry::of(pid)?.me;
     other.is_running().then(|| wall().minus(other.started_before(&own)))

@@ -162,7 +162,7 @@ pub(crate) async fn call(
     };
     if let Err(error) = &result {
         let caller = binding.filter(|binding| binding.mode != ScpConnectionMode::Observer);
-        audit::refusal(
+        audit::record_refusal(
             broker,
             caller.and_then(|binding| broker.endpoint(&binding.endpoint).ok()),
             method,

@@ -42,9 +42,9 @@ impl<'a> ScpClientProcess<'a> {
     }
 
     /// Returns the worker or scoped endpoint in whose process the client runs. The client cannot leave that endpoint's tree.
-    pub(crate) fn confinement(&self) -> Option<ScpEndpoint> {
+    pub(crate) fn confining_endpoint(&self) -> Option<ScpEndpoint> {
         let holder =
-            |process| shallowest(self.broker, |row| row.verified_process() == Some(process));
+            |process| closest_to_root(self.broker, |row| row.verified_process() == Some(process));
         self.processes().find_map(holder).filter(|row| row.scope.is_some() || row.keeper.is_some())
     }
 
@@ -59,7 +59,7 @@ impl<'a> ScpClientProcess<'a> {
                 "a worker of `messaging spawn` uses its own tools, not this socket",
             ));
         }
-        if self.confinement().is_some_and(|root| !self.broker.is_within(row, &root.id)) {
+        if self.confining_endpoint().is_some_and(|root| !self.broker.is_within(row, &root.id)) {
             return Err(ScpError::unauthorized(
                 "this process runs below a scoped endpoint, and cannot act outside its tree",
             ));
@@ -91,20 +91,20 @@ pub(crate) fn is_alive(key: &str) -> bool {
 
 /// Returns the process keys in `lineage` that can determine a client's place in the tree: the first
 /// 64 that have a start time.
-pub(crate) fn placing(lineage: &[String]) -> impl Iterator<Item = &String> {
+pub(crate) fn placement_keys(lineage: &[String]) -> impl Iterator<Item = &String> {
     lineage.iter().filter(|key| key.matches(':').count() >= 2).take(64)
 }
 
 /// Returns the agent that holds a process key.
 pub(crate) fn holder(broker: &ScpBroker, key: &String) -> Option<ScpEndpoint> {
-    shallowest(broker, |row| row.process.as_ref() == Some(key))
+    closest_to_root(broker, |row| row.process.as_ref() == Some(key))
 }
 
 /// Returns the agent that holds the first held process key in `lineage`.
 pub(crate) fn first_holder(broker: &ScpBroker, lineage: &[String]) -> Option<ScpEndpoint> {
-    placing(lineage).find_map(|key| holder(broker, key))
+    placement_keys(lineage).find_map(|key| holder(broker, key))
 }
 
-fn shallowest(broker: &ScpBroker, test: impl Fn(&ScpEndpoint) -> bool) -> Option<ScpEndpoint> {
+fn closest_to_root(broker: &ScpBroker, test: impl Fn(&ScpEndpoint) -> bool) -> Option<ScpEndpoint> {
     broker.endpoints(test).into_iter().min_by_key(|row| broker.ancestors(row).len())
 }

@@ -40,7 +40,10 @@ fn remove_nulls(members: &mut Map<String, Value>) {
 
 /// Parses an enum value from a string parameter. Used for parameters whose errors must be reported
 /// at a specific point in the order of checks.
-pub(crate) fn word<T: DeserializeOwned>(name: &str, word: Option<&str>) -> ScpResult<Option<T>> {
+pub(crate) fn parse_enum<T: DeserializeOwned>(
+    name: &str,
+    word: Option<&str>,
+) -> ScpResult<Option<T>> {
     let read = |word: &str| {
         json::decode(&word.into())
             .map_err(|_| ScpError::invalid(format!("{name} has an unknown value")))

@@ -141,8 +141,8 @@ async fn serve(options: ScpServerOptions) -> Result<(), ScpStartError> {
         listen(&broker, &socket, &record).await
     };
     let served = tokio::select! {
-        never = link::follow(&broker, tried) => match never {},
-        never = link::tend(&broker) => match never {},
+        never = link::follow_daemon(&broker, tried) => match never {},
+        never = link::run_periodic_work(&broker) => match never {},
         failed = accept => failed,
         () = stop.requested() => Ok(()),
     };

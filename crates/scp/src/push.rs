@@ -34,7 +34,7 @@ impl ScpAwaitedWorkers {
 
     /// Whether a delivery is a message from one of these workers, or its final result (the
     /// hand-back).
-    pub(crate) fn wrote(&self, one: &ScpDelivery) -> bool {
+    pub(crate) fn is_sender_of(&self, one: &ScpDelivery) -> bool {
         self.0.iter().any(|grant| {
             grant.spender.as_ref() == Some(&one.head.from.endpoint)
                 || (one.is_handback && grant.task == Some(one.envelope))
@@ -46,8 +46,9 @@ impl ScpAwaitedWorkers {
     fn is_due(&self, broker: &ScpBroker, one: &ScpDelivery) -> bool {
         let sender = &one.head.from.endpoint;
         let is_live = self.live().any(|grant| grant.spender.as_ref() == Some(sender));
-        self.wrote(one)
-            && !(is_live && is_in_gap(broker.live(sender, |live| live.pushed_at), wall()))
+        self.is_sender_of(one)
+            && !(is_live
+                && is_in_gap(broker.with_live_state(sender, |live| live.pushed_at), wall()))
     }
 }
 
@@ -56,10 +57,14 @@ fn is_in_gap(pushed_at: Option<Ms>, now: Ms) -> bool {
 }
 
 /// Starts the delay until the next push, for each sender whose delivery a push has shown.
-pub(crate) fn shown(broker: &ScpBroker, row: &ScpEndpoint, seqs: &[i64]) -> ScpResult<()> {
+pub(crate) fn start_push_delay(
+    broker: &ScpBroker,
+    row: &ScpEndpoint,
+    seqs: &[i64],
+) -> ScpResult<()> {
     for seq in seqs {
         if let Some(one) = broker.db.by_seq(&row.id, *seq)? {
-            broker.live(&one.head.from.endpoint, |live| live.pushed_at = Some(wall()));
+            broker.with_live_state(&one.head.from.endpoint, |live| live.pushed_at = Some(wall()));
         }
     }
     Ok(())
@@ -152,7 +157,7 @@ pub(crate) async fn stop_wait(
                 .await?,
             workers: workers.live().filter_map(address).collect(),
             starting: workers.live().filter(|grant| grant.spender.is_none()).count(),
-            others: unread.iter().filter(|one| !workers.wrote(one)).count(),
+            others: unread.iter().filter(|one| !workers.is_sender_of(one)).count(),
             pushes_left,
             prompted: True::when(is_prompted),
         });

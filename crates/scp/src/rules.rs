@@ -25,7 +25,7 @@ use crate::params::{ScpEndpointParams, ScpUnsupportedParam};
 use crate::store::ScpEndpoint;
 use crate::view::ScpPeerList;
 
-pub(crate) use caps::{ScpScopeCap, ScpScopePreset, change, inherit, limiting};
+pub(crate) use caps::{ScpScopeCap, ScpScopePreset, change, inherit, scope_if_limiting};
 pub(crate) use selectors::{ScpAgentSelector, ScpSelectorList};
 pub(crate) use view::preset_name;
 use view::{ScpRuleDirection, ScpScopeView};
@@ -96,7 +96,7 @@ async fn allow(
     Ok(if_found(broker.call::<ipc::ScopeAllow>(&allow).await)?.is_some())
 }
 
-fn refused(why: &str) -> ScpError {
+fn scope_refused_error(why: &str) -> ScpError {
     ScpErrorKind::ScopeRefused.error(why)
 }
 
@@ -118,9 +118,11 @@ async fn target(
     caps::adopt_daemons(broker).await?;
     let fleet = ScpPeerList::fetch(broker).await?;
     fleet.find(me, &ScpAddress::Local(name.clone()))?;
-    match broker.named(&name).filter(|row| !row.is_human()) {
+    match broker.endpoint_by_handle(&name).filter(|row| !row.is_human()) {
         Some(row) if broker.controls(me, &row.id) => Ok((row, fleet)),
-        Some(_) => Err(refused("only the person and an endpoint's ancestors change its rules")),
+        Some(_) => {
+            Err(scope_refused_error("only the person and an endpoint's ancestors change its rules"))
+        }
         None => Err(ScpError::invalid(
             "only an agent of this server has rules; for a native worker, use `messaging workers scope`",
         )),
@@ -133,7 +135,7 @@ fn check_widener(
     row: &ScpEndpoint,
 ) -> ScpResult<()> {
     if row.id == me.id || *mode == ScpConnectionMode::Lineage {
-        return Err(refused(
+        return Err(scope_refused_error(
             "only the person, or an ancestor's own session, widens an endpoint's rules",
         ));
     }
@@ -182,7 +184,7 @@ pub(crate) async fn set(
     if adds {
         check_widener(call, &row)?;
         if is_capped_above(broker, me, &row) {
-            return Err(refused("a cap from further up excludes an agent in allow"));
+            return Err(scope_refused_error("a cap from further up excludes an agent in allow"));
         }
     }
 
@@ -209,8 +211,8 @@ async fn give_patterns(
     if patterns.is_empty() {
         return Ok(());
     }
-    persistent_selectors::give(call.broker, &row.id, &call.me.id, patterns)?;
-    persistent_selectors::fill(call.broker, &row.handle).await
+    persistent_selectors::add_selectors(call.broker, &row.id, &call.me.id, patterns)?;
+    persistent_selectors::fill_allow_lists(call.broker, &row.handle).await
 }
 
 #[derive(Deserialize)]
@@ -236,10 +238,12 @@ pub(crate) async fn lift(
         .find(is_named)
         .ok_or_else(|| ScpErrorKind::NotFound.error("no such cap"))?;
     if cap.is_inherited() {
-        return Err(refused("an inherited cap follows the parent's scope; widen the parent"));
+        return Err(scope_refused_error(
+            "an inherited cap follows the parent's scope; widen the parent",
+        ));
     }
     if !broker.controls(me, &cap.by) {
-        return Err(refused("this cap was set from further up"));
+        return Err(scope_refused_error("this cap was set from further up"));
     }
     change(broker, &row.id, |row| row.remove_cap(&cap.by)).await?;
     broker.audit(&ScpAuditEntry::new("scope_lift", row.address(), ScpAuditDetail::by(me)))?;
@@ -292,7 +296,7 @@ pub(crate) async fn widen(
     let (row, fleet) = target(call, Some(&params.endpoint)).await?;
     check_widener(call, &row)?;
     if is_capped_above(broker, me, &row) {
-        return Err(refused("nothing to widen: the cap was set from further up"));
+        return Err(scope_refused_error("nothing to widen: the cap was set from further up"));
     }
 
     let node = fleet.node(&row.handle)?;
@@ -303,8 +307,9 @@ pub(crate) async fn widen(
             continue;
         }
         result.added.push(view::selector(&name));
-        let is_capped =
-            broker.named(&name).is_some_and(|other| is_capped_above(broker, me, &other));
+        let is_capped = broker
+            .endpoint_by_handle(&name)
+            .is_some_and(|other| is_capped_above(broker, me, &other));
         if fleet.node(&name)?.admits(node) {
             if fleet.node(&name)?.is_below(me) && !is_capped {
                 persistent_selectors::release(broker, &name, &row.handle)?;
@@ -338,7 +343,7 @@ pub(crate) async fn widen(
         give_patterns(call, &row, patterns).await?;
     }
     if result.added.is_empty() {
-        return Err(refused(
+        return Err(scope_refused_error(
             "nothing to widen: the endpoint is open, or you reach none of these agents",
         ));
     }

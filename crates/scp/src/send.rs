@@ -101,7 +101,7 @@ pub(crate) async fn post(
     let answered = draft
         .reply_to
         .as_ref()
-        .map(|id| thread::answered(broker, me, id, parent.as_ref()))
+        .map(|id| thread::replied_to_message(broker, me, id, parent.as_ref()))
         .transpose()?;
     let recipients = recipients::resolve(broker, me, &draft.to, parent.as_ref()).await?;
     if draft.must_stay_local() && recipients.iter().any(|to| !to.address.is_local()) {
@@ -110,7 +110,7 @@ pub(crate) async fn post(
     }
     let (thread, parent_hop) = match &answered {
         Some(posted) => (posted.thread.clone(), Some(posted.hop)),
-        None => (thread::named(broker, me, &draft)?, None),
+        None => (thread::thread_for_new_message(broker, me, &draft)?, None),
     };
 
     let link = broker.link()?;
@@ -122,7 +122,7 @@ pub(crate) async fn post(
     let first = earlier.into_iter().find(|sent| digests.contains(&sent.digest));
     let digest = first.as_ref().map(|sent| &sent.digest).or(digests.first()).cloned();
 
-    let causal_hop = broker.live(&me.id, |live| live.causal_hop(wall()));
+    let causal_hop = broker.with_live_state(&me.id, |live| live.causal_hop(wall()));
     let hop = match causal_hop.max(parent_hop) {
         Some(hop) if !me.is_at_terminal() => hop + 1,
         _ => 0,
@@ -235,7 +235,7 @@ impl ScpOutgoingMessage<'_> {
     }
 
     /// If `to` sent the message that this one replies to, returns the daemon's id of that message.
-    fn answered(&self, to: &ScpAddress) -> Option<Ulid> {
+    fn replied_to_id(&self, to: &ScpAddress) -> Option<Ulid> {
         self.parent
             .as_ref()
             .filter(|parent| parent.head.from.address == self.broker.show(to))?
@@ -261,7 +261,7 @@ impl ScpOutgoingMessage<'_> {
             message_id: Some(id.parse()?),
             context_id: Some(self.thread.parse()?),
             metadata: Some(Metadata::parse(metadata)?),
-            reply_to: self.answered(to),
+            reply_to: self.replied_to_id(to),
             idempotency_key: client_id
                 .as_ref()
                 .map(|id| hash(&format!("{number} {id}")).parse())
@@ -311,7 +311,7 @@ impl ScpOutgoingMessage<'_> {
                 from: ScpAddress::Local(sender.handle.clone()),
                 message_id: &sent.id,
                 context: &sent.thread,
-                reply_to: self.answered(to),
+                reply_to: self.replied_to_id(to),
                 kind: ScpMessageKind::Message,
                 requires_reply: draft.requires_reply,
                 relation: kinship(broker, sender, &row),
@@ -321,7 +321,7 @@ impl ScpOutgoingMessage<'_> {
             };
             delivery::describe(broker, &row, &mail, &draft.extension)
         };
-        let delivery = broker.at(to).map(describe).transpose()?;
+        let delivery = broker.endpoint_at(to).map(describe).transpose()?;
 
         let detail = ScpAuditDetail {
             to: Some(sent.address.clone()),
@@ -334,7 +334,7 @@ impl ScpOutgoingMessage<'_> {
             if sent.id == self.new_id {
                 store::audit(
                     tx,
-                    &ScpAuditEntry::new("send", sender.address(), detail).about(&sent.id),
+                    &ScpAuditEntry::new("send", sender.address(), detail).with_reference(&sent.id),
                 )?;
             }
             delivery.as_ref().map(|one| store::deliver(tx, one)).transpose()

@@ -68,7 +68,9 @@ pub(crate) async fn infer(
     params: ScpInferTitleParams,
 ) -> ScpResult<ScpChangedResult> {
     let is_own = *mode != ScpConnectionMode::ForeignHook && !me.is_human();
-    Ok(ScpChangedResult { changed: is_own && fill(broker, me, &params.text, params.from).await? })
+    Ok(ScpChangedResult {
+        changed: is_own && infer_title(broker, me, &params.text, params.from).await?,
+    })
 }
 
 #[derive(Deserialize)]
@@ -91,13 +93,13 @@ pub(crate) async fn of_subagent(
     let _claiming = broker.claiming.lock().await;
     let subagent = link::register(broker, &subagent.id).await?;
     Ok(ScpChangedResult {
-        changed: fill(broker, &subagent, &params.title, ScpTitleSource::Summary).await?,
+        changed: infer_title(broker, &subagent, &params.title, ScpTitleSource::Summary).await?,
     })
 }
 
 /// Infers a title from a text, unless a title was set explicitly. A summary also replaces an
 /// earlier inferred title. Returns whether the title changed.
-async fn fill(
+async fn infer_title(
     broker: &ScpBroker,
     row: &ScpEndpoint,
     text: &str,

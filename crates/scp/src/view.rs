@@ -87,7 +87,7 @@ impl ScpEndpointView {
         }
     }
 
-    fn noted(self, agent: Option<&AgentView>) -> Self {
+    fn with_agent_note(self, agent: Option<&AgentView>) -> Self {
         let Some(agent) = agent else { return self };
         Self {
             title: agent.title.clone(),
@@ -140,7 +140,7 @@ impl ScpDaemonSessions {
     fn scoped(&self, node: ScpAgentTreeNode) -> ScpAgentTreeNode {
         match self.scopes.iter().find(|found| Some(&found.agent) == node.address.local_name()) {
             Some(found) => ScpAgentTreeNode {
-                scope: rules::limiting(found.scope),
+                scope: rules::scope_if_limiting(found.scope),
                 allowed: found.allowed.clone(),
                 ..node
             },
@@ -151,7 +151,7 @@ impl ScpDaemonSessions {
     fn endpoint(&self, broker: &ScpBroker, row: &ScpEndpoint) -> ScpPeer {
         let node = self.scoped(ScpAgentTreeNode::of(broker, row));
         ScpPeer {
-            view: ScpEndpointView::of(broker, row, &node).noted(self.agent(&row.handle)),
+            view: ScpEndpointView::of(broker, row, &node).with_agent_note(self.agent(&row.handle)),
             node,
         }
     }
@@ -185,7 +185,7 @@ impl ScpDaemonSessions {
             last_seen: is_online.then(ScpTimestamp::now),
             place: ScpTreePosition::of(&node, &[]),
         };
-        Ok(ScpPeer { view: view.noted(agent), node })
+        Ok(ScpPeer { view: view.with_agent_note(agent), node })
     }
 }
 
@@ -215,7 +215,7 @@ impl ScpPeerList {
         for entry in contacts.entries {
             let address =
                 link.device.address(entry.person.clone(), entry.label.clone(), entry.agent.clone());
-            if broker.at(&address).is_none() {
+            if broker.endpoint_at(&address).is_none() {
                 peers.push(sessions.native(broker, address, entry)?);
             }
         }

@@ -76,7 +76,7 @@ pub(crate) async fn spawn(
     broker.remember(&row);
     broker.prompts.borrow_mut().remove(&grant.id);
 
-    keep(broker, row, grant.id.clone());
+    supervise(broker, row, grant.id.clone());
     broker.call::<ipc::WorkerStart>(&Start { keeper_key }).await?;
     Ok(grant)
 }
@@ -85,14 +85,14 @@ pub(crate) async fn spawn(
 pub(crate) fn resume(broker: &Rc<ScpBroker>) -> ScpResult<()> {
     for grant in broker.db.open_grants()?.into_iter().filter(ScpEndpointGrant::is_spawn) {
         if let Some(row) = grant.spender.and_then(|id| broker.endpoint(&id).ok()) {
-            keep(broker, row, grant.id);
+            supervise(broker, row, grant.id);
         }
     }
     Ok(())
 }
 
 /// Waits until the daemon wants a worker stopped, or has its result, and then ends it.
-fn keep(broker: &Rc<ScpBroker>, row: ScpEndpoint, grant: String) {
+fn supervise(broker: &Rc<ScpBroker>, row: ScpEndpoint, grant: String) {
     let Some(keeper_key) = row.keeper else { return };
     let broker = Rc::clone(broker);
     tokio::task::spawn_local(async move {
@@ -105,7 +105,7 @@ fn keep(broker: &Rc<ScpBroker>, row: ScpEndpoint, grant: String) {
         {
             stop(process).await;
         }
-        end(&broker, &grant, &ScpWorkerExit::silent(EndReason::Stopped, 143)).await
+        end(&broker, &grant, &ScpWorkerExit::without_output(EndReason::Stopped, 143)).await
     });
 }
 
@@ -125,7 +125,7 @@ pub(crate) async fn end_orphans(broker: &Rc<ScpBroker>) -> ScpResult<()> {
         let is_orphan =
             grant.bind_process.as_deref().is_some_and(|process| !origin::is_alive(process));
         if grant.spender.is_some() && is_orphan {
-            end(broker, &grant.id, &ScpWorkerExit::silent(EndReason::Lost, 1)).await?;
+            end(broker, &grant.id, &ScpWorkerExit::without_output(EndReason::Lost, 1)).await?;
         } else if is_orphan || grant.expires <= wall() {
             let _claiming = broker.claiming.lock().await;
             if let Some(unspent) =
@@ -163,7 +163,7 @@ struct ScpWorkerExit {
 }
 
 impl ScpWorkerExit {
-    fn silent(reason: EndReason, code: u8) -> Self {
+    fn without_output(reason: EndReason, code: u8) -> Self {
         Self { reason, code, output: String::new(), is_cut: false, stderr: String::new() }
     }
 }
@@ -234,7 +234,7 @@ async fn end(
     let worker = grant.spender.as_ref().map(|id| broker.endpoint(id)).transpose()?;
     let handback = match worker.clone() {
         Some(row) if !grant.is_over => {
-            Some(hand_back(broker, grant.clone(), row, &name, ending).await?)
+            Some(deliver_result(broker, grant.clone(), row, &name, ending).await?)
         }
         _ => None,
     };
@@ -260,7 +260,7 @@ async fn end(
 }
 
 /// Reports a worker's end to the daemon, which keeps its output, and delivers the hand-back. Returns that message's id.
-async fn hand_back(
+async fn deliver_result(
     broker: &ScpBroker,
     grant: ScpEndpointGrant,
     row: ScpEndpoint,
@@ -284,7 +284,7 @@ async fn hand_back(
         .await?;
 
     let issuer = broker.endpoint(&grant.issuer)?;
-    groups::pass_on(broker, &row.id, &issuer.id)?;
+    groups::transfer_ownership(broker, &row.id, &issuer.id)?;
     let last = broker.db.newest_from(&issuer.id, &row.id)?;
     let unread = broker.db.unread(&row.id)?;
     let late: Vec<&str> = unread
@@ -302,7 +302,7 @@ async fn hand_back(
         handback.head.from = row.sender();
         handback.head.relation = Some(Kinship::Child);
         handback.head.hop = broker
-            .live(&row.id, |live| live.causal_hop(wall()))
+            .with_live_state(&row.id, |live| live.causal_hop(wall()))
             .map_or(0, |hop| (hop + 1).min(HOP_MAX));
     }
     let entry = ScpAuditEntry::new(
@@ -310,7 +310,7 @@ async fn hand_back(
         row.address(),
         ScpAuditDetail { code: Some(ending.code), ..ScpAuditDetail::default() },
     )
-    .about(&handback.head.id);
+    .with_reference(&handback.head.id);
     let row = ScpEndpoint { is_gone: true, is_present: false, ..row };
     broker.db.write(|tx| {
         store::deliver(tx, &handback)?;
@@ -319,7 +319,7 @@ async fn hand_back(
         store::put_endpoint(tx, &row)
     })?;
     broker.remember(&row);
-    broker.live(&row.id, |live| live.seat = None);
+    broker.with_live_state(&row.id, |live| live.seat = None);
     delivery::announce(broker, &handback);
     Ok(handback.head.id)
 }

@@ -27,7 +27,7 @@ pub(super) struct ScpClaimOptions<'a> {
 
 /// Takes the first handle that is free, or that belongs to an offline endpoint that this claim can
 /// take over. Returns the endpoint's id.
-pub(super) async fn place(
+pub(super) async fn assign_endpoint(
     broker: &Rc<ScpBroker>,
     origin: &ScpClientProcess<'_>,
     mut wish: ScpEndpoint,
@@ -44,7 +44,7 @@ pub(super) async fn place(
         if number > 1 {
             wish.handle = format!("{:.58}-{number}", base.as_str()).parse()?;
         }
-        let Some(old) = broker.named(&wish.handle) else {
+        let Some(old) = broker.endpoint_by_handle(&wish.handle) else {
             groups::check_join(broker, &wish, wanted.groups).await?;
             match create(broker, &wish, spawn, wanted.is_exact).await {
                 Err(error) if error.kind == ScpErrorKind::NameTaken && !wanted.is_exact => continue,
@@ -81,7 +81,7 @@ pub(super) async fn place(
 /// Whether an endpoint is offline, or present only because the server has just restarted.
 fn is_vacant(broker: &ScpBroker, row: &ScpEndpoint) -> bool {
     broker.presence(row) == ScpPresence::Offline
-        || broker.live(&row.id, |live| {
+        || broker.with_live_state(&row.id, |live| {
             live.connections == 0 && row.hook_at.is_none() && live.grace > wall()
         })
 }
@@ -96,7 +96,11 @@ async fn take_over(
     let is_incarnation = old.process != wish.process || wanted.grant.is_some();
     if is_incarnation {
         // Do this first, so that a crash cannot leave the groups to the new holder.
-        groups::pass_on(broker, &old.id, wanted.grant.map_or(HUMAN, |grant| &grant.issuer))?;
+        groups::transfer_ownership(
+            broker,
+            &old.id,
+            wanted.grant.map_or(HUMAN, |grant| &grant.issuer),
+        )?;
     }
 
     let mut row = ScpEndpoint {
@@ -115,7 +119,7 @@ async fn take_over(
     }
     broker.save(&row)?;
     link::register(broker, &row.id).await?;
-    link::take_seat(broker, &row);
+    link::create_session_file(broker, &row);
     if wish.scope != row.scope || (is_incarnation && row.scope.is_some()) {
         let id = &row.id;
         let recap = |row: &mut ScpEndpoint| {

@@ -9,7 +9,7 @@ use messaging_ipc::shapes::WorkState;
 use serde::Deserialize;
 
 use super::ScpClaimedEndpoint;
-use super::assign::{ScpClaimOptions, place};
+use super::assign::{ScpClaimOptions, assign_endpoint};
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult};
 use crate::origin::ScpClientProcess;
@@ -73,7 +73,7 @@ pub(super) async fn claim(
         let mut wish = ScpEndpoint { handle, session, parent: Some(root.id.clone()), ..wish };
         rules::inherit(broker, &mut wish).await?;
         return Ok(ScpClaimedEndpoint {
-            id: place(broker, origin, wish, &ScpClaimOptions::default()).await?,
+            id: assign_endpoint(broker, origin, wish, &ScpClaimOptions::default()).await?,
             is_foreign: false,
         });
     };

@@ -73,7 +73,7 @@ impl ScpScopeCap {
 }
 
 /// Returns a scope of the daemon, unless it limits nothing.
-pub(crate) fn limiting(scope: WorkerScope) -> Option<WorkerScope> {
+pub(crate) fn scope_if_limiting(scope: WorkerScope) -> Option<WorkerScope> {
     (scope != WorkerScope::Team).then_some(scope)
 }
 
@@ -145,7 +145,7 @@ pub(super) async fn adopt_daemons(broker: &ScpBroker) -> ScpResult<()> {
     let scopes = view::scopes(broker).await?;
     for mut row in broker.endpoints(|_| true) {
         let found = scopes.iter().find(|found| found.agent == row.handle);
-        if row.adopt(found.map_or(row.scope, |found| limiting(found.scope))) {
+        if row.adopt(found.map_or(row.scope, |found| scope_if_limiting(found.scope))) {
             broker.save(&row)?;
         }
     }

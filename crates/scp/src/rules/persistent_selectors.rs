@@ -79,7 +79,7 @@ impl<'a> ScpSelectorMatcher<'a> {
             ScpAgentSelector::Siblings => {
                 !own.ancestors.is_empty()
                     && own.ancestors == other.ancestors
-                    && !self.broker.named(name).is_some_and(|row| row.is_subagent())
+                    && !self.broker.endpoint_by_handle(name).is_some_and(|row| row.is_subagent())
             }
             ScpAgentSelector::Group(group) | ScpAgentSelector::Membership(group) => {
                 self.is_member(group, name) && (allowance.by == HUMAN || own.root() == other.root())
@@ -88,7 +88,7 @@ impl<'a> ScpSelectorMatcher<'a> {
     }
 
     /// Puts an agent on an endpoint's allow list, if one of its selectors admits that agent.
-    async fn admit(&self, row: &ScpEndpoint, name: &SessionName) -> ScpResult<()> {
+    async fn allow_if_selected(&self, row: &ScpEndpoint, name: &SessionName) -> ScpResult<()> {
         let own = self.fleet.node(&row.handle)?;
         let matching = row.standing.allowances.iter().filter(|one| self.matches(one, own, name));
         for actor in matching.filter_map(|one| one.actor(self.broker, row)) {
@@ -126,7 +126,7 @@ impl<'a> ScpSelectorMatcher<'a> {
                     && self.broker.ancestors(below).contains(&row.id)
             };
             for below in self.broker.endpoints(had_it) {
-                self.admit(&below, name).await?;
+                self.allow_if_selected(&below, name).await?;
             }
         }
 
@@ -142,8 +142,8 @@ fn holders(broker: &ScpBroker) -> Vec<ScpEndpoint> {
     broker.endpoints(|row| row.standing != ScpPersistentSelectors::default())
 }
 
-/// Gives selectors to an endpoint, unless it is open. They take effect with [`fill`].
-pub(crate) fn give(
+/// Gives selectors to an endpoint, unless it is open. They take effect with [`fill_allow_lists`].
+pub(crate) fn add_selectors(
     broker: &ScpBroker,
     id: &str,
     by: &str,
@@ -169,7 +169,7 @@ pub(crate) fn give(
 }
 
 /// Lets an endpoint reach the members of groups that `by` put it in, unless it has rules of its own.
-pub(crate) fn give_groups(
+pub(crate) fn add_group_selectors(
     broker: &ScpBroker,
     row: &ScpEndpoint,
     by: &str,
@@ -178,7 +178,12 @@ pub(crate) fn give_groups(
     if row.id == by || row.caps.iter().any(|cap| cap.by == row.id) {
         return Ok(());
     }
-    give(broker, &row.id, by, names.iter().cloned().map(ScpAgentSelector::Membership).collect())
+    add_selectors(
+        broker,
+        &row.id,
+        by,
+        names.iter().cloned().map(ScpAgentSelector::Membership).collect(),
+    )
 }
 
 /// Removes the selectors of a dropped group, so that they do not match a new group of its name.
@@ -198,12 +203,12 @@ pub(super) fn release(
     agent: &SessionName,
     other: &SessionName,
 ) -> ScpResult<()> {
-    let Some(mut row) = broker.named(agent) else { return Ok(()) };
+    let Some(mut row) = broker.endpoint_by_handle(agent) else { return Ok(()) };
     if row.standing.added.remove(other) { broker.save(&row) } else { Ok(()) }
 }
 
 /// Adds the entries between one agent and all others. Other pairs stay as the person may have left them.
-pub(crate) async fn fill(broker: &ScpBroker, agent: &SessionName) -> ScpResult<()> {
+pub(crate) async fn fill_allow_lists(broker: &ScpBroker, agent: &SessionName) -> ScpResult<()> {
     if holders(broker).is_empty() {
         return Ok(());
     }
@@ -213,7 +218,7 @@ pub(crate) async fn fill(broker: &ScpBroker, agent: &SessionName) -> ScpResult<(
         let excluded = matcher.fleet.0.iter().filter(|peer| !own.admits(&peer.node));
         for name in excluded.filter_map(|peer| peer.node.address.local_name()) {
             if (row.handle == *agent) != (name == agent) {
-                matcher.admit(&row, name).await?;
+                matcher.allow_if_selected(&row, name).await?;
             }
         }
     }

@@ -111,7 +111,7 @@ impl ScpScopeView {
         let shown = |name: &SessionName| {
             fleet.find(viewer, &ScpAddress::Local(name.clone())).ok().map(|_| address::local(name))
         };
-        let (id, caps) = match broker.named(&name) {
+        let (id, caps) = match broker.endpoint_by_handle(&name) {
             Some(row) => (row.id, row.caps),
             None => (
                 String::new(),
@@ -123,7 +123,7 @@ impl ScpScopeView {
             ),
         };
 
-        let standing = broker.named(&name).map(|row| row.standing).unwrap_or_default();
+        let standing = broker.endpoint_by_handle(&name).map(|row| row.standing).unwrap_or_default();
         let entries = |cap: &ScpScopeCap| {
             let base = selectors(cap)
                 .iter()

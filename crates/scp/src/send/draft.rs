@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use crate::envelope::{PLAIN_TEXT, ScpDataClass, ScpMessageKind, ScpMessageMetadata};
 use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::{ATTACHMENTS, BODY_BYTES, MONTH_S, WEEK_S};
-use crate::params::{ScpUnsupportedParam, ScpWaitSeconds, refuse_secret, word};
+use crate::params::{ScpUnsupportedParam, ScpWaitSeconds, parse_enum, refuse_secret};
 use crate::protocol::hash;
 use crate::store::ScpEndpoint;
 
@@ -99,9 +99,9 @@ impl ScpMessageDraft {
             );
         }
 
-        let kind = word("kind", params.kind.as_deref())?.unwrap_or_default();
+        let kind = parse_enum("kind", params.kind.as_deref())?.unwrap_or_default();
         let kind = if is_ask { ScpMessageKind::Request } else { kind };
-        let data_class = word("data_class", params.data_class.as_deref())?;
+        let data_class = parse_enum("data_class", params.data_class.as_deref())?;
         require(
             !require_reply || kind == ScpMessageKind::Request,
             "require_reply is only for requests",

@@ -75,7 +75,7 @@ pub(super) async fn resolve(
                 fleet.0.iter().filter(|peer| peer.node.ancestors.first() == Some(&me.handle));
             // A finished subagent reads no more mail.
             let is_finished = |address: &ScpAddress| {
-                broker.at(address).is_some_and(|row| row.is_subagent() && !row.is_present)
+                broker.endpoint_at(address).is_some_and(|row| row.is_subagent() && !row.is_present)
             };
             children
                 .map(|peer| &peer.node.address)

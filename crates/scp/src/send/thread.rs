@@ -11,7 +11,7 @@ use crate::protocol::{derived_id, new_id};
 use crate::store::{ScpDelivery, ScpEndpoint, ScpThreadPosition};
 
 /// Returns the message that `reply_to` names: a received one, or any other in the sender's threads.
-pub(super) fn answered(
+pub(super) fn replied_to_message(
     broker: &ScpBroker,
     me: &ScpEndpoint,
     reference: &str,
@@ -28,7 +28,7 @@ pub(super) fn answered(
 }
 
 /// Returns the thread for a message that is not a reply.
-pub(super) fn named(
+pub(super) fn thread_for_new_message(
     broker: &ScpBroker,
     me: &ScpEndpoint,
     draft: &ScpMessageDraft,

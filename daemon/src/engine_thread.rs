@@ -215,7 +215,7 @@ impl DaemonEngineThread {
             rooms.clear();
             // Yield so that the link can write and read, even if the inbox is never empty.
             yield_now().await;
-            self.engine.make_room();
+            self.engine.reserve_wal();
         }
     }
 

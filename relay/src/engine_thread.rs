@@ -69,7 +69,7 @@ pub(crate) fn start(
         .map(|(settings, witness)| BackgroundJobResources::new(&settings.issuer, witness, log));
     let errands = outside.map(|outside| BackgroundJobRunner::new(outside, inbox.way_back()));
 
-    if store.is_alone() {
+    if store.is_exclusive() {
         engine.suspect_store(clock.now());
     }
     if let Some(kind) = lock.as_ref().and_then(|lock| lock.missing) {
@@ -175,7 +175,7 @@ impl RelayEngineThread {
             self.carry_out(released);
             let erased = self.turns.machine().metrics().erasures.values().sum();
             self.erasures.send_if_modified(|told| std::mem::replace(told, erased) != erased);
-            self.turns.make_room();
+            self.turns.reserve_wal();
         }
         // Also close the connections that were opened after the stop.
         while let Ok(job) = self.jobs.waiting.try_recv() {
@@ -295,7 +295,7 @@ impl RelayEngineThread {
             inputs.push(RelayInput::Drained { conn, bytes });
         }
         if self.turns.deadline().is_some_and(|deadline| deadline <= now.mono) {
-            if self.turns.machine().probe_is_due(now) || self.turns.store().is_alone() {
+            if self.turns.machine().probe_is_due(now) || self.turns.store().is_exclusive() {
                 self.repair_store();
             }
             inputs.push(RelayInput::Tick);

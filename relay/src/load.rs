@@ -54,7 +54,7 @@ pub(crate) fn snapshot(
     match config.postgres.as_ref().map(|database| database.snapshot()) {
         None | Some(Err(messaging_postgres::PostgresError::NoShard)) => Ok(None),
         Some(session) => {
-            SqlStore::over(Box::new(session.map_err(RelayStartError::Postgres)?), layout)
+            SqlStore::open_remote(Box::new(session.map_err(RelayStartError::Postgres)?), layout)
                 .map(Some)
                 .map_err(RelayStartError::Store)
         }
@@ -113,15 +113,15 @@ fn open(
 ) -> Result<SqlStore, RelayStartError> {
     if let Some(database) = &config.postgres {
         let session = database.lease(Some((layout, records))).map_err(RelayStartError::Postgres)?;
-        return SqlStore::over(Box::new(session), layout).map_err(RelayStartError::Store);
+        return SqlStore::open_remote(Box::new(session), layout).map_err(RelayStartError::Store);
     }
     match SqlStore::open(&config.db, layout, records) {
         Ok(mut store) => {
-            store.hold_place().map_err(RelayStartError::Load)?;
+            store.pin_files().map_err(RelayStartError::Load)?;
             Ok(store)
         }
         Err(error @ StoreOpenError::Failed(StoreError::Io | StoreError::Full)) => {
-            SqlStore::open_alone(&config.db, layout).map_err(|_| RelayStartError::Store(error))
+            SqlStore::open_exclusive(&config.db, layout).map_err(|_| RelayStartError::Store(error))
         }
         Err(error) => Err(RelayStartError::Store(error)),
     }

@@ -155,7 +155,7 @@ fn commit(path: &Path) -> Result<f64, String> {
     let mut done = 0;
     while done < TIMES && start.elapsed() < MOST {
         let _ = rows.turn(now, [row.clone()]);
-        rows.make_room();
+        rows.reserve_wal();
         done += 1;
     }
     let rate = f64::from(done) / start.elapsed().as_secs_f64();
@@ -177,7 +177,7 @@ fn rows(path: &Path) -> Result<Duration, String> {
         }
         let messages = turn * TURN..(turn + 1) * TURN;
         let _ = queue.turn(now, messages.map(|pos| (pos, "x".repeat(2_048))));
-        queue.make_room();
+        queue.reserve_wal();
     }
     let spent = thread_cpu().saturating_sub(cpu).as_secs_f64();
     let held = queue.view().row("SELECT count(*) FROM rows", (), |row| row.get::<_, u32>(0));

@@ -148,7 +148,7 @@ fn serve(
         }
         let _ = rows.turn(Now::default(), [row.clone()]);
         to.write_all(&message)?;
-        rows.make_room();
+        rows.reserve_wal();
     }
     let held = rows.view().row("SELECT count(*) FROM rows", (), |row| row.get::<_, u16>(0))?;
     if held.map(usize::from) == Some(TIMES) { Ok(()) } else { Err("a hop lost rows".into()) }

@@ -129,7 +129,8 @@ pub(crate) fn empty_store(
     );
     let database =
         messaging_postgres::PostgresConfig::new(&url, shard.parse().unwrap(), None).unwrap();
-    SqlStore::over(Box::new(database.lease(Some((layout, records))).unwrap()), layout).unwrap()
+    SqlStore::open_remote(Box::new(database.lease(Some((layout, records))).unwrap()), layout)
+        .unwrap()
 }
 
 impl RelayEngineFixture {

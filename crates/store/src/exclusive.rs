@@ -19,7 +19,7 @@ impl SqlStore {
     /// can read it until it is [shared](Self::share).
     ///
     /// Errors: as [`SqlStore::open`]. Creating or migrating a store needs disk space.
-    pub fn open_alone(path: &Path, layout: &StoreLayout) -> Result<Self, StoreOpenError> {
+    pub fn open_exclusive(path: &Path, layout: &StoreLayout) -> Result<Self, StoreOpenError> {
         let conn = Connection::open_with_flags(path, READ_WRITE)?;
         conn.busy_timeout(BUSY_TIMEOUT)?;
         conn.pragma_update(None, "locking_mode", "exclusive")?;
@@ -30,13 +30,13 @@ impl SqlStore {
         conn.set_db_config(leave, false)?;
         let mut store = Self::prepare(conn, layout, &[])?;
         store.alone = Some(path.to_owned());
-        store.hold_place()?;
+        store.pin_files()?;
         Ok(store)
     }
 
     /// Whether the store is open exclusively.
     #[must_use]
-    pub fn is_alone(&self) -> bool {
+    pub fn is_exclusive(&self) -> bool {
         self.alone.is_some()
     }
 
@@ -51,18 +51,18 @@ impl SqlStore {
         self.conn = Connection::open_in_memory()?;
         self.place = None;
         let shared = Self::open(&path, layout, &[]).and_then(|mut store| {
-            store.hold_place()?;
+            store.pin_files()?;
             Ok(store)
         });
         let opened = match shared {
             Ok(store) => Ok(store),
-            Err(_) => Self::open_alone(&path, layout),
+            Err(_) => Self::open_exclusive(&path, layout),
         };
         *self = opened.map_err(|error| match error {
             StoreOpenError::Failed(error) => error,
             StoreOpenError::Refused(_) => StoreError::Corrupt,
         })?;
-        Ok(!self.is_alone())
+        Ok(!self.is_exclusive())
     }
 }
 
@@ -81,8 +81,8 @@ mod tests {
         let add = |store: &SqlStore| store.write(|tx| tx.execute("INSERT INTO t VALUES (1)", ()));
         add(&SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap()).unwrap();
 
-        let mut store = SqlStore::open_alone(&path, &StoreLayout::PLAIN).unwrap();
-        assert!(store.is_alone() && !folder.path().join("x.db-shm").exists());
+        let mut store = SqlStore::open_exclusive(&path, &StoreLayout::PLAIN).unwrap();
+        assert!(store.is_exclusive() && !folder.path().join("x.db-shm").exists());
         add(&store).unwrap();
         assert_eq!(count(&store), 2);
 
@@ -100,7 +100,7 @@ mod tests {
     fn a_store_that_is_not_there_is_not_made() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
-        assert!(SqlStore::open_alone(&path, &StoreLayout::PLAIN).is_err());
+        assert!(SqlStore::open_exclusive(&path, &StoreLayout::PLAIN).is_err());
         assert!(!path.exists());
     }
 }

@@ -11,7 +11,7 @@ use rusqlite::config::DbConfig;
 
 use crate::error::{StoreError, StoreOpenError};
 use crate::layout::StoreLayout;
-use crate::open::{SqlStore, beside};
+use crate::open::{SqlStore, sidecar_path};
 use crate::stat::{InodeId, stat};
 
 /// A store's path and the identities of its files when it was opened.
@@ -28,13 +28,13 @@ impl SqlStore {
     ///
     /// Cost: two file system lookups per commit. Does nothing for an in-memory store. Errors: the
     /// files are already gone.
-    pub fn hold_place(&mut self) -> Result<(), StoreError> {
+    pub fn pin_files(&mut self) -> Result<(), StoreError> {
         let Some(path) = self.conn().path().filter(|path| !path.is_empty()) else { return Ok(()) };
         let path = PathBuf::from(path);
         // SQLite creates the WAL on the first read.
         self.view().row("SELECT count(*) FROM sqlite_schema", (), |_| Ok(()))?;
         let file = identity(&path);
-        let log = identity(&beside(&path, "-wal"));
+        let log = identity(&sidecar_path(&path, "-wal"));
         let (Some(file), Some(log)) = (file, log) else { return Err(StoreError::Gone) };
         self.place = Some(FileIdentity { path, file, log });
         Ok(())
@@ -43,7 +43,7 @@ impl SqlStore {
     /// Checks that the store's files are still the pinned ones.
     pub(crate) fn is_in_place(&self) -> Result<(), StoreError> {
         match &self.place {
-            Some(place) if !place.stands() => Err(StoreError::Gone),
+            Some(place) if !place.is_unchanged() => Err(StoreError::Gone),
             _ => Ok(()),
         }
     }
@@ -54,7 +54,7 @@ impl SqlStore {
     /// which is left untouched; any error from writing the copy, which leaves the store as it was.
     /// Cost: one copy of the store, if it was gone.
     pub fn put_back(&mut self, layout: &StoreLayout) -> Result<bool, StoreError> {
-        let Some(place) = self.place.as_ref().filter(|place| !place.stands()) else {
+        let Some(place) = self.place.as_ref().filter(|place| !place.is_unchanged()) else {
             return Ok(false);
         };
         let path = place.path.clone();
@@ -62,15 +62,15 @@ impl SqlStore {
             return Err(StoreError::Gone);
         }
 
-        let copy = beside(&path, "-back");
+        let copy = sidecar_path(&path, "-back");
         // Remove any half-written copy.
         remove(&copy)?;
         self.copy_to(&copy)?;
         sync(&copy)?;
 
         // These belong to the deleted file, and SQLite would treat them as part of the new one.
-        remove(&beside(&path, "-wal"))?;
-        remove(&beside(&path, "-shm"))?;
+        remove(&sidecar_path(&path, "-wal"))?;
+        remove(&sidecar_path(&path, "-shm"))?;
         fs::rename(&copy, &path).map_err(|_| StoreError::Io)?;
 
         let opened = path.parent().map_or(Ok(()), sync).and_then(|()| {
@@ -78,7 +78,7 @@ impl SqlStore {
                 StoreOpenError::Failed(error) => error,
                 StoreOpenError::Refused(_) => StoreError::Corrupt,
             })?;
-            store.hold_place().map(|()| store)
+            store.pin_files().map(|()| store)
         });
         match opened {
             Ok(store) => {
@@ -99,9 +99,9 @@ impl SqlStore {
 }
 
 impl FileIdentity {
-    fn stands(&self) -> bool {
+    fn is_unchanged(&self) -> bool {
         identity(&self.path) == Some(self.file)
-            && identity(&beside(&self.path, "-wal")) == Some(self.log)
+            && identity(&sidecar_path(&self.path, "-wal")) == Some(self.log)
     }
 }
 
@@ -140,7 +140,7 @@ mod tests {
 
     fn held(path: &Path) -> SqlStore {
         let mut store = SqlStore::open(path, &StoreLayout::PLAIN, &[]).unwrap();
-        store.hold_place().unwrap();
+        store.pin_files().unwrap();
         store
     }
 
@@ -165,7 +165,7 @@ mod tests {
             );
 
             for suffix in gone {
-                fs::remove_file(beside(&path, suffix)).unwrap();
+                fs::remove_file(sidecar_path(&path, suffix)).unwrap();
             }
             // Data committed before the deletion was noticed is not lost either.
             add(&store, 2);
@@ -177,7 +177,7 @@ mod tests {
             // As after a crash, another connection reads the files as they are.
             let copy = folder.path().join("copy.db");
             for suffix in ["", "-wal"] {
-                fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();
+                fs::copy(sidecar_path(&path, suffix), sidecar_path(&copy, suffix)).unwrap();
             }
             assert_eq!(
                 sum(&SqlStore::open(&copy, &StoreLayout::PLAIN, &[]).unwrap().view()),

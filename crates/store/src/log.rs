@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::error::StoreError;
-use crate::open::{BUSY_TIMEOUT, beside};
+use crate::open::{BUSY_TIMEOUT, sidecar_path};
 use crate::stat::stat;
 use crate::tx::StoreReader;
 
@@ -19,7 +19,7 @@ impl StoreReader<'_> {
     #[must_use]
     pub fn log_bytes(&self) -> u64 {
         let path = self.conn().path().filter(|path| !path.is_empty());
-        let log = path.and_then(|path| stat(&beside(Path::new(path), "-wal")));
+        let log = path.and_then(|path| stat(&sidecar_path(Path::new(path), "-wal")));
         log.map_or(0, |found| found.bytes)
     }
 
@@ -138,7 +138,7 @@ mod tests {
         for _ in 0..8 {
             // Write past the automatic checkpoint size.
             churn(&store, 5);
-            let mut log = std::fs::read(beside(&path, "-wal")).unwrap();
+            let mut log = std::fs::read(sidecar_path(&path, "-wal")).unwrap();
             // Drop the unused space after the last frame.
             let end = log.iter().rposition(|byte| *byte != 0).unwrap() + 1;
             log.truncate(end);
@@ -155,7 +155,7 @@ mod tests {
 
         // The host is lost, along with what is written from here on.
         churn(&store, 1);
-        std::fs::write(beside(&copy, "-wal"), &followed).unwrap();
+        std::fs::write(sidecar_path(&copy, "-wal"), &followed).unwrap();
         let back = SqlStore::open(&copy, &LAYOUT, &[]).unwrap();
         assert_eq!(last(&back).unwrap(), expected);
 

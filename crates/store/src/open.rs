@@ -195,8 +195,8 @@ impl SqlStore {
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
         match verdict(&conn, layout)? {
-            StoreOpenState::New => found(&mut conn, layout, records)?,
-            StoreOpenState::Ours { schema } => grow(&mut conn, layout, schema)?,
+            StoreOpenState::New => initialize(&mut conn, layout, records)?,
+            StoreOpenState::Ours { schema } => migrate(&mut conn, layout, schema)?,
         }
         Ok(Self { conn, remote: None, alone: None, place: None })
     }
@@ -246,10 +246,10 @@ fn inspect(path: &Path, layout: &StoreLayout) -> Result<(), StoreOpenError> {
 /// Opens a connection that leaves the database and its side files unchanged. Returns `None` after
 /// an interrupted rollback.
 pub(crate) fn reading(path: &Path) -> Result<Option<Connection>, StoreOpenError> {
-    if beside(path, "-journal").exists() {
+    if sidecar_path(path, "-journal").exists() {
         return Ok(None);
     }
-    let conn = if beside(path, "-wal").exists() {
+    let conn = if sidecar_path(path, "-wal").exists() {
         Connection::open_with_flags(path, READ_ONLY)?
     } else {
         // Without a log the file is the whole store, and opening it as immutable creates no side
@@ -384,7 +384,7 @@ fn set_record(
 }
 
 /// Writes the baseline and the records of a new store, and migrates it to the current schema.
-fn found(
+fn initialize(
     conn: &mut Connection,
     layout: &StoreLayout,
     records: &[(&str, &str)],
@@ -404,7 +404,7 @@ fn found(
 
 /// Runs every migration step that this version knows, repeating any already applied, and raises the
 /// schema number. Never lowers it.
-fn grow(conn: &mut Connection, layout: &StoreLayout, schema: u32) -> Result<(), StoreOpenError> {
+fn migrate(conn: &mut Connection, layout: &StoreLayout, schema: u32) -> Result<(), StoreOpenError> {
     if schema >= layout.schema {
         return Ok(());
     }
@@ -443,7 +443,7 @@ fn set_schema(conn: &Connection, layout: &StoreLayout) -> rusqlite::Result<()> {
 }
 
 /// The name of a file that SQLite keeps beside the database.
-pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn sidecar_path(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)

@@ -203,7 +203,7 @@ fn a_log_left_by_a_killed_owner_is_not_folded_into_a_refused_store() {
     let other =
         from.raw("PRAGMA journal_mode=wal; PRAGMA wal_autocheckpoint=0; CREATE TABLE queue(x);");
     fs::copy(from.db(), to.db()).unwrap();
-    fs::copy(beside(&from.db(), "-wal"), beside(&to.db(), "-wal")).unwrap();
+    fs::copy(sidecar_path(&from.db(), "-wal"), sidecar_path(&to.db(), "-wal")).unwrap();
     drop(other);
     assert_eq!(
         to.refused(&RELAYLIKE),

@@ -46,7 +46,7 @@ impl SqlStore {
     /// Opens a store of `layout` over a session whose tables exist.
     ///
     /// Errors: as [`SqlStore::open`].
-    pub fn over(
+    pub fn open_remote(
         remote: Box<dyn RemoteDbSession>,
         layout: &StoreLayout,
     ) -> Result<Self, StoreOpenError> {

@@ -57,8 +57,9 @@ impl SqlStore {
                 continue;
             }
             new.conn().execute_batch("BEGIN IMMEDIATE")?;
-            let salvaged = TableSalvager::of(&old, new.conn(), &table)
-                .map(|mut copy| if has_rowid { copy.by_rowid() } else { copy.both_ends() });
+            let salvaged = TableSalvager::of(&old, new.conn(), &table).map(|mut copy| {
+                if has_rowid { copy.by_rowid() } else { copy.copy_from_both_ends() }
+            });
             new.conn().execute_batch("COMMIT")?;
             all.push(salvaged.unwrap_or(TableSalvageReport { table, rows: 0, lost: true }));
         }
@@ -177,7 +178,7 @@ impl<'a> TableSalvager<'a> {
         self.done()
     }
 
-    fn both_ends(&mut self) -> TableSalvageReport {
+    fn copy_from_both_ends(&mut self) -> TableSalvageReport {
         let key = self.key.clone();
         let order = |direction: &str| {
             let key = key.split(", ").map(|name| format!("{name} {direction}")).collect::<Vec<_>>();

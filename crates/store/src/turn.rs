@@ -186,7 +186,7 @@ impl<M: StateMachine> TurnLoop<M> {
             {
                 self.close(now, &mut batch, &mut out);
             }
-            let lost = self.take(now, how, input, &mut batch, &mut out);
+            let lost = self.handle_input(now, how, input, &mut batch, &mut out);
             if let Some(error) = lost {
                 self.lose(now, error, &mut batch, &mut out);
             } else if how == BatchMode::Alone {
@@ -201,8 +201,8 @@ impl<M: StateMachine> TurnLoop<M> {
 
     /// Preallocates WAL space for future commits. Call it after sending the last turn's effects: it
     /// takes a few ms, once after each time the log was emptied.
-    pub fn make_room(&mut self) {
-        self.room.make();
+    pub fn reserve_wal(&mut self) {
+        self.room.preallocate();
     }
 
     /// Returns when the machine next needs a tick.
@@ -268,7 +268,7 @@ impl<M: StateMachine> TurnLoop<M> {
     }
 
     /// Handles one input. `Some` when the batch's transaction ended with an error.
-    fn take(
+    fn handle_input(
         &mut self,
         now: Now,
         how: BatchMode,

@@ -157,7 +157,7 @@ impl<'a> StoreTx<'a> {
         if let Some((StoreFaultMode::AppliedButReportedLost, error)) = fault {
             return Err(error);
         }
-        self.ledger.wrote(changed);
+        self.ledger.record_write(changed);
         Ok(changed)
     }
 
@@ -323,7 +323,7 @@ impl TransactionState {
         fault
     }
 
-    fn wrote(&mut self, changed: usize) {
+    fn record_write(&mut self, changed: usize) {
         self.writes += 1;
         self.changed += changed as u64;
     }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::Connection;
 
-use crate::open::beside;
+use crate::open::sidecar_path;
 use crate::stat::{free_bytes, stat};
 
 /// Bytes per write. The OS caches a file in chunks as large as the writes that created it, and
@@ -41,16 +41,16 @@ impl WalReserve {
             conn.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map_or(0, u64::from)
         };
         let most = setting("wal_autocheckpoint") * (FRAME_HEADER + setting("page_size"));
-        Self { log: path.map(|path| beside(Path::new(path), "-wal")), length: 0, most }
+        Self { log: path.map(|path| sidecar_path(Path::new(path), "-wal")), length: 0, most }
     }
 
     /// Preallocates space if a commit has used up the previous reserve. On a nearly full disk the
     /// log grows commit by commit instead.
-    pub(crate) fn make(&mut self) {
-        self.make_within(free_bytes);
+    pub(crate) fn preallocate(&mut self) {
+        self.preallocate_within(free_bytes);
     }
 
-    fn make_within(&mut self, free: impl FnOnce(&Path) -> Option<u64>) {
+    fn preallocate_within(&mut self, free: impl FnOnce(&Path) -> Option<u64>) {
         let Some(log) = &self.log else { return };
         let measure = || stat(log).map_or(0, |found| found.bytes);
         let before = std::mem::replace(&mut self.length, measure());
@@ -82,7 +82,7 @@ mod tests {
             let before = store.view().log_bytes();
             store.write(|tx| tx.execute("INSERT INTO t VALUES (randomblob(2000))", ())).unwrap();
             grew += u32::from(store.view().log_bytes() > before);
-            room.make();
+            room.preallocate();
             longest = longest.max(store.view().log_bytes());
         }
         (grew, longest)
@@ -113,7 +113,7 @@ mod tests {
         for free in [None, Some(0), Some(ample - 1), Some(ample)] {
             store.write(|tx| tx.execute("INSERT INTO t VALUES (1)", ())).unwrap();
             let before = store.view().log_bytes();
-            room.make_within(|_| free);
+            room.preallocate_within(|_| free);
             assert_eq!(store.view().log_bytes() > before, free == Some(ample), "{free:?}");
         }
     }
@@ -126,7 +126,7 @@ mod tests {
         add(&store, &mut WalReserve::of(store.conn()), 70);
         let copy = folder.path().join("copy.db");
         for suffix in ["", "-wal"] {
-            std::fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();
+            std::fs::copy(sidecar_path(&path, suffix), sidecar_path(&copy, suffix)).unwrap();
         }
         let back = SqlStore::open(&copy, &StoreLayout::PLAIN, &[]).unwrap();
         let count = |store: &SqlStore| {
@@ -140,6 +140,6 @@ mod tests {
     #[test]
     fn a_store_in_memory_needs_none() {
         let store = SqlStore::memory(&StoreLayout::PLAIN, &[]).unwrap();
-        WalReserve::of(store.conn()).make();
+        WalReserve::of(store.conn()).preallocate();
     }
 }

@@ -167,7 +167,7 @@ impl MigrationEndpoint {
     fn layout(&self) -> Result<&'static StoreLayout, RelayCommandError> {
         for layout in LAYOUTS {
             let checked = match &self.database {
-                Some(database) => SqlStore::over(
+                Some(database) => SqlStore::open_remote(
                     Box::new(database.snapshot().map_err(|error| self.refusal(error))?),
                     layout,
                 )
@@ -195,7 +195,7 @@ impl MigrationEndpoint {
             // The PostgreSQL server may take a moment to notice that a relay has stopped, so wait
             // briefly for the lease.
             Some(database) => (
-                SqlStore::over(
+                SqlStore::open_remote(
                     Box::new(
                         database
                             .lease_within(2, creates.then_some((layout, &[])))

@@ -78,7 +78,7 @@ impl RelayPeopleArgs {
             database.map_err(|rule| RelayCommandError::usage("--db is invalid", rule))?.snapshot();
         let session =
             session.map_err(|error| RelayCommandError::failed(error.to_string(), error.next()))?;
-        SqlStore::over(Box::new(session), &DIRECTORY_RELAY).map_err(unreadable)
+        SqlStore::open_remote(Box::new(session), &DIRECTORY_RELAY).map_err(unreadable)
     }
 }
 

@@ -22,7 +22,8 @@ fn open(old: &ReleasedDataFixture, shard: &str, layout: &StoreLayout) -> SqlStor
     let database =
         messaging_postgres::PostgresConfig::new(&url, shard.parse().unwrap(), None).unwrap();
     let store =
-        SqlStore::over(Box::new(database.lease(Some((layout, &[]))).unwrap()), layout).unwrap();
+        SqlStore::open_remote(Box::new(database.lease(Some((layout, &[]))).unwrap()), layout)
+            .unwrap();
     old.check_rows("relay.db", layout, store.view());
     store
 }

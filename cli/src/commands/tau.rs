@@ -255,7 +255,7 @@ fn open(context: &CliContext) -> Result<TauNode, CliError> {
 
 /// Parses a tau address from user input.
 fn address(text: &str) -> Result<Address, CliError> {
-    Address::typed(text).map_err(|_| {
+    Address::from_user_input(text).map_err(|_| {
         let shown = messaging_core::peer_text::one_line(text, 80);
         CliError::usage(
             format!("invalid tau address \"{shown}\""),

@@ -58,7 +58,7 @@ async fn take(hub: &TauHub, seq: i64, turn: &TauAutoReplyJob) -> Result<(), TauH
         _ => String::new(),
     };
     node.write(|tx| {
-        let answer = turn::answer(&output).map(turn::fitted);
+        let answer = turn::answer(&output).map(turn::truncate_to_message);
         let (true, Some(answer), true) = (work::remove(tx, seq)?, answer, is_in_limits()?) else {
             return Ok(());
         };

@@ -66,7 +66,7 @@ impl TauSpineClient {
                 "use a URL such as https://tau.example.com.",
             )
         };
-        let address = Address::typed(typed)
+        let address = Address::from_user_input(typed)
             .map_err(|_| invalid("is not a host name with an optional port"))?;
         if is_plain("http://") && !address.is_local() {
             return Err(invalid("may use http only for localhost or 127.0.0.1"));

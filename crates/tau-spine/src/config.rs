@@ -76,7 +76,7 @@ impl SpineConfig {
         };
         let mode = |text: &str| ["local", "cloud"].contains(&text).then(|| text == "cloud");
         let address = |text: &str| {
-            Address::typed(text).ok().filter(|address| !address.as_str().contains('/'))
+            Address::from_user_input(text).ok().filter(|address| !address.as_str().contains('/'))
         };
         // Do not include the URL in the error, because it may contain a password.
         let brain = variable("BRAIN_URL")

@@ -61,7 +61,7 @@ const AUTHORITY_BYTES: usize = 260;
 
 impl Address {
     /// Reads an address as people type or paste it: in any case, in quotes, or as the URL of its spine or card.
-    pub fn typed(text: &str) -> Result<Self, TauFormatError> {
+    pub fn from_user_input(text: &str) -> Result<Self, TauFormatError> {
         let text = messaging_core::input::value(text).to_ascii_lowercase();
         let bare = ["https://", "http://"]
             .iter()

@@ -42,18 +42,18 @@ impl TauAutoReplyPrompt<'_> {
         let recent = self.history.iter().skip(self.history.len().saturating_sub(HISTORY_LINES));
         let lines = recent.map(|(direction, text)| {
             let words: Vec<&str> = text.split_whitespace().collect();
-            format!("{direction}: {}", defused(cut(&words.join(" "), HISTORY_CHARS)))
+            format!("{direction}: {}", escape_markers(cut(&words.join(" "), HISTORY_CHARS)))
         });
         let history = lines.reduce(|all, line| all + "\n" + &line);
         format!(
             "[tau network] A message{} from another tau: {} at {}{}, a contact of your owner.\n{RULES}\n\
              <<<BEGIN HISTORY>>>\n{}\n<<<END HISTORY>>>\n<<<BEGIN MESSAGE>>>\n{}\n<<<END MESSAGE>>>",
             audience.unwrap_or_default(),
-            defused(&clean_name(self.name)),
+            escape_markers(&clean_name(self.name)),
             self.address,
             sub.unwrap_or_default(),
             history.as_deref().unwrap_or("(none)"),
-            defused(self.text),
+            escape_markers(self.text),
         )
     }
 }
@@ -79,7 +79,7 @@ pub fn answer(output: &str) -> Option<&str> {
 }
 
 /// Cuts a text to the length of a message.
-pub fn fitted(text: &str) -> &str {
+pub fn truncate_to_message(text: &str) -> &str {
     cut(text, TEXT_CHARS)
 }
 
@@ -87,7 +87,7 @@ fn cut(text: &str, chars: usize) -> &str {
     text.char_indices().nth(chars).map_or(text, |(at, _)| &text[..at])
 }
 
-fn defused(text: &str) -> String {
+fn escape_markers(text: &str) -> String {
     text.replace("<<<", "‹‹‹").replace(">>>", "›››")
 }
 

@@ -81,7 +81,7 @@ impl TauLogArgs {
 /// Parses `ADDRESS` or `ADDRESS/SUB`.
 fn target(text: &str) -> Result<(Address, Option<Sub>), CliError> {
     match (address(text), input::value(text).rsplit_once('/')) {
-        (Err(_), Some((host, sub))) if Address::typed(host).is_ok() => {
+        (Err(_), Some((host, sub))) if Address::from_user_input(host).is_ok() => {
             Ok((address(host)?, Some(super::responders::sub(sub)?)))
         }
         (whole, _) => Ok((whole?, None)),

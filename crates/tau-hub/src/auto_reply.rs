@@ -38,11 +38,12 @@ pub(crate) fn command<'a>(
 
 /// Runs the waiting turns, one at a time for each contact, until the future is dropped.
 pub(crate) async fn serve(hub: &TauHub) {
-    hub.work_through(AT_ONCE, async |seq, turn: TauAutoReplyJob| take(hub, seq, &turn).await).await;
+    hub.process_queue(AT_ONCE, async |seq, turn: TauAutoReplyJob| run_turn(hub, seq, &turn).await)
+        .await;
 }
 
 /// Runs one turn. The turn stays queued until its answer is queued, so it runs again after a crash.
-async fn take(hub: &TauHub, seq: i64, turn: &TauAutoReplyJob) -> Result<(), TauHubError> {
+async fn run_turn(hub: &TauHub, seq: i64, turn: &TauAutoReplyJob) -> Result<(), TauHubError> {
     let node = &hub.node;
     let message = &turn.message;
     let address = &message.address;
@@ -75,7 +76,7 @@ async fn take(hub: &TauHub, seq: i64, turn: &TauAutoReplyJob) -> Result<(), TauH
         ) {
             Ok(_) => Ok(store::count(tx, address, TauHourlyLimitKind::Answers, now)?),
             Err(error) if error.code == Code::Internal => Err(error),
-            Err(why) => Ok(work::tell(
+            Err(why) => Ok(work::queue_notice(
                 tx,
                 None,
                 TauMailContent::Notice(

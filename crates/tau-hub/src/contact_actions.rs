@@ -24,7 +24,7 @@ pub fn accept_sentence(address: &Address) -> String {
 
 /// Finds a contact. Errors: `not_found`.
 pub fn find(node: &TauNode, address: &Address) -> Result<TauContact, TauHubError> {
-    known(&node.view(), address)
+    require_contact(&node.view(), address)
 }
 
 /// Queues a contact request to another tau and tries to send it. If that tau has already asked,
@@ -34,7 +34,7 @@ pub async fn add(
     address: &Address,
     text: &str,
 ) -> Result<(TauContact, TauLogEntry), TauHubError> {
-    if node.own()?.1 == *address {
+    if node.identity_and_address()?.1 == *address {
         return Err(TauHubError::invalid(
             format!("{address} is your own address"),
             "use the other tau's address.",
@@ -84,7 +84,7 @@ pub fn accept(node: &TauNode, address: &Address) -> Result<(TauContact, TauLogEn
     let content = TauPlaintext::Accept { name: node.settings()?.name };
     let now = wall();
     node.write(|tx| {
-        let contact = known(tx, address)?;
+        let contact = require_contact(tx, address)?;
         let refusal = |why: &str, next: String| {
             Err(TauHubError::new(Code::InvalidState, format!("{address} {why}")).next(next))
         };
@@ -124,7 +124,7 @@ pub fn block(node: &TauNode, address: &Address) -> Result<TauContact, TauHubErro
     node.write(|tx| {
         let contact = contacts::get(tx, address)?
             .unwrap_or_else(|| TauContact::new(address, TauContactState::Blocked, now));
-        cut_off(tx, address)?;
+        drop_queued_work(tx, address)?;
         Ok(contacts::put(
             tx,
             TauContact { state: TauContactState::Blocked, agents: false, ..contact },
@@ -136,7 +136,7 @@ pub fn block(node: &TauNode, address: &Address) -> Result<TauContact, TauHubErro
 /// Forgets a contact and its keys, and sends nothing. Returns whether there was one.
 pub fn remove(node: &TauNode, address: &Address) -> Result<bool, TauHubError> {
     node.write(|tx| {
-        cut_off(tx, address)?;
+        drop_queued_work(tx, address)?;
         Ok(contacts::delete(tx, address)?)
     })
 }
@@ -144,7 +144,7 @@ pub fn remove(node: &TauNode, address: &Address) -> Result<bool, TauHubError> {
 /// Sets whether agents may start threads with an accepted contact.
 pub fn allow(node: &TauNode, address: &Address, agents: bool) -> Result<TauContact, TauHubError> {
     node.write(|tx| {
-        let contact = if agents { accepted(tx, address)? } else { known(tx, address)? };
+        let contact = if agents { accepted(tx, address)? } else { require_contact(tx, address)? };
         Ok(contacts::put(tx, TauContact { agents, ..contact }, wall())?)
     })
 }
@@ -157,7 +157,7 @@ pub fn send(
     text: &str,
     reply_to: Option<&Id>,
 ) -> Result<TauLogEntry, TauHubError> {
-    node.own()?;
+    node.identity_and_address()?;
     node.write(|tx| {
         let contact = accepted(tx, address)?;
         let id = Id::random(&mut SystemRandom);
@@ -204,7 +204,7 @@ pub(crate) fn accepted(
         })
 }
 
-fn known(view: &StoreReader<'_>, address: &Address) -> Result<TauContact, TauHubError> {
+fn require_contact(view: &StoreReader<'_>, address: &Address) -> Result<TauContact, TauHubError> {
     let missing = || {
         TauHubError::new(Code::NotFound, format!("{address} is not among your tau contacts"))
             .next("see `messaging tau contacts`.")
@@ -213,7 +213,7 @@ fn known(view: &StoreReader<'_>, address: &Address) -> Result<TauContact, TauHub
 }
 
 /// Drops the queued envelopes and the queued work for an address.
-fn cut_off(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), TauHubError> {
+fn drop_queued_work(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), TauHubError> {
     outbox::clear(tx, address)?;
     Ok(work::clear(tx, address)?)
 }

@@ -48,24 +48,24 @@ pub(crate) async fn serve(hub: &TauHub) {
         if let Ok((client, events)) = Client::connect(&hub.place, Socket::Admin).await {
             let mailroom =
                 TauDaemonBridge { hub, client, keys: BTreeMap::new(), unread: BTreeSet::new() };
-            hub.logged(mailroom.run(events).await);
+            hub.ok_or_log(mailroom.run(events).await);
         }
         sleep(RETRY).await;
     }
 }
 
 /// Checks a value that the hub built itself.
-fn valid<T, E>(value: Result<T, E>) -> Result<T, TauHubError> {
+fn expect_valid<T, E>(value: Result<T, E>) -> Result<T, TauHubError> {
     value.map_err(|_| TauHubError::new(Code::Internal, "the hub built an invalid request"))
 }
 
 impl TauDaemonBridge<'_> {
     async fn run(mut self, mut events: Events) -> Result<(), TauHubError> {
-        let mut stirs = self.hub.stirs();
+        let mut stirs = self.hub.subscribe_to_wakes();
         self.hub.node.write(|tx| Ok(mail::sweep(tx, wall())?))?;
         loop {
             self.register_guests().await?;
-            let is_stuck = self.file_all().await?;
+            let is_stuck = self.deliver_all().await?;
             for guest in std::mem::take(&mut self.unread) {
                 self.read_inbox(guest).await?;
             }
@@ -107,11 +107,11 @@ impl TauDaemonBridge<'_> {
             return Ok(key.clone());
         }
         let name = guest.as_ref().map_or_else(|| "tau".to_owned(), contacts::guest_name);
-        let key = valid(SessionKey::parse(&self.hub.identity.derive_secret(&name)))?;
+        let key = expect_valid(SessionKey::parse(&self.hub.identity.derive_secret(&name)))?;
         self.client
             .call::<call::GuestRegister>(&RegisterGuest {
                 key: key.clone(),
-                name: valid(SessionName::parse(&name))?,
+                name: expect_valid(SessionName::parse(&name))?,
             })
             .await?;
         self.client.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
@@ -121,10 +121,10 @@ impl TauDaemonBridge<'_> {
     }
 
     /// Delivers all waiting mail. Returns whether some has to be retried later.
-    async fn file_all(&mut self) -> Result<bool, TauHubError> {
+    async fn deliver_all(&mut self) -> Result<bool, TauHubError> {
         let mut stuck = BTreeSet::new();
         loop {
-            let mut heads = work::heads::<TauMailDeliveryJob>(&self.hub.node.view())?;
+            let mut heads = work::oldest_per_contact::<TauMailDeliveryJob>(&self.hub.node.view())?;
             heads.retain(|(seq, _)| !stuck.contains(seq));
             if heads.is_empty() {
                 return Ok(!stuck.is_empty());
@@ -210,20 +210,21 @@ impl TauDaemonBridge<'_> {
             me.label
         );
         let send = msg::Send {
-            context_id: Some(valid(Printable::parse(&context))?),
+            context_id: Some(expect_valid(Printable::parse(&context))?),
             reply_to: mail.reply_to,
             wake: Some(mail.wake),
-            idempotency_key: Some(valid(Printable::parse(&format!(
+            idempotency_key: Some(expect_valid(Printable::parse(&format!(
                 "{}.{}",
                 mail.key, mail.attempt
             )))?),
             ..msg::Send::new(
                 key,
-                valid(Target::parse(&to))?,
-                valid(List::new(vec![Part::text(text.as_untrusted())]))?,
+                expect_valid(Target::parse(&to))?,
+                expect_valid(List::new(vec![Part::text(text.as_untrusted())]))?,
             )
         };
-        let sent = valid(self.client.call::<call::MsgSend>(&send).await?.results.pop().ok_or(()))?;
+        let sent =
+            expect_valid(self.client.call::<call::MsgSend>(&send).await?.results.pop().ok_or(()))?;
         Ok((sent.envelope_id, sent.code))
     }
 
@@ -252,7 +253,7 @@ impl TauDaemonBridge<'_> {
                 .client
                 .call::<call::InboxGet>(&GetItem { key: key.clone(), id: item.id, message: true })
                 .await?;
-            let session = valid(item.from.agent.ok_or(()))?;
+            let session = expect_valid(item.from.agent.ok_or(()))?;
             let client = sessions
                 .iter()
                 .find(|view| view.agent == session)
@@ -263,11 +264,13 @@ impl TauDaemonBridge<'_> {
                 is_person: client.is_some_and(|client| client.as_str() == MAILBOX),
                 session,
                 reply_to: item.reply_to,
-                text: valid(whole.message.ok_or(()))?.text(),
+                text: expect_valid(whole.message.ok_or(()))?.text(),
                 has_files: item.attachments > 0,
             };
-            node.write(|tx| guest_mail::take(node, tx, guest.as_ref(), &letter, wall()))?;
-            self.hub.stir();
+            node.write(|tx| {
+                guest_mail::process_guest_mail(node, tx, guest.as_ref(), &letter, wall())
+            })?;
+            self.hub.wake_loops();
         }
         Ok(())
     }
@@ -308,12 +311,12 @@ impl TauDaemonBridge<'_> {
             if let Some(key) = self.keys.get(&Some(address)) {
                 let ack = Ack {
                     key: key.clone(),
-                    ids: valid(List::new(vec![id]))?,
+                    ids: expect_valid(List::new(vec![id]))?,
                     stage: AckStage::HandedToAgent,
                 };
                 self.client.call::<call::InboxAck>(&ack).await?;
             }
-            self.hub.node.write(|tx| Ok(mail::mark_told(tx, id)?))?;
+            self.hub.node.write(|tx| Ok(mail::mark_reported(tx, id)?))?;
         }
         Ok(())
     }

@@ -30,7 +30,7 @@ pub(crate) struct GuestInboxMail {
 
 /// Queues a letter for the contact that the guest represents, or tells the letter's sender why it
 /// was not sent. `to` is `None` for the guest that sends the hub's own notices.
-pub(crate) fn take(
+pub(crate) fn process_guest_mail(
     node: &TauNode,
     tx: &mut StoreTx<'_>,
     to: Option<&Address>,
@@ -52,11 +52,15 @@ pub(crate) fn take(
                 letter.id,
                 to.map_or("tau", Address::as_str)
             );
-            work::tell(tx, Some(letter.session.clone()), TauMailContent::Notice(text.into()))?;
+            work::queue_notice(
+                tx,
+                Some(letter.session.clone()),
+                TauMailContent::Notice(text.into()),
+            )?;
             GuestMailOutcome::Unsent
         }
     };
-    Ok(mail::take(tx, letter.id, to, &letter.session, role, now)?)
+    Ok(mail::record_taken(tx, letter.id, to, &letter.session, role, now)?)
 }
 
 /// Queues a letter for a contact. All checks run before the first write.

@@ -70,7 +70,7 @@ impl SpineMailListener<'_> {
                 Ok(None) => (TauHubError::new(Code::NotFound, "the spine has no doorbell"), false),
                 Err(error) => (error, true),
             };
-            self.status.doorbell.last_error = Some(survivable(error)?);
+            self.status.doorbell.last_error = Some(recoverable_error_text(error)?);
             self.report();
             failures = if began.elapsed() >= STABLE { 0 } else { failures + 1 };
             if self.settings.link == SpineLinkMode::Auto && (!has_doorbell || failures >= ATTEMPTS)
@@ -165,9 +165,9 @@ impl SpineMailListener<'_> {
                 self.fetch(if failures > 0 { 0 } else { seconds }).await
             };
             let fetched = attempt.await;
-            let error = fetched.clone().err().map(survivable).transpose()?;
+            let error = fetched.clone().err().map(recoverable_error_text).transpose()?;
             if self.status.last_error != error {
-                self.hub.logged(fetched.clone());
+                self.hub.ok_or_log(fetched.clone());
                 self.status.last_error = error;
                 self.report();
             }
@@ -194,7 +194,7 @@ impl SpineMailListener<'_> {
                         &[("seq", update.seq.into()), ("why", why.into())],
                     );
                 }
-                self.hub.stir();
+                self.hub.wake_loops();
             }
             if !updates.is_empty() {
                 self.spine.ack(&Vec::from_iter(updates.iter().map(|update| update.seq))).await?;
@@ -207,11 +207,11 @@ impl SpineMailListener<'_> {
     }
 
     fn report(&self) {
-        self.hub.logged(self.status.write(&self.hub.node));
+        self.hub.ok_or_log(self.status.write(&self.hub.node));
     }
 }
 
 /// Returns the text of a recoverable error. A refused token is fatal, and is returned as the error.
-fn survivable(error: TauHubError) -> Result<String, TauHubError> {
+fn recoverable_error_text(error: TauHubError) -> Result<String, TauHubError> {
     if error.code == Code::Forbidden { Err(error) } else { Ok(error.message) }
 }

@@ -215,12 +215,12 @@ impl TauNode {
     }
 
     /// Counts the envelopes that wait to be sent.
-    pub fn waiting(&self) -> Result<u32, TauHubError> {
+    pub fn outbox_count(&self) -> Result<u32, TauHubError> {
         Ok(outbox::count(&self.view())?)
     }
 
     /// Returns the keys and the address, without which nothing can be sent or received.
-    pub(crate) fn own(&self) -> Result<(TauIdentity, Address), TauHubError> {
+    pub(crate) fn identity_and_address(&self) -> Result<(TauIdentity, Address), TauHubError> {
         self.find_identity()?.zip(self.find_address()?).ok_or_else(Self::not_set_up)
     }
 

@@ -138,12 +138,12 @@ pub async fn first_try(node: &TauNode, entry: TauLogEntry) -> Result<TauLogEntry
 pub(crate) async fn serve(hub: &TauHub) {
     let mut busy = Vec::new();
     let mut posting = FuturesUnordered::new();
-    let mut stirs = hub.stirs();
+    let mut stirs = hub.subscribe_to_wakes();
     loop {
         let now = wall();
         let mut wait_ms = RETRY.max_ms();
         for (address, at) in hub
-            .logged(outbox::schedule(&hub.node.view()).map_err(TauHubError::from))
+            .ok_or_log(outbox::schedule(&hub.node.view()).map_err(TauHubError::from))
             .unwrap_or_default()
         {
             // A time too far ahead was set by a clock that has since been corrected.
@@ -153,7 +153,7 @@ pub(crate) async fn serve(hub: &TauHub) {
             } else if busy.len() < POSTS && !busy.contains(&address) {
                 busy.push(address.clone());
                 posting.push(async move {
-                    hub.rest_after(flush(&hub.node, &address, None).await).await;
+                    hub.pause_after_error(flush(&hub.node, &address, None).await).await;
                     address
                 });
             }
@@ -161,7 +161,7 @@ pub(crate) async fn serve(hub: &TauHub) {
         tokio::select! {
             Some(address) = posting.next() => {
                 busy.retain(|other| *other != address);
-                hub.stir();
+                hub.wake_loops();
             }
             _ = stirs.changed() => {}
             () = tokio::time::sleep(Duration::from_millis(wait_ms)) => {}
@@ -172,11 +172,11 @@ pub(crate) async fn serve(hub: &TauHub) {
 /// Posts a contact's envelopes until one has to wait. If the envelope `own` is refused, that is
 /// returned as an error. Any other refusal is reported by mail.
 async fn flush(node: &TauNode, address: &Address, own: Option<&Id>) -> Result<(), TauHubError> {
-    let (identity, from) = node.own()?;
+    let (identity, from) = node.identity_and_address()?;
     while let Some((seq, outgoing)) = outbox::oldest(&node.view(), address, 1)?.pop() {
         let is_own = Some(&outgoing.place.id) == own;
         let tried = post(node, &identity, &from, &outgoing).await;
-        let goes_on = node.write(|tx| settle(tx, seq, outgoing, &tried, is_own, wall()))?;
+        let goes_on = node.write(|tx| record_attempt(tx, seq, outgoing, &tried, is_own, wall()))?;
         match tried {
             TauPostOutcome::Refused(error) if is_own => return Err(error),
             _ if is_own || !goes_on => break,
@@ -187,7 +187,7 @@ async fn flush(node: &TauNode, address: &Address, own: Option<&Id>) -> Result<()
 }
 
 /// Records an attempt. Returns whether the next envelope may follow.
-fn settle(
+fn record_attempt(
     tx: &mut StoreTx<'_>,
     seq: i64,
     outgoing: TauOutboxEntry,
@@ -222,7 +222,7 @@ fn settle(
             mail::mark_relayed(tx, &place.id)?;
         }
         if let Some(why) = why {
-            work::tell(
+            work::queue_notice(
                 tx,
                 author,
                 TauMailContent::Notice(
@@ -339,11 +339,12 @@ mod tests {
         let mut times = vec![0];
         while let Some((seq, outgoing)) = outbox::oldest(&node.view(), &address, 1).unwrap().pop() {
             let now = if times.len() < 9 { Ms(times[times.len() - 1]) } else { Ms(GIVE_UP_MS) };
-            node.write(|tx| settle(tx, seq, outgoing, &TauPostOutcome::Later, false, now)).unwrap();
+            node.write(|tx| record_attempt(tx, seq, outgoing, &TauPostOutcome::Later, false, now))
+                .unwrap();
             times.extend(outbox::schedule(&node.view()).unwrap().iter().map(|(_, at)| at.0));
         }
         assert_eq!(times, [0, 1, 3, 7, 15, 31, 63, 123, 183].map(|seconds| seconds * 1_000));
         assert_eq!(node.log(None, 9).unwrap()[0].stage, Some(Stage::Expired));
-        assert_eq!(work::heads::<TauMailDeliveryJob>(&node.view()).unwrap().len(), 1);
+        assert_eq!(work::oldest_per_contact::<TauMailDeliveryJob>(&node.view()).unwrap().len(), 1);
     }
 }

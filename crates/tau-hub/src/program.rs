@@ -119,17 +119,17 @@ async fn serve(node: TauNode, TauHubOptions { home, place, mailbox, log }: TauHu
 
 impl TauHub {
     /// Wakes every loop to check for work.
-    pub(crate) fn stir(&self) {
+    pub(crate) fn wake_loops(&self) {
         self.stirs.send_replace(());
     }
 
-    /// Returns a receiver that changes with each [`stir`](Self::stir).
-    pub(crate) fn stirs(&self) -> watch::Receiver<()> {
+    /// Returns a receiver that changes with each [`wake_loops`](Self::wake_loops).
+    pub(crate) fn subscribe_to_wakes(&self) -> watch::Receiver<()> {
         self.stirs.subscribe()
     }
 
     /// Logs an error that may be transient.
-    pub(crate) fn logged<T>(&self, result: Result<T, TauHubError>) -> Option<T> {
+    pub(crate) fn ok_or_log<T>(&self, result: Result<T, TauHubError>) -> Option<T> {
         let fields = |error: &TauHubError| {
             [("code", error.code.as_str().into()), ("error", error.message.as_str().into())]
         };
@@ -139,15 +139,15 @@ impl TauHub {
     }
 
     /// Pauses after a local fault, so that the same work is not tried in a tight loop.
-    pub(crate) async fn rest_after(&self, result: Result<(), TauHubError>) {
-        if self.logged(result).is_none() {
+    pub(crate) async fn pause_after_error(&self, result: Result<(), TauHubError>) {
+        if self.ok_or_log(result).is_none() {
             sleep(Duration::from_secs(5)).await;
         }
     }
 
     /// Processes queued work until the future is dropped: one item at a time per contact, and at
     /// most `at_once` in total.
-    pub(crate) async fn work_through<W: TauHubJob>(
+    pub(crate) async fn process_queue<W: TauHubJob>(
         &self,
         at_once: usize,
         act: impl AsyncFn(i64, W) -> Result<(), TauHubError>,
@@ -155,14 +155,14 @@ impl TauHub {
         let act = &act;
         let mut busy = Vec::new();
         let mut running = FuturesUnordered::new();
-        let mut stirs = self.stirs();
+        let mut stirs = self.subscribe_to_wakes();
         loop {
-            let heads = work::heads::<W>(&self.node.view()).map_err(TauHubError::from);
-            for (seq, work) in self.logged(heads).unwrap_or_default() {
+            let heads = work::oldest_per_contact::<W>(&self.node.view()).map_err(TauHubError::from);
+            for (seq, work) in self.ok_or_log(heads).unwrap_or_default() {
                 if busy.len() < at_once && !busy.contains(&seq) {
                     busy.push(seq);
                     running.push(async move {
-                        self.rest_after(act(seq, work).await).await;
+                        self.pause_after_error(act(seq, work).await).await;
                         seq
                     });
                 }
@@ -170,7 +170,7 @@ impl TauHub {
             tokio::select! {
                 Some(seq) = running.next() => {
                     busy.retain(|other| *other != seq);
-                    self.stir();
+                    self.wake_loops();
                 }
                 _ = stirs.changed() => {}
             }
@@ -182,7 +182,7 @@ impl TauHub {
         loop {
             let version = store::version(&self.node.view()).ok().flatten();
             if std::mem::replace(&mut seen, version) != version {
-                self.stir();
+                self.wake_loops();
             }
             sleep(LOOK).await;
         }

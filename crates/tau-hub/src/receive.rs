@@ -37,7 +37,7 @@ pub(crate) async fn receive(node: &TauNode, wire: &Value) -> Result<TauReceiveRe
     let from = &envelope.header.from;
     let kind = envelope.header.kind;
     let state = contacts::get(&node.view(), from)?.map(|contact| contact.state);
-    if envelope.header.to != node.own()?.1.as_str() {
+    if envelope.header.to != node.identity_and_address()?.1.as_str() {
         return Ok(Err("wrong_recipient"));
     }
     if contact::step(state, kind).is_none() {
@@ -69,7 +69,7 @@ pub(crate) async fn check_requests(hub: &TauHub) {
         }
         node.write(|tx| Ok(work::remove(tx, seq).map(drop)?))
     };
-    hub.work_through(CARDS_AT_ONCE, check).await;
+    hub.process_queue(CARDS_AT_ONCE, check).await;
 }
 
 /// Checks an envelope against its sender's pinned keys, or else against their card.
@@ -130,7 +130,8 @@ fn record(
     else {
         return Ok(Err("malformed"));
     };
-    let Some(content) = envelope.sealed.open(header.binding(), &node.own()?.0) else {
+    let Some(content) = envelope.sealed.open(header.binding(), &node.identity_and_address()?.0)
+    else {
         return Ok(Err("unopenable"));
     };
 
@@ -169,7 +170,7 @@ fn record(
         }
         let contact = contacts::put(tx, contact, now)?;
         if before.is_none() {
-            work::tell(tx, None, TauMailContent::Request(announcement(&contact).into()))?;
+            work::queue_notice(tx, None, TauMailContent::Request(announcement(&contact).into()))?;
         }
     }
     Ok(Ok(()))
@@ -251,7 +252,7 @@ fn key_changed(tx: &mut StoreTx<'_>, contact: TauContact, now: Ms) -> Result<(),
         "An envelope from {address} does not match its stored keys, and was dropped. Its keys have changed, or somebody is imitating it.\n\
          Ask its owner. To trust new keys, run `messaging tau remove {address}` and then `messaging tau add {address}`."
     );
-    Ok(work::tell(tx, None, TauMailContent::Notice(text.into()))?)
+    Ok(work::queue_notice(tx, None, TauMailContent::Notice(text.into()))?)
 }
 
 /// Formats the announcement of a contact request. Our text comes first, and the stranger's is

@@ -111,7 +111,7 @@ impl TauSettings {
         let text = input::text(bytes).map_err(|_| wrong(&"it is not text"))?;
         let settings: Self = serde_json::from_str(&text).map_err(|error| wrong(&error))?;
         let members = json!(settings);
-        let broken = KEYS.iter().find_map(|key| Some((key, broken_rule(key, &members[key])?)));
+        let broken = KEYS.iter().find_map(|key| Some((key, violated_rule(key, &members[key])?)));
         broken.map_or(Ok(settings), |(key, rule)| Err(wrong(&format!("{key} must be {rule}"))))
     }
 
@@ -131,7 +131,7 @@ impl TauSettings {
             _ if key == "link" => json!(text.to_lowercase()),
             _ => json!(text),
         };
-        if let Some(rule) = broken_rule(key, &value) {
+        if let Some(rule) = violated_rule(key, &value) {
             return Err(TauHubError::invalid(
                 format!("invalid {key} {text:?}"),
                 format!("use {rule}."),
@@ -151,7 +151,7 @@ impl TauSettings {
 }
 
 /// Returns the rule that a key's value breaks.
-fn broken_rule(key: &str, value: &Value) -> Option<&'static str> {
+fn violated_rule(key: &str, value: &Value) -> Option<&'static str> {
     let text = value.as_str().unwrap_or_default();
     let number = value.as_u64();
     let (holds, rule) = match key {

@@ -153,14 +153,19 @@ impl TauSpineClient {
                 .read_buffer_size(4_096)
                 .max_message_size(Some(4_096))
                 .max_frame_size(Some(4_096));
-            client_async_tls_with_config(request, dial(&target).await?, Some(limits), Some(tls))
-                .await
+            client_async_tls_with_config(
+                request,
+                connect_to_spine(&target).await?,
+                Some(limits),
+                Some(tls),
+            )
+            .await
         };
         match tokio::time::timeout(WAIT, open).await {
             Ok(Ok((socket, _))) => Ok(Some(socket)),
             Ok(Err(tungstenite::Error::Http(answer))) => match answer.status().as_u16() {
                 404 | 426 => Ok(None),
-                status => Err(self.refused(status)),
+                status => Err(self.status_error(status)),
             },
             _ => Err(self.unavailable("the doorbell could not be opened")),
         }
@@ -180,14 +185,16 @@ impl TauSpineClient {
             if let Some(body) = body {
                 request = request.json(body.to_string());
             }
-            let way = async { dial(&request).await.map_err(|_| HttpRequestError::Unreachable) };
+            let way = async {
+                connect_to_spine(&request).await.map_err(|_| HttpRequestError::Unreachable)
+            };
             request.send(way, &self.trust, wait).await
         };
         match ask.await.map_err(|why| self.unavailable(why.description()))? {
             reply if reply.status == 200 => {
                 Ok((serde_json::from_slice(&reply.body).unwrap_or_default(), reply.date))
             }
-            reply => Err(self.refused(reply.status)),
+            reply => Err(self.status_error(reply.status)),
         }
     }
 
@@ -195,7 +202,7 @@ impl TauSpineClient {
         T::deserialize(value).map_err(|_| self.unavailable("its answer is not a tau spine's"))
     }
 
-    fn refused(&self, status: u16) -> TauHubError {
+    fn status_error(&self, status: u16) -> TauHubError {
         match status {
             401 => TauHubError::new(
                 Code::Forbidden,
@@ -217,7 +224,7 @@ impl TauSpineClient {
 }
 
 /// Connects to the spine, through the environment's proxy unless that exempts it.
-async fn dial(to: &EgressRequest) -> std::io::Result<TcpStream> {
+async fn connect_to_spine(to: &EgressRequest) -> std::io::Result<TcpStream> {
     let proxies = ProxySettings::read(|name| variable(name)?.into_string().ok());
     match proxies.tunnel(to.host(), to.port()).await {
         Ok(Some(stream)) => Ok(stream),

@@ -122,7 +122,7 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
     };
     let (mut json, mut facts) = describe(&node)?;
     let hub = TauHubStatus::read(&node)?;
-    let outbox = node.waiting()?;
+    let outbox = node.outbox_count()?;
     let configured =
         !json["signKey"].is_null() && node.spine(None, None).is_ok_and(|spine| spine.is_some());
     facts.add(

@@ -66,7 +66,7 @@ impl TauReceiveFixture {
         content: &TauPlaintext,
         card: Option<TauCard>,
     ) -> TauReceiveResult {
-        let (own, address) = self.node.own().unwrap();
+        let (own, address) = self.node.identity_and_address().unwrap();
         let plaintext = json!(content).to_string();
         let id = Id::derived(&[&plaintext]);
         let header = TauEnvelopeHeader {

@@ -59,7 +59,7 @@ pub(crate) fn is_taken(view: &StoreReader<'_>, mail: Ulid) -> Result<bool, Store
     Ok(view.row("SELECT 1 FROM taken WHERE mail = ?1", [mail.as_str()], |_| Ok(()))?.is_some())
 }
 
-pub(crate) fn take(
+pub(crate) fn record_taken(
     tx: &mut StoreTx<'_>,
     mail: Ulid,
     address: Option<&Address>,
@@ -110,7 +110,7 @@ pub(crate) fn relayed(view: &StoreReader<'_>) -> Result<Vec<(Address, Ulid)>, St
     rows.iter().map(|row| decode(row)).collect()
 }
 
-pub(crate) fn mark_told(tx: &mut StoreTx<'_>, mail: Ulid) -> Result<(), StoreError> {
+pub(crate) fn mark_reported(tx: &mut StoreTx<'_>, mail: Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE taken SET relayed = 0 WHERE mail = ?1", [mail.as_str()]).map(drop)
 }
 

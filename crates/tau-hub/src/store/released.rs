@@ -34,7 +34,7 @@ fn check_hub(name: &str) {
     let view = node.view();
     old.check_rows("tau/tau.db", &LAYOUT, view);
     contains(&json!(node.settings().unwrap()), &old.json("tau/settings.json"), "settings");
-    let (identity, address) = node.own().unwrap();
+    let (identity, address) = node.identity_and_address().unwrap();
     assert_eq!(address.as_str(), "127.0.0.1:8082");
     contains(
         &serde_json::from_str(&identity.to_file()).unwrap(),
@@ -61,7 +61,7 @@ fn check_hub(name: &str) {
     let (_, session, _) = mail::origin(&view, &alice.address, &log[3].id).unwrap().unwrap();
     assert_eq!(session.as_str(), "cli");
 
-    let (_, turn) = work::heads::<TauAutoReplyJob>(&view).unwrap().remove(0);
+    let (_, turn) = work::oldest_per_contact::<TauAutoReplyJob>(&view).unwrap().remove(0);
     assert_eq!(turn.message, log[4]);
     assert_eq!(json!(turn.message.own_sub), "faq");
     let (_, waiting) = outbox::oldest(&view, &alice.address, 1).unwrap().remove(0);

@@ -99,7 +99,7 @@ pub(crate) fn push<W: TauHubJob>(tx: &mut StoreTx<'_>, work: &W) -> Result<(), S
 }
 
 /// Queues a notice from the hub, for a session or else for the person.
-pub(crate) fn tell(
+pub(crate) fn queue_notice(
     tx: &mut StoreTx<'_>,
     session: Option<SessionName>,
     about: TauMailContent,
@@ -118,7 +118,9 @@ pub(crate) fn tell(
 }
 
 /// Lists the oldest work of each contact, oldest first.
-pub(crate) fn heads<W: TauHubJob>(view: &StoreReader<'_>) -> Result<Vec<(i64, W)>, StoreError> {
+pub(crate) fn oldest_per_contact<W: TauHubJob>(
+    view: &StoreReader<'_>,
+) -> Result<Vec<(i64, W)>, StoreError> {
     let sql = "SELECT seq, data FROM work WHERE seq IN (SELECT min(seq) FROM work WHERE kind = ?1 GROUP BY address) ORDER BY seq";
     decode_all(view.rows(sql, [W::KIND], |row| row.try_into())?)
 }

@@ -158,7 +158,7 @@ async fn delete(db: &SpineDatabase, sql: &'static str, key: String) -> SpineHttp
 
 /// Handles `/hub/brain`. The operator chooses the URL that it calls, so that may be a private
 /// address.
-pub(crate) async fn brain(spine: &SpineServer) -> SpineHttpResult {
+pub(crate) async fn brain_health(spine: &SpineServer) -> SpineHttpResult {
     const UNAVAILABLE: SpineHttpError = SpineHttpError::Code(503, "brain_unavailable");
     let request = spine.config.brain.as_ref().ok_or(UNAVAILABLE)?;
     let way = async {

@@ -68,7 +68,7 @@ pub(crate) async fn route(
         ("sessions", rest) => sessions::route(&spine.db, rest, request).await,
         ("brain", None) => {
             only("GET")?;
-            cloud::brain(spine).await
+            cloud::brain_health(spine).await
         }
         _ => Err(http::NOT_FOUND),
     }

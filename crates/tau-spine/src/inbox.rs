@@ -150,7 +150,7 @@ pub(crate) async fn post(
             })
             .await;
         if let Ok(SpineEnqueueOutcome::Queued(depth)) = arrival {
-            spine.doorbells.ring(depth);
+            spine.doorbells.announce_envelope(depth);
         }
         arrival
     });

@@ -38,7 +38,7 @@ pub(crate) struct SpineMailNotifier {
 
 impl SpineMailNotifier {
     /// Announces a queued envelope and the queue depth.
-    pub(crate) fn ring(&self, depth: i64) {
+    pub(crate) fn announce_envelope(&self, depth: i64) {
         self.polls.send_replace(());
         for socket in lock(&self.sockets).iter() {
             let _ = socket.try_send(depth);

@@ -116,7 +116,7 @@ async fn each_minute(spine: &Arc<SpineServer>) {
         let _ = spine.db.run(move |tx| mailbox::sweep(tx, now)).await;
         if spine.config.is_cloud && spine.config.keep_awake {
             let spine = Arc::clone(spine);
-            tokio::spawn(async move { cloud::brain(&spine).await });
+            tokio::spawn(async move { cloud::brain_health(&spine).await });
         }
     }
 }

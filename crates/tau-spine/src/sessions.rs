@@ -70,7 +70,7 @@ pub(crate) async fn route(
     };
     http::allow(request.method(), allowed)?;
 
-    let id = |at: usize| parts.get(at).map_or(Ok(String::new()), |part| checked(decoded(part)));
+    let id = |at: usize| parts.get(at).map_or(Ok(String::new()), |part| validate_id(decoded(part)));
     let mid = parts.get(4).map_or(Some(0), |part| http::digits(part)).ok_or(BAD_NUMBER)?;
     let mut call =
         CloudSessionRequest { sid: id(0)?, aid: id(2)?, mid, ..CloudSessionRequest::default() };
@@ -110,7 +110,7 @@ pub(crate) async fn route(
     done.await?
 }
 
-fn checked(id: String) -> Result<String, SpineHttpError> {
+fn validate_id(id: String) -> Result<String, SpineHttpError> {
     if is_name(&id, 128, "._-") { Ok(id) } else { Err(BAD_ID) }
 }
 
@@ -124,7 +124,7 @@ impl CloudSessionRequest {
     }
 
     fn id(&self, tx: &StoreTx<'_>, name: &str) -> Result<String, SpineHttpError> {
-        checked(self.parsed(tx, name).ok_or(BAD_ID)?)
+        validate_id(self.parsed(tx, name).ok_or(BAD_ID)?)
     }
 
     /// Creates a session unless it exists. Returns whether it did.
@@ -166,7 +166,7 @@ impl CloudSessionRequest {
     }
 }
 
-fn found(data: Option<String>) -> CloudSessionResult {
+fn data_response(data: Option<String>) -> CloudSessionResult {
     Ok(http::raw(200, format!(r#"{{"data":{}}}"#, data.ok_or(NOT_FOUND)?)))
 }
 
@@ -185,7 +185,9 @@ fn create(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResul
 }
 
 fn session(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
-    found(tx.row("SELECT data FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?)
+    data_response(
+        tx.row("SELECT data FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?,
+    )
 }
 
 fn stored_meta(
@@ -244,7 +246,7 @@ fn add_agent(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionRe
 }
 
 fn agent(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
-    found(tx.row(
+    data_response(tx.row(
         "SELECT data FROM agents WHERE sid = ?1 AND aid = ?2",
         [&call.sid, &call.aid],
         |row| row.get(0),
@@ -293,7 +295,7 @@ fn add_message(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSession
 
 fn message(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let sql = "SELECT data FROM messages WHERE sid = ?1 AND aid = ?2 AND mid = ?3";
-    found(tx.row(sql, params![call.sid, call.aid, call.mid], |row| row.get(0))?)
+    data_response(tx.row(sql, params![call.sid, call.aid, call.mid], |row| row.get(0))?)
 }
 
 fn put_message(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {

@@ -90,7 +90,7 @@ pub fn run(
     mut tell: impl FnMut(&str),
 ) -> Result<ChaosTestReport, TestRunError> {
     let began = Instant::now();
-    let mut house = ChaosTestCluster::found(plan)?;
+    let mut house = ChaosTestCluster::start_team(plan)?;
     let mut dice = SimRng::stream(plan.seed, 1);
     let orders = [ChaosAgentControl::default(), ChaosAgentControl::default()];
     let mut kills = [0; 3];
@@ -107,7 +107,7 @@ pub fn run(
             for (count, victim) in kills.iter_mut().zip(victims) {
                 *count += u32::from(victim);
             }
-            tell(&format!("round {}: {}", round + 1, named(victims)));
+            tell(&format!("round {}: {}", round + 1, victim_names(victims)));
             Ok::<_, TestRunError>(())
         });
         // Stop the agents even after a failure, because the thread scope waits for them.
@@ -124,7 +124,7 @@ pub fn run(
         sides.push(ChaosParticipant::new(ledger, daemon.ipc()?)?);
     }
     tell("everything is up; what was accepted has to arrive");
-    let mut report = invariants::settle(sides)?;
+    let mut report = invariants::settle_and_verify(sides)?;
     for daemon in &mut house.daemons {
         daemon.stop()?;
     }
@@ -169,7 +169,7 @@ const SESSION: &str = "api";
 
 impl ChaosTestCluster {
     /// Starts all processes and creates a team of the two devices.
-    fn found(plan: &ChaosTestPlan) -> Result<Self, TestRunError> {
+    fn start_team(plan: &ChaosTestPlan) -> Result<Self, TestRunError> {
         let ChaosTestPlan { executable, folder, .. } = plan;
         let relay = RelayProcess::start(executable, &folder.join("relay.db"), &[])?;
         let daemon = |name| DaemonProcess::start(executable, &folder.join(name));
@@ -224,10 +224,10 @@ impl ChaosTestCluster {
         // The survivors keep sending while their peers are down.
         thread::sleep(Duration::from_micros(dice.below(100_000)));
         for (daemon, _) in self.daemons.iter_mut().zip([first, second]).filter(|(_, is)| *is) {
-            daemon.start_again()?;
+            daemon.restart()?;
         }
         if relay {
-            self.relay.start_again()?;
+            self.relay.restart()?;
             self.wake()?;
         }
         Ok(victims)
@@ -264,7 +264,7 @@ fn victims(dice: &mut SimRng) -> [bool; 3] {
     }
 }
 
-fn named(victims: [bool; 3]) -> String {
+fn victim_names(victims: [bool; 3]) -> String {
     let names: Vec<_> = ["relay", PERSONS[0].0, PERSONS[1].0]
         .into_iter()
         .zip(victims)

@@ -111,18 +111,18 @@ impl DirectorySim {
     pub fn run(mut self) -> SimReport {
         self.start();
         for _ in 0..self.dice.between(40, 120) {
-            self.go_wrong();
-            self.live();
+            self.toggle_fault();
+            self.random_action();
             let wait =
                 [0, 0, 0, 300, SECOND, 6 * SECOND, 6 * SECOND, MINUTE, 12 * MINUTE, 7 * HOUR];
             let wait = self.dice.pick(&wait).copied().unwrap_or(0);
-            self.pass(wait);
+            self.advance(wait);
             if self.dice.chance(30) {
-                self.read_somebody();
+                self.read_random_person();
             }
         }
         self.heal();
-        let arrived = self.judge();
+        let arrived = self.final_checks();
         SimReport {
             seed: self.seed,
             violations: self.violations,
@@ -138,7 +138,7 @@ impl DirectorySim {
     }
 
     /// Randomly injects or clears a fault in the directory's environment.
-    fn go_wrong(&mut self) {
+    fn toggle_fault(&mut self) {
         match self.dice.below(100) {
             0..6 => self.outside.down = !self.outside.down,
             6..9 => self.outside.renew_key(),
@@ -162,15 +162,15 @@ impl DirectorySim {
         self.note("everything works again");
         // The directory retries a failed deletion feed within an hour, and then polls it every six
         // hours.
-        self.pass(8 * HOUR);
+        self.advance(8 * HOUR);
         self.die();
         self.start();
-        self.pass(11 * MINUTE);
+        self.advance(11 * MINUTE);
     }
 
     /// Runs the final checks. Returns the number of accepted entries that are committed.
-    fn judge(&mut self) -> usize {
-        self.look_at_rows();
+    fn final_checks(&mut self) -> usize {
+        self.check_rows();
         let waiting = self.process.count("SELECT COUNT(*) FROM dir_log WHERE first_epoch IS NULL");
         if waiting != Some(0) {
             self.violation(&format!("{waiting:?} entries wait for an epoch"));
@@ -201,7 +201,7 @@ impl DirectorySim {
 
     /// Checks that the map, the log and the witness agree, and that no entry moved to another
     /// epoch.
-    fn look_at_rows(&mut self) {
+    fn check_rows(&mut self) {
         let epochs = self.process.count("SELECT COUNT(*) FROM dir_epochs").unwrap_or(0);
         let witnessed = self.outside.witness.iter().map(|line| line.size.get()).max().unwrap_or(0);
         if i64::try_from(witnessed).is_ok_and(|witnessed| witnessed > epochs) {
@@ -278,7 +278,7 @@ mod tests {
         }
         assert_eq!(town.promised.len() as u64, CITIZENS);
         town.heal();
-        assert_eq!(town.judge() as u64, CITIZENS);
+        assert_eq!(town.final_checks() as u64, CITIZENS);
         assert_eq!(town.violations, Vec::<String>::new());
     }
 }

@@ -128,7 +128,7 @@ impl PreparedBindFrames {
 
     /// Returns the maximum number of persons that one `PreparedBindFrames` binds.
     #[must_use]
-    pub const fn most() -> u32 {
+    pub const fn max_binds_per_conn() -> u32 {
         A_LINE
     }
 }
@@ -273,7 +273,7 @@ impl LargeDirectory {
     }
 
     /// Connects the first device of a person.
-    pub fn enter(&mut self, now: Now, number: u32) -> Result<ConnId, LargeDirectoryError> {
+    pub fn connect_person(&mut self, now: Now, number: u32) -> Result<ConnId, LargeDirectoryError> {
         let conn = self.next_conn();
         let nonce = Nonce32::from_bytes(&random::bytes(&mut SimRng::new(conn.0)));
         self.preparers.insert(conn, FramePreparer::new(RELAY, nonce));
@@ -330,7 +330,7 @@ mod tests {
 
         let mut again = LargeDirectory::open(&db, at(120)).unwrap();
         again.settle(at(120));
-        again.enter(at(120), 3).unwrap();
+        again.connect_person(at(120), 3).unwrap();
         for line in again.second_devices(&[1, 2], 1, at(120).wall).unwrap() {
             assert_eq!(again.bind(at(120), line).unwrap(), 2);
         }

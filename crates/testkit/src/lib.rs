@@ -42,10 +42,10 @@ pub use messaging_loadgen::team_device;
 #[must_use]
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
     if lifecycle_sim::LifecycleSim::is_of(seed) {
-        return run_life(seed, trace);
+        return run_lifecycle_sim(seed, trace);
     }
     if directory_sim::DirectorySim::is_of(seed) {
-        return run_town(seed, trace);
+        return run_directory_sim(seed, trace);
     }
     if scenario::SimScenario::is_in_directory(seed) {
         return run_directory(seed, trace);
@@ -69,7 +69,7 @@ pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport 
 
 /// Runs a seed as a town, regardless of what [`run`] would choose.
 #[must_use]
-pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
+pub fn run_directory_sim(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
     let mut town = directory_sim::DirectorySim::new(seed);
     if let Some(trace) = trace {
         town.set_trace(trace);
@@ -79,7 +79,7 @@ pub fn run_town(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
 
 /// Runs a seed as a device's lifecycle, regardless of what [`run`] would choose.
 #[must_use]
-pub fn run_life(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
+pub fn run_lifecycle_sim(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
     let mut life = lifecycle_sim::LifecycleSim::new(seed);
     if let Some(trace) = trace {
         life.set_trace(trace);

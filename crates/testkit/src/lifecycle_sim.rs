@@ -106,22 +106,22 @@ impl LifecycleSim {
     /// Runs to the end and reports invariant violations.
     #[must_use]
     pub fn run(mut self) -> SimReport {
-        self.found();
+        self.create_team();
         let sittings = self.dice.between(8, 16);
         let turn = self.dice.between(3, sittings - 3);
         for number in 0..sittings {
             let gap = *self.dice.pick(&[6 * HOUR, DAY, DAY, 2 * DAY, 4 * DAY]).unwrap_or(&DAY);
             self.sleep(gap);
             if number == turn {
-                self.befall();
+                self.apply_incident();
             }
-            self.sit();
+            self.run_online_period();
             if number == turn + 2 {
-                self.remedy();
+                self.recover_from_alarm();
             }
         }
         self.recover();
-        self.verify_told();
+        self.verify_losses_reported();
         let (promised, arrived) = self.letters.counts();
         SimReport {
             seed: self.seed,
@@ -143,14 +143,14 @@ impl LifecycleSim {
     }
 
     /// Advances the simulation by `ms`.
-    fn pass(&mut self, ms: u64) {
+    fn advance(&mut self, ms: u64) {
         let until = self.world.now() + ms;
         while let Some(happened) = self.world.next(until) {
-            self.hear(happened);
+            self.observe(happened);
         }
     }
 
-    fn hear(&mut self, happened: SimObservation) {
+    fn observe(&mut self, happened: SimObservation) {
         match happened {
             SimObservation::Line(_, line) => {
                 let Ok(value) = serde_json::from_str::<Value>(&line) else { return };
@@ -184,10 +184,10 @@ impl LifecycleSim {
         self.requests += 1;
         let id = self.requests;
         let line = json!({ "jsonrpc": "2.0", "id": id, "method": method, "params": params });
-        self.world.ask(client, format!("{line}\n").into_bytes());
+        self.world.client_send(client, format!("{line}\n").into_bytes());
         let until = self.world.now() + MINUTE;
         while let Some(happened) = self.world.next(until) {
-            self.hear(happened);
+            self.observe(happened);
             if let Some((_, value)) = self.answer.take_if(|(answered, _)| *answered == id) {
                 return match value["error"]["data"]["code"].as_str() {
                     Some(code) => Err(code.to_owned()),

@@ -117,7 +117,7 @@ impl SimNetwork {
     }
 
     /// Returns the connections that `end` still considers open.
-    pub fn believed(&self, end: SimLinkEnd) -> impl Iterator<Item = SimLinkId> {
+    pub fn open_links_at(&self, end: SimLinkEnd) -> impl Iterator<Item = SimLinkId> {
         self.links.iter().filter(move |(_, link)| !link.over.contains(&end)).map(|(id, _)| *id)
     }
 
@@ -149,8 +149,8 @@ impl SimNetwork {
             );
         } else {
             self.links.insert(id, link);
-            self.carry(agenda, id, SimLinkEnd::Relay, SimNetworkEvent::Open);
-            self.carry(agenda, id, SimLinkEnd::Daemon, SimNetworkEvent::Open);
+            self.transmit(agenda, id, SimLinkEnd::Relay, SimNetworkEvent::Open);
+            self.transmit(agenda, id, SimLinkEnd::Daemon, SimNetworkEvent::Open);
         }
         id
     }
@@ -163,7 +163,7 @@ impl SimNetwork {
         from: SimLinkEnd,
         text: Arc<str>,
     ) {
-        self.carry(agenda, link, from.other(), SimNetworkEvent::Frame(text));
+        self.transmit(agenda, link, from.other(), SimNetworkEvent::Frame(text));
     }
 
     /// Closes one end, which receives nothing more. The other end receives the data already sent,
@@ -175,7 +175,7 @@ impl SimNetwork {
         from: SimLinkEnd,
         code: Option<u16>,
     ) {
-        self.carry(agenda, link, from.other(), SimNetworkEvent::Closed(code));
+        self.transmit(agenda, link, from.other(), SimNetworkEvent::Closed(code));
         self.forget(link, from);
     }
 
@@ -233,7 +233,7 @@ impl SimNetwork {
 
     /// Closes a dead process's ends immediately. The other ends notice soon or after a long
     /// timeout.
-    pub fn died<E: From<InTransitEvent>>(
+    pub fn on_process_died<E: From<InTransitEvent>>(
         &mut self,
         agenda: &mut SimEventQueue<E>,
         end: SimLinkEnd,
@@ -276,7 +276,7 @@ impl SimNetwork {
         self.links.iter().filter(|(_, link)| link.machine == machine).map(|(id, _)| *id).collect()
     }
 
-    fn carry<E: From<InTransitEvent>>(
+    fn transmit<E: From<InTransitEvent>>(
         &mut self,
         agenda: &mut SimEventQueue<E>,
         id: SimLinkId,
@@ -349,7 +349,7 @@ mod tests {
             assert_eq!(heard.len(), 22, "seed {seed}");
             assert!(heard[1..21].is_sorted(), "seed {seed}: {heard:?}");
             assert_eq!(heard[21], "Daemon closed Some(4004)");
-            assert_eq!(network.believed(SimLinkEnd::Daemon).count(), 0);
+            assert_eq!(network.open_links_at(SimLinkEnd::Daemon).count(), 0);
         }
     }
 
@@ -376,7 +376,7 @@ mod tests {
                 assert_eq!(**frame, format!("Relay {number:02}"), "seed {seed}");
             }
             assert_eq!(heard.iter().filter(|line| line.contains("closed None")).count(), 2);
-            assert_eq!(network.believed(SimLinkEnd::Relay).count(), 0);
+            assert_eq!(network.open_links_at(SimLinkEnd::Relay).count(), 0);
         }
     }
 
@@ -402,7 +402,7 @@ mod tests {
         let link = network.dial(&mut agenda, 0, true);
         drain(&mut network, &mut agenda, 1_000);
         network.send(&mut agenda, link, SimLinkEnd::Daemon, "lost".into());
-        network.died(&mut agenda, SimLinkEnd::Relay, None, false);
+        network.on_process_died(&mut agenda, SimLinkEnd::Relay, None, false);
         assert_eq!(drain(&mut network, &mut agenda, 200_000), ["Daemon closed None"]);
     }
 }

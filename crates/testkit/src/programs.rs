@@ -48,7 +48,7 @@ const POLL: Duration = Duration::from_millis(5);
 /// Runs the real program that `argv[0]` names, or returns `None` for any other name. This lets a
 /// tool spawn itself as the programs under test, so no other binary has to be built.
 #[must_use]
-pub fn stand_in(arguments: &[OsString]) -> Option<ExitCode> {
+pub fn run_as_named_program(arguments: &[OsString]) -> Option<ExitCode> {
     let name = Path::new(arguments.first()?).file_name()?.to_string_lossy();
     name.starts_with("messaging")
         .then(|| messaging_programs::main(MultiCallProgram::CommandLine, arguments.to_vec()))

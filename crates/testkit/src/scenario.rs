@@ -226,19 +226,19 @@ impl SimScenario {
     #[must_use]
     pub fn run(mut self) -> SimReport {
         let end = LONGEST_RUN + self.profile.away;
-        while self.goes_on() && self.world.now() < end {
+        while self.is_running() && self.world.now() < end {
             match self.world.next(end) {
-                Some(happened) => self.hear(happened),
+                Some(happened) => self.observe(happened),
                 None => break,
             }
         }
         self.heal();
-        if self.lies.are_told() {
+        if self.lies.has_begun() {
             // With a lying directory, mail may be lost, but no device may be deceived.
-            self.outlast_lies();
+            self.run_past_misbehavior();
         } else {
             self.settle();
-            self.sit_together();
+            self.check_sequential_changes();
             self.verify();
             self.end_every_task();
         }
@@ -250,7 +250,7 @@ impl SimScenario {
             promised,
             arrived,
             tasks: self.jobs.all().iter().filter(|job| job.id.is_some()).count(),
-            lines: self.circle.taken_lines(),
+            lines: self.circle.accepted_count(),
             mixes: self.world.watch.mixes.clone(),
             lasted: self.world.now(),
             fingerprint: self.world.fingerprint(),
@@ -258,7 +258,7 @@ impl SimScenario {
     }
 
     /// Whether actions remain, a device is still offline, or agents are still working.
-    fn goes_on(&self) -> bool {
+    fn is_running(&self) -> bool {
         self.acts_left > 0
             || self.absence.lasts()
             || self.world.now() < self.last_act.saturating_add(self.profile.lingers)
@@ -285,18 +285,18 @@ impl SimScenario {
                 busy: false,
                 welcomed: Vec::new(),
             });
-            self.remind(2_000, ScheduledSimStep::Consent(number));
+            self.schedule(2_000, ScheduledSimStep::Consent(number));
             let delay = self.dice.below(500);
             self.world.start(SimProcessId::Daemon(machine), delay);
         }
         self.world.start(SimProcessId::Relay, 0);
-        self.remind(1_000, ScheduledSimStep::Act);
+        self.schedule(1_000, ScheduledSimStep::Act);
         if self.profile.misfortune > 0 {
-            self.remind(3_000, ScheduledSimStep::Misfortune);
+            self.schedule(3_000, ScheduledSimStep::Misfortune);
         }
     }
 
-    fn hear(&mut self, happened: SimObservation) {
+    fn observe(&mut self, happened: SimObservation) {
         match happened {
             SimObservation::Up(SimProcessId::Daemon(seat)) => self.daemon_is_up(seat),
             SimObservation::Down(party) if self.absence.is_of(party) => {}
@@ -309,74 +309,74 @@ impl SimScenario {
                 }
             }
             SimObservation::Line(client, line) => self.line(client, &line),
-            SimObservation::Hung(client) => self.hung(client),
+            SimObservation::Hung(client) => self.on_disconnected(client),
             SimObservation::Reminder(number) => {
                 if let Some(reminder) = self.reminders.remove(&number) {
-                    self.reminded_of(reminder);
+                    self.run_scheduled(reminder);
                 }
             }
             SimObservation::Up(SimProcessId::Relay) | SimObservation::Nothing => {}
         }
     }
 
-    fn reminded_of(&mut self, reminder: ScheduledSimStep) {
+    fn run_scheduled(&mut self, reminder: ScheduledSimStep) {
         match reminder {
-            ScheduledSimStep::Act => self.act(),
-            ScheduledSimStep::Misfortune => self.misfortune(),
+            ScheduledSimStep::Act => self.random_action(),
+            ScheduledSimStep::Misfortune => self.inject_fault(),
             ScheduledSimStep::Connect(agent) => self.agent_connects(agent),
             ScheduledSimStep::Open(seat) => self.person_connects(seat),
-            ScheduledSimStep::Pursue(seat) => self.pursue(seat),
+            ScheduledSimStep::Pursue(seat) => self.advance_join(seat),
             ScheduledSimStep::Take(agent, id) => self.take_item(agent, id),
             ScheduledSimStep::Read(agent, id) => self.read_item(agent, id),
             ScheduledSimStep::Work(agent, job) => self.work_on(agent, job),
             ScheduledSimStep::Answer(agent, job) => self.answer(agent, job),
-            ScheduledSimStep::Cancel(agent, job) => self.give_up(agent, job),
+            ScheduledSimStep::Cancel(agent, job) => self.cancel_task(agent, job),
             ScheduledSimStep::Return => self.return_absent(),
             ScheduledSimStep::Heal(recovery) => self.recover(recovery),
-            ScheduledSimStep::Consent(seat) => self.consents(seat),
+            ScheduledSimStep::Consent(seat) => self.update_consent(seat),
             ScheduledSimStep::Lose(seat) => self.lose(seat),
-            ScheduledSimStep::Part(seat) => self.part(seat),
-            ScheduledSimStep::Say(seat) => self.say_at(seat),
+            ScheduledSimStep::Part(seat) => self.partition(seat),
+            ScheduledSimStep::Say(seat) => self.set_random_grant(seat),
             ScheduledSimStep::Decide(seat, code) => self.decide(seat, &code),
             ScheduledSimStep::Replace(seat) => self.replace(seat),
         }
     }
 
-    fn remind(&mut self, delay: u64, reminder: ScheduledSimStep) {
+    fn schedule(&mut self, delay: u64, reminder: ScheduledSimStep) {
         self.reminded += 1;
         self.reminders.insert(self.reminded, reminder);
         self.world.remind(delay, self.reminded);
     }
 
     /// Performs one random action.
-    fn act(&mut self) {
+    fn random_action(&mut self) {
         if self.healed || self.acts_left == 0 {
             return;
         }
         self.acts_left -= 1;
         self.last_act = self.world.now();
-        self.perhaps_leave();
-        self.perhaps_lie();
+        self.maybe_go_offline();
+        self.maybe_start_misbehavior();
         if self.dice.chance(30) && self.invite_somebody() {
             // No other action is possible until the persons have joined.
         } else if self.profile.circle && self.dice.chance(75) {
-            self.act_in_circle();
+            self.random_chat_action();
         } else if self.dice.chance(self.profile.team_acts) {
             self.act_on_team();
         } else {
             self.act_as_agent();
         }
         let wait = self.dice.tail(self.profile.pace, self.profile.pace * 4);
-        self.remind(wait, ScheduledSimStep::Act);
+        self.schedule(wait, ScheduledSimStep::Act);
     }
 
     fn daemon_is_up(&mut self, seat: usize) {
         let delay = self.dice.tail(20, 1_500);
-        self.remind(delay, ScheduledSimStep::Open(seat));
+        self.schedule(delay, ScheduledSimStep::Open(seat));
         for agent in 0..self.agents.len() {
             if self.agents.get(agent).is_some_and(|held| held.seat == seat && held.wants_in()) {
                 let delay = self.dice.tail(30, 2_000);
-                self.remind(delay, ScheduledSimStep::Connect(agent));
+                self.schedule(delay, ScheduledSimStep::Connect(agent));
             }
         }
     }
@@ -392,7 +392,7 @@ impl SimScenario {
         let id = self.requests;
         let line = json!({ "jsonrpc": "2.0", "id": id, "method": method, "params": params });
         self.asked.insert((client, id), asked);
-        self.world.ask(client, format!("{line}\n").into_bytes());
+        self.world.client_send(client, format!("{line}\n").into_bytes());
     }
 
     fn line(&mut self, client: SimClientId, line: &str) {
@@ -409,13 +409,13 @@ impl SimScenario {
     }
 
     /// Handles a closed connection, whose pending responses are lost.
-    fn hung(&mut self, client: SimClientId) {
+    fn on_disconnected(&mut self, client: SimClientId) {
         for seat in &mut self.seats {
             if seat.client == Some(client) {
                 seat.client = None;
             }
         }
-        self.agent_hung(client);
+        self.agent_disconnected(client);
         let open: Vec<(SimClientId, i64)> =
             self.asked.range((client, 0)..=(client, i64::MAX)).map(|(key, _)| *key).collect();
         for key in open {
@@ -432,7 +432,7 @@ impl SimScenario {
             SimRequestPurpose::Tasks(agent) => self.tasks_listed(agent, result),
             SimRequestPurpose::Send(message) => {
                 self.ledger.promised(message, result, &mut self.world.watch);
-                self.asked_for_task(message, result);
+                self.check_task_response(message, result);
             }
             SimRequestPurpose::Report { agent, job, piece } => {
                 self.reported(agent, job, piece, result)
@@ -440,17 +440,17 @@ impl SimScenario {
             SimRequestPurpose::Take(id) => self.ledger.took(&id),
             SimRequestPurpose::Read(agent, id) => self.item_was_read(agent, &id),
             SimRequestPurpose::Found(seat) | SimRequestPurpose::Join(seat) => {
-                self.entered(seat, result)
+                self.on_joined(seat, result)
             }
-            SimRequestPurpose::Look(seat) => self.looked(seat, result),
+            SimRequestPurpose::Look(seat) => self.on_status(seat, result),
             SimRequestPurpose::Invite { to } => self.invited(to, result),
             SimRequestPurpose::Remove { target } => self.removed(target),
-            SimRequestPurpose::Link { seat, by } => self.linked(seat, by, result),
-            SimRequestPurpose::SignIn(seat) => self.signs_in(seat, result),
+            SimRequestPurpose::Link { seat, by } => self.approve_link(seat, by, result),
+            SimRequestPurpose::SignIn(seat) => self.schedule_sign_in(seat, result),
             SimRequestPurpose::Replace(seat) => self.replaced(seat, result),
-            SimRequestPurpose::Welcome { seat, person } => self.welcomed(seat, person),
+            SimRequestPurpose::Welcome { seat, person } => self.record_allowed_person(seat, person),
             SimRequestPurpose::Requests(seat) => self.requests_listed(seat, result),
-            SimRequestPurpose::Line(line) => self.circle.taken(line, result),
+            SimRequestPurpose::Line(line) => self.circle.on_accepted(line, result),
             SimRequestPurpose::Subscribe(_)
             | SimRequestPurpose::Cancel
             | SimRequestPurpose::TeamAct
@@ -492,11 +492,11 @@ impl SimScenario {
                 }
             }
             SimRequestPurpose::Found(seat) | SimRequestPurpose::Join(seat) => {
-                self.not_entered(seat, code)
+                self.on_join_refused(seat, code)
             }
-            SimRequestPurpose::Look(seat) => self.look_again(seat),
+            SimRequestPurpose::Look(seat) => self.requery_status(seat),
             SimRequestPurpose::Link { seat, .. } | SimRequestPurpose::SignIn(seat) => {
-                self.not_entered(seat, code)
+                self.on_join_refused(seat, code)
             }
             SimRequestPurpose::Replace(seat) => self.not_replaced(seat, code),
             SimRequestPurpose::Take(..) | SimRequestPurpose::Read(..) => {
@@ -522,7 +522,7 @@ impl SimScenario {
             | SimRequestPurpose::Join(seat)
             | SimRequestPurpose::Look(seat)
             | SimRequestPurpose::Link { seat, .. }
-            | SimRequestPurpose::SignIn(seat) => self.look_again(seat),
+            | SimRequestPurpose::SignIn(seat) => self.requery_status(seat),
             SimRequestPurpose::Replace(seat) => self.not_replaced(seat, "lost"),
             _ => {}
         }

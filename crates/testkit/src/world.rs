@@ -224,9 +224,9 @@ impl SimWorld {
     /// Crashes a process: immediately if it has no queued input, otherwise in its next turn.
     pub fn crash(&mut self, party: SimProcessId, crash: SimCrashPlan) {
         let waits = match party {
-            SimProcessId::Relay => self.relay.doom(crash),
+            SimProcessId::Relay => self.relay.schedule_crash(crash),
             SimProcessId::Daemon(machine) => {
-                self.daemons.get_mut(machine).is_some_and(|daemon| daemon.doom(crash))
+                self.daemons.get_mut(machine).is_some_and(|daemon| daemon.schedule_crash(crash))
             }
         };
         if !waits {
@@ -279,7 +279,7 @@ impl SimWorld {
     pub fn cut(&mut self, machine: usize) {
         let links: Vec<_> = self
             .network
-            .believed(crate::network::SimLinkEnd::Daemon)
+            .open_links_at(crate::network::SimLinkEnd::Daemon)
             .filter(|link| self.network.machine(*link) == Some(machine))
             .collect();
         for link in links {
@@ -308,25 +308,25 @@ impl SimWorld {
         if self.steps >= MOST_STEPS {
             return None;
         }
-        Some(self.happen(event))
+        Some(self.handle_event(event))
     }
 
-    fn happen(&mut self, event: SimWorldEvent) -> SimObservation {
+    fn handle_event(&mut self, event: SimWorldEvent) -> SimObservation {
         match event {
             SimWorldEvent::Carried(carried) => self.carried(carried),
             SimWorldEvent::Turn(SimProcessId::Relay, life) => return self.relay_turn(life),
             SimWorldEvent::Turn(SimProcessId::Daemon(machine), life) => {
                 return self.daemon_turn(machine, life);
             }
-            SimWorldEvent::Tick(party, life, at) => self.ticked(party, life, at),
-            SimWorldEvent::Start(party) => return self.come_up(party),
+            SimWorldEvent::Tick(party, life, at) => self.on_tick(party, life, at),
+            SimWorldEvent::Start(party) => return self.start_process(party),
             SimWorldEvent::Written(machine, life) => self.file_written(machine, life),
             SimWorldEvent::Asked(client, line) => self.client_asked(client, &line),
             SimWorldEvent::Left(client) => self.client_left(client),
             SimWorldEvent::Line(client, line) => return SimObservation::Line(client, line),
             SimWorldEvent::Hung(client) => return SimObservation::Hung(client),
             SimWorldEvent::Reminder(what) => return SimObservation::Reminder(what),
-            SimWorldEvent::Errand(life, errand) => self.errand_ends(life, *errand),
+            SimWorldEvent::Errand(life, errand) => self.finish_background_job(life, *errand),
             SimWorldEvent::Web(machine, life, id, answer) => {
                 self.web_answers(machine, life, id, answer)
             }
@@ -344,7 +344,7 @@ impl SimWorld {
         }
     }
 
-    fn ticked(&mut self, party: SimProcessId, life: u32, at: SimTimeMs) {
+    fn on_tick(&mut self, party: SimProcessId, life: u32, at: SimTimeMs) {
         match party {
             SimProcessId::Relay if self.relay.expects_tick(life, at) => {
                 self.relay_input(messaging_relay_engine::RelayInput::Tick);
@@ -362,7 +362,7 @@ impl SimWorld {
         }
     }
 
-    fn come_up(&mut self, party: SimProcessId) -> SimObservation {
+    fn start_process(&mut self, party: SimProcessId) -> SimObservation {
         if self.is_up(party) {
             return SimObservation::Nothing;
         }

@@ -73,7 +73,7 @@ fn classical_and_hybrid_devices_mix_through_rotations_and_restores() {
     ];
     // A restored home, old keys, lost seeds, a downgrade, and a clock that the relay refuses.
     for seed in [3, 20, 11, 12, 40] {
-        let report = messaging_testkit::run_life(seed, None);
+        let report = messaging_testkit::run_lifecycle_sim(seed, None);
         assert_eq!(report.violations, [""; 0], "simulate --lives --seed {seed}");
         missing.retain(|mix| !report.mixes.contains(mix));
     }

@@ -83,7 +83,7 @@ fn at_relay(house: &E2eFixture) -> Vec<PathBuf> {
 
 /// Reads a metric of a relay that was started with `--metrics`.
 fn metric(house: &mut E2eFixture, name: &str) -> usize {
-    let words = house.relay.process().unwrap().words();
+    let words = house.relay.process().unwrap().stderr_lines();
     let address = words
         .iter()
         .find_map(|line| {
@@ -155,7 +155,7 @@ fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
         ("\u{15}~/out\r", "Saved a file.bin"),
     ] {
         ui.press(keys).unwrap();
-        ui.shows(text).unwrap_or_else(|problem| panic!("{problem}"));
+        ui.wait_for_text(text).unwrap_or_else(|problem| panic!("{problem}"));
     }
     assert!(fs::read(carol.home().join("out/a file.bin")).unwrap() == *bytes);
 }
@@ -244,7 +244,7 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     let spooled = spool.join(&names(&spool)[0]);
     fs::hard_link(&spooled, house.path().join("spooled")).unwrap();
     alice.kill();
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     alice.start();
     wait("the upload", || names(&spool).is_empty().then_some(()));
     let id =
@@ -256,7 +256,7 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     fs::rename(house.path().join("spooled"), &spooled).unwrap();
     let folder = &at_relay(&house)[0];
     ["2", "3"].iter().for_each(|segment| fs::remove_file(folder.join(segment)).unwrap());
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     let into = house.path().join("into");
     let save = command(bob.home(), &["read", &id, "--save", into.to_str().unwrap()]);
     let saving = std::thread::spawn(|| run(save, b""));
@@ -269,7 +269,7 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     assert!(!into.join("big").exists());
 
     house.relay.kill().unwrap();
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     alice.start();
     bob.start();
     bob.ok(&["read", &id, "--save", into.to_str().unwrap()]);
@@ -482,7 +482,7 @@ fn each_quota_warns_before_it_refuses_and_the_sender_is_told_which() {
             assert_eq!(metric(&mut house, &counter), warnings, "{cap}");
         }
         wait("the warning", || {
-            let log = house.relay.process().unwrap().words().concat();
+            let log = house.relay.process().unwrap().stderr_lines().concat();
             (log.contains("files.nearly_full") && log.contains(cap)).then_some(())
         });
 
@@ -604,8 +604,8 @@ fn a_lost_store_is_logged_counted_and_named_before_and_after_a_restart() {
         let ran = bob.run(&["read", &id, "--save", house.path().join("in").to_str().unwrap()]);
         assert!(ran.stderr.contains("the relay has lost it"), "{ran:?}");
         assert!(metric(&mut house, r#"relay_file_errors_total{reason="missing"}"#) > 0);
-        assert!(house.relay.process().unwrap().words().concat().contains("files.missing"));
+        assert!(house.relay.process().unwrap().stderr_lines().concat().contains("files.missing"));
         house.relay.kill().unwrap();
-        house.relay.start_again().unwrap();
+        house.relay.restart().unwrap();
     }
 }

@@ -133,7 +133,7 @@ impl E2eDevice {
     }
 
     pub(crate) fn start(&mut self) {
-        self.daemon().start_again().unwrap();
+        self.daemon().restart().unwrap();
     }
 
     /// Runs `messaging` on this home.

@@ -229,7 +229,7 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
     assert!(user.join(&ticket).stderr.contains("relay_unavailable"));
     assert!(user.has_mail(&[]) && !user.path(".messaging/archive").exists());
 
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     let joined = user.join(&format!("\r\n  {}\r\n", ticket.trim()));
     assert!(joined.status == 0 && joined.stdout.contains("archive/1"), "{joined:?}");
     assert_eq!(user.json(&["status"])["status"]["relay"]["state"], "connected");

@@ -180,7 +180,7 @@ fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
     for text in &texts[10..] {
         writer.send("bob/api@desk", text);
     }
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     alice.connected();
     bob.connected();
     assert_eq!(api.holds(20), texts);

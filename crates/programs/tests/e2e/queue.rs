@@ -63,9 +63,9 @@ fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
     });
 
     house.relay.kill().unwrap();
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     house.relay.stop().unwrap();
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
 
     bob.start();
     let mut reader = bob.terminal("reader");

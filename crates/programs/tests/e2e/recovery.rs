@@ -52,7 +52,7 @@ fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
     assert_eq!(alice.fails(&create), failure(1, "invalid_state"));
     assert_eq!(alice.join(&ticket, "laptop").failure(), failure(1, "invalid_state"));
 
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     alice.connected();
     assert_eq!(keys(&alice), before);
     says(&alice, &["notices"], "recovered from the relay");

@@ -79,7 +79,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
         alice.stop();
         house.relay.stop().unwrap();
         house.relay.set_ahead(days * DAY_MS);
-        house.relay.start_again().unwrap();
+        house.relay.restart().unwrap();
         later(&mut bob, days);
         later(&mut alice, days);
         alice.connected();

@@ -87,7 +87,7 @@ fn bodies_keys_and_tickets_stay_where_they_belong() {
     let mailbox = fs::read_to_string(alice.home().join("cli/cli.key")).unwrap();
     alice.stop();
     bob.stop();
-    let words = house.relay.process().unwrap().words().join("\n");
+    let words = house.relay.process().unwrap().stderr_lines().join("\n");
     house.relay.stop().unwrap();
 
     let holders = |text: &str| holders(house.path(), text);

@@ -208,7 +208,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
     assert_eq!(record["status"]["state"], "TASK_STATE_WORKING");
     piece(&mut api, &task, "without a relay, ", true, false);
     report(&mut api, &task, "TASK_STATE_INPUT_REQUIRED");
-    house.relay.start_again().unwrap();
+    house.relay.restart().unwrap();
     alice.start();
     alice.connected();
     bob.connected();

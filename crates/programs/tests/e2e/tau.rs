@@ -172,7 +172,7 @@ fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
     let mut ui = command(bob.machine.home(), &["ui"]);
     ui.env(INSECURE.0, INSECURE.1);
     let mut ui = PtyProcess::start(ui, 100, 24).unwrap();
-    ui.shows("Nothing needs you").unwrap();
+    ui.wait_for_text("Nothing needs you").unwrap();
 
     assert_eq!(
         ada.tau(&["add", &format!("HTTP://{}/", bob.address), "We met."])["state"],
@@ -186,7 +186,7 @@ fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
         [("", "We met."), ("g", ""), ("a", "pin its keys"), ("y", "Nothing needs you")]
     {
         ui.press(keys).unwrap();
-        ui.shows(text).unwrap();
+        ui.wait_for_text(text).unwrap();
     }
     ada.contact_has("state", "accepted");
 
@@ -306,7 +306,7 @@ fn new_keys_are_refused_until_the_contact_is_removed() {
     assert_eq!(ada.init("a-wrong-token").failure().1, "forbidden");
     assert_eq!(ada.init_with(TauSpineProcess::TOKEN, &["--replace"]).status, 0);
     // Restart the spine, so that it forgets its cached copy of the old card.
-    bob.spine.start_again().unwrap();
+    bob.spine.restart().unwrap();
     ada.tau(&["send", &bob.address, "It is still me"]);
     bob.contact_has("keyChanged", true);
     bob.is_mailed("does not match");
@@ -467,7 +467,7 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
                 (&mut bob, &mut hubs[1])
             };
             if below(&mut rng, 3) == 0 {
-                tau.spine.start_again().unwrap();
+                tau.spine.restart().unwrap();
             } else {
                 hub.kill().unwrap();
                 *hub = start(tau);

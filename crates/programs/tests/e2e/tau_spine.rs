@@ -191,7 +191,7 @@ fn the_card_the_mailbox_and_its_numbers_survive_a_kill() {
     assert_eq!([post(&spine, &first), post(&spine, &second)], ["202 queued"; 2]);
     assert_eq!(hub(&spine, "POST /hub/ack", r#"{"seqs": [2, 2, 9]}"#).body, json!({"deleted": 1}));
 
-    spine.start_again().unwrap();
+    spine.restart().unwrap();
     let served = hub(&spine, "GET /.well-known/tau.json", "");
     assert!(
         served.body == card
@@ -245,7 +245,7 @@ fn cloud_mode_warns_and_keeps_state_files_and_sessions() {
             .unwrap();
     let (mut spine, _folder) =
         start(&[("TAU_MODE", "cloud"), ("BRAIN_URL", &format!("http://{}", brain.address))]);
-    assert!(spine.process().unwrap().words().concat().contains("unencrypted"));
+    assert!(spine.process().unwrap().stderr_lines().concat().contains("unencrypted"));
 
     let large = json!({"value": "x".repeat(1 << 20)}).to_string();
     for (line, body, answer) in [
@@ -271,7 +271,7 @@ fn cloud_mode_warns_and_keeps_state_files_and_sessions() {
         assert_eq!(brief(&hub(&spine, line, body)), answer, "{line}");
     }
 
-    spine.start_again().unwrap();
+    spine.restart().unwrap();
     for (path, pointer, value) in [
         ("state/net.log", "/value", json!([1])),
         ("files/persona/subs/coach.md", "", json!("é")),

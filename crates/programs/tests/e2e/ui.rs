@@ -16,7 +16,7 @@ const TOP: &str = "g";
 
 fn open(machine: &E2eDevice) -> PtyProcess {
     let mut terminal = PtyProcess::start(command(machine.home(), &["ui"]), 80, 24).unwrap();
-    terminal.shows("Nothing needs you").unwrap();
+    terminal.wait_for_text("Nothing needs you").unwrap();
     terminal
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn play(terminal: &mut PtyProcess, steps: &[(&str, &str)]) -> String 
     let mut screen = String::new();
     for (keys, text) in steps {
         terminal.press(keys).unwrap();
-        screen = terminal.shows(text).unwrap_or_else(|problem| panic!("{problem}"));
+        screen = terminal.wait_for_text(text).unwrap_or_else(|problem| panic!("{problem}"));
     }
     screen
 }
@@ -143,7 +143,7 @@ fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
             [Some(Signal::TERM), Some(Signal::INT), Some(Signal::HUP), Some(Signal::QUIT), None]
         {
             let mut terminal = PtyProcess::start(command(alice.home(), args), 80, 24).unwrap();
-            terminal.shows(ready.trim_end()).unwrap();
+            terminal.wait_for_text(ready.trim_end()).unwrap();
             assert!(!terminal.is_restored());
             match signal {
                 Some(signal) => terminal.signal(signal).unwrap(),
@@ -165,7 +165,7 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
         (&["chat", "me", "--follow"], ">", "typed", "> typed"),
     ] {
         let mut terminal = PtyProcess::start(command(alice.home(), args), 80, 24).unwrap();
-        terminal.shows(ready).unwrap();
+        terminal.wait_for_text(ready).unwrap();
         terminal.signal(Signal::TSTP).unwrap();
         let pid = Pid::from_raw(terminal.pid().cast_signed()).unwrap();
         let stopped = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
@@ -237,7 +237,7 @@ fn a_panic_is_printed_on_the_restored_terminal() {
     again.env(INSIDE, "1").env("RUST_BACKTRACE", "0");
     let mut terminal = PtyProcess::start(again, 100, 50).unwrap();
     assert!(!terminal.ended().unwrap().success() && terminal.is_restored());
-    terminal.shows("on purpose").unwrap();
+    terminal.wait_for_text("on purpose").unwrap();
 }
 
 #[test]

@@ -23,7 +23,7 @@ const USAGE: &str = "usage: chaos [--rounds N] [--seed N] [--program PATH] [--li
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    if let Some(status) = messaging_testkit::programs::stand_in(&arguments) {
+    if let Some(status) = messaging_testkit::programs::run_as_named_program(&arguments) {
         return status;
     }
     match rounds(&arguments) {

@@ -24,10 +24,10 @@ const USAGE: &str = "usage: siege kills [--rounds N] | follow URL | herd [--clie
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    if let Some(status) = messaging_testkit::programs::stand_in(&arguments) {
+    if let Some(status) = messaging_testkit::programs::run_as_named_program(&arguments) {
         return status;
     }
-    match besiege(&arguments) {
+    match run_stress_test(&arguments) {
         Ok(violations) if violations.is_empty() => ExitCode::SUCCESS,
         Ok(violations) => {
             for violation in violations {
@@ -42,7 +42,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
+fn run_stress_test(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
     let mut words = arguments.iter().skip(1).map(|word| word.to_str().unwrap_or_default());
     let what = words.next().ok_or("what?")?;
     let url = if what == "follow" { words.next().ok_or("a URL is missing")? } else { "" };
@@ -77,7 +77,7 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, LoadgenError> {
         }
         "follow" => {
             let kills::RelayKillTestReport { acked, again, violations, .. } =
-                kills::follow(url, seed, || drop(std::io::read_to_string(std::io::stdin())))?;
+                kills::run_external(url, seed, || drop(std::io::read_to_string(std::io::stdin())))?;
             println!(
                 "{acked} acknowledged, {again} delivered again; {} violations",
                 violations.len()

@@ -49,8 +49,8 @@ fn read(mut words: impl Iterator<Item = String>) -> Option<SimulateArgs> {
     while let Some(word) = words.next() {
         match word.as_str() {
             "--trace" => arguments.trace = true,
-            "--lives" => arguments.run = messaging_testkit::run_life,
-            "--towns" => arguments.run = messaging_testkit::run_town,
+            "--lives" => arguments.run = messaging_testkit::run_lifecycle_sim,
+            "--towns" => arguments.run = messaging_testkit::run_directory_sim,
             "--directory" => arguments.run = messaging_testkit::run_directory,
             "--threads" => arguments.threads = words.next()?.parse().ok()?,
             "--from" => arguments.from = words.next()?.parse().ok()?,
@@ -77,7 +77,7 @@ fn one(seed: u64, arguments: &SimulateArgs) -> ExitCode {
         report.fingerprint
     );
     println!("keys: {:?}", report.mixes);
-    tell(&report);
+    print_violations(&report);
     if report.violations.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -113,7 +113,7 @@ fn many(arguments: &SimulateArgs) -> ExitCode {
             tasks += report.tasks;
             lines += report.lines;
             failed += u64::from(!report.violations.is_empty());
-            tell(&report);
+            print_violations(&report);
         }
     });
     let seconds = began.elapsed().as_secs_f64().max(0.001);
@@ -127,7 +127,7 @@ fn many(arguments: &SimulateArgs) -> ExitCode {
     if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn tell(report: &SimReport) {
+fn print_violations(report: &SimReport) {
     for violation in &report.violations {
         println!("seed {}: VIOLATION: {violation}", report.seed);
     }

@@ -136,14 +136,14 @@ impl ChaosAgent {
         if let Some(found) = self.call(&mut ipc, "inbox.list", &page)? {
             for item in found["items"].as_array().into_iter().flatten() {
                 if item["stage"] == "delivered" {
-                    self.came(item);
+                    self.on_inbox_item(item);
                 }
             }
         }
         Ok(Some(ipc))
     }
 
-    fn came(&mut self, item: &Value) {
+    fn on_inbox_item(&mut self, item: &Value) {
         let id = item["id"].as_str().unwrap_or_default().to_owned();
         let known = [&self.ledger.read, &self.ledger.handed].iter().any(|set| set.contains(&id));
         if !known && !self.fresh.contains(&id) {
@@ -160,14 +160,14 @@ impl ChaosAgent {
         if self.must_send(orders) {
             self.send(ipc)?;
             if self.ledger.who == 0 && self.dice.chance(15) {
-                self.govern(ipc)?;
+                self.change_invites(ipc)?;
             }
         }
         if let Some(id) = self.fresh.pop() {
             self.decide(ipc, &id)?;
         }
         while let Some(event) = ipc.event(Duration::from_millis(2))? {
-            self.heard(&event);
+            self.on_event(&event);
         }
         Ok(())
     }
@@ -225,7 +225,7 @@ impl ChaosAgent {
     }
 
     /// Creates or revokes an invite.
-    fn govern(&mut self, ipc: &mut BlockingAdminClient) -> Result<(), TestRunError> {
+    fn change_invites(&mut self, ipc: &mut BlockingAdminClient) -> Result<(), TestRunError> {
         let open =
             self.ledger.invites.iter().find(|(_, invite)| **invite == ChaosInviteState::Open);
         let open = match open {
@@ -255,12 +255,12 @@ impl ChaosAgent {
         Ok(())
     }
 
-    fn heard(&mut self, event: &Value) {
+    fn on_event(&mut self, event: &Value) {
         let id = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         match event["type"].as_str() {
             Some("inbox") => {
                 *self.ledger.shown.entry(id(&event["item"]["id"])).or_default() += 1;
-                self.came(&event["item"]);
+                self.on_inbox_item(&event["item"]);
             }
             Some("delivery") => {
                 let stages = self.ledger.told.entry(id(&event["envelopeId"])).or_default();

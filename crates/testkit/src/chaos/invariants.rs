@@ -64,7 +64,7 @@ impl ChaosParticipant {
         items
             .iter()
             .rev()
-            .map(|item| Ok((word(&item["id"]), ChaosInboxItem::read(item)?)))
+            .map(|item| Ok((string_of(&item["id"]), ChaosInboxItem::read(item)?)))
             .collect()
     }
 
@@ -80,12 +80,14 @@ impl ChaosInboxItem {
     fn read(item: &Value) -> Result<Self, TestRunError> {
         let at = number(&item["at"])?;
         let stage = stage(&item["stage"])?;
-        Ok(Self { at, stage, text: word(&item["preview"]) })
+        Ok(Self { at, stage, text: string_of(&item["preview"]) })
     }
 }
 
 /// Waits until all deliveries have settled, then verifies the stored state.
-pub(super) fn settle(mut sides: Vec<ChaosParticipant>) -> Result<ChaosTestReport, TestRunError> {
+pub(super) fn settle_and_verify(
+    mut sides: Vec<ChaosParticipant>,
+) -> Result<ChaosTestReport, TestRunError> {
     let mut violations = Vec::new();
     for (from, to) in [(0, 1), (1, 0)] {
         if let Err(problem) =
@@ -95,9 +97,9 @@ pub(super) fn settle(mut sides: Vec<ChaosParticipant>) -> Result<ChaosTestReport
         }
     }
     for (from, to) in [(0, 1), (1, 0)] {
-        judge(&mut sides, from, to, &mut violations)?;
+        check_deliveries(&mut sides, from, to, &mut violations)?;
     }
-    agree(&mut sides, &mut violations)?;
+    check_rosters_agree(&mut sides, &mut violations)?;
     let mut report = ChaosTestReport { violations, ..ChaosTestReport::default() };
     for ChaosParticipant { ledger, .. } in sides {
         report.accepted += ledger.sent.len();
@@ -134,7 +136,10 @@ fn arrived(
 
 /// Checks that both sides have the same roster, and that it matches the responses the admin
 /// received.
-fn agree(sides: &mut [ChaosParticipant], violations: &mut Vec<String>) -> Result<(), TestRunError> {
+fn check_rosters_agree(
+    sides: &mut [ChaosParticipant],
+    violations: &mut Vec<String>,
+) -> Result<(), TestRunError> {
     let same = until("one roster", ARRIVAL, || {
         let mut rosters = Vec::new();
         for side in &mut *sides {
@@ -150,16 +155,16 @@ fn agree(sides: &mut [ChaosParticipant], violations: &mut Vec<String>) -> Result
                 .as_array()
                 .into_iter()
                 .flatten()
-                .map(|invite| word(&invite["inviteId"]))
+                .map(|invite| string_of(&invite["inviteId"]))
                 .collect();
-            invites_are_as_told(&open, &sides[0].ledger.invites, &mut |text| violations.push(text));
+            check_invites(&open, &sides[0].ledger.invites, &mut |text| violations.push(text));
         }
         Err(problem) => violations.push(problem.to_string()),
     }
     Ok(())
 }
 
-fn invites_are_as_told(
+fn check_invites(
     open: &BTreeSet<String>,
     told: &BTreeMap<String, ChaosInviteState>,
     say: &mut impl FnMut(String),
@@ -171,7 +176,7 @@ fn invites_are_as_told(
     }
 }
 
-fn judge(
+fn check_deliveries(
     sides: &mut [ChaosParticipant],
     from: usize,
     to: usize,
@@ -273,7 +278,7 @@ fn number(value: &Value) -> Result<u64, TestRunError> {
     value.as_u64().ok_or_else(|| "a number is missing".into())
 }
 
-fn word(value: &Value) -> String {
+fn string_of(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
@@ -356,7 +361,7 @@ mod tests {
         ]);
         let check = |open: &[&str]| {
             let open = open.iter().map(|id| (*id).to_owned()).collect();
-            said(|mut say| invites_are_as_told(&open, &told, &mut say)).len()
+            said(|mut say| check_invites(&open, &told, &mut say)).len()
         };
         assert_eq!(check(&["1"]), 0);
         assert_eq!(check(&["1", "7"]), 0, "of others nobody was told");

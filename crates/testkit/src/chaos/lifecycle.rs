@@ -128,7 +128,7 @@ pub fn run(
         let folder = plan.folder.join(format!("{}{}", act.name(), round / ROUNDS_A_HOUSE));
         let house = match &mut house {
             Some(house) => house,
-            none => none.insert(LifecycleChaosCluster::found(&plan.executable, &folder)?),
+            none => none.insert(LifecycleChaosCluster::start_team(&plan.executable, &folder)?),
         };
         let moment = Duration::from_micros(dice.below(span));
         let done = house.round(act, round, moment).map_err(|problem| {
@@ -160,7 +160,7 @@ struct LifecycleChaosCluster {
 }
 
 impl LifecycleChaosCluster {
-    fn found(executable: &Path, folder: &Path) -> Result<Self, TestRunError> {
+    fn start_team(executable: &Path, folder: &Path) -> Result<Self, TestRunError> {
         std::fs::create_dir(folder)?;
         let relay = RelayProcess::start(executable, &folder.join("relay.db"), &[])?;
         let admin = DaemonProcess::start(executable, &folder.join("a"))?;
@@ -192,8 +192,8 @@ impl LifecycleChaosCluster {
     ) -> Result<bool, TestRunError> {
         match act {
             InterruptedOperation::Rotation => self.rotation(moment),
-            InterruptedOperation::Claim => self.newcomer(round, moment, true),
-            InterruptedOperation::Join => self.newcomer(round, moment, false),
+            InterruptedOperation::Claim => self.add_device(round, moment, true),
+            InterruptedOperation::Join => self.add_device(round, moment, false),
             InterruptedOperation::Snapshot => self.snapshot(moment),
             InterruptedOperation::Sweep => self.sweep(moment),
             InterruptedOperation::Upgrade => self.upgrade(moment),
@@ -201,12 +201,12 @@ impl LifecycleChaosCluster {
     }
 
     fn rotation(&mut self, moment: Duration) -> Result<bool, TestRunError> {
-        linked(&self.victim)?;
+        wait_for_link(&self.victim)?;
         let before = own_enc(&self.victim)?;
-        self.victim.ipc()?.ask("identity.rotateEnc", &json!({}))?;
+        self.victim.ipc()?.send_request("identity.rotateEnc", &json!({}))?;
         kill_after(&mut self.victim, moment)?;
-        self.victim.start_again()?;
-        linked(&self.victim)?;
+        self.victim.restart()?;
+        wait_for_link(&self.victim)?;
         // A pending key that reached the disk gets published. Otherwise the rotation never
         // happened.
         until("the new key, or none", WAIT_TIMEOUT, || {
@@ -214,12 +214,12 @@ impl LifecycleChaosCluster {
             Ok((!held.contains("\"pending\"") || held.contains("\"spare\"")).then_some(()))
         })?;
         let done = own_enc(&self.victim)? != before;
-        self.both_ways()?;
+        self.check_mail_both_ways()?;
         Ok(done)
     }
 
     /// Adds a new device to the team, by a claim or by an invite.
-    fn newcomer(
+    fn add_device(
         &mut self,
         round: u32,
         moment: Duration,
@@ -243,10 +243,10 @@ impl LifecycleChaosCluster {
                 call(&self.admin, "team.invite", &json!({"person": "bob"}))?["ticket"].clone();
             ("team.join", json!({"ticket": ticket, "label": label}))
         };
-        daemon.ipc()?.ask(method, &params)?;
+        daemon.ipc()?.send_request(method, &params)?;
         kill_after(&mut daemon, moment)?;
-        daemon.start_again()?;
-        whole_alarms(&daemon)?;
+        daemon.restart()?;
+        check_no_alarms(&daemon)?;
         let mut began_again = false;
         until("a place in the team", WAIT_TIMEOUT, || {
             if call(&daemon, "daemon.status", &json!({}))?.get("identity").is_some() {
@@ -257,7 +257,7 @@ impl LifecycleChaosCluster {
             began_again |= daemon.ipc()?.call(method, &params)?.is_ok();
             Ok(None)
         })?;
-        linked(&daemon)?;
+        wait_for_link(&daemon)?;
         let pairing = daemon.home().join("pairing.json");
         until("the end of the keys that waited", WAIT_TIMEOUT, || {
             Ok((!pairing.exists()).then_some(()))
@@ -275,21 +275,21 @@ impl LifecycleChaosCluster {
         if self.mails == 0 {
             self.fill("INSERT INTO notices (id, category, text, at) SELECT 'x' || i, 'alert', hex(randomblob(2000)), 9000000000000", 8_000)?;
         }
-        self.victim.ipc()?.ask("daemon.snapshot", &json!({}))?;
+        self.victim.ipc()?.send_request("daemon.snapshot", &json!({}))?;
         kill_after(&mut self.victim, moment)?;
         let folder = self.victim.home().join("run/snapshot");
         let done = folder.exists();
         if done {
             check_backup_complete(&folder)?;
         }
-        self.victim.start_again()?;
+        self.victim.restart()?;
         if folder.exists() || folder.with_extension("new").exists() {
             return Err("a copy outlived its daemon".into());
         }
         call(&self.victim, "daemon.snapshot", &json!({}))?;
         check_backup_complete(&folder)?;
         call(&self.victim, "daemon.snapshot", &json!({"done": true}))?;
-        self.both_ways()?;
+        self.check_mail_both_ways()?;
         Ok(done)
     }
 
@@ -297,18 +297,18 @@ impl LifecycleChaosCluster {
         self.fill("INSERT INTO spent SELECT 'x' || i, 1", 20_000)?;
         kill_after(&mut self.victim, moment)?;
         let left = self.rows("SELECT count(*) FROM spent")?;
-        self.victim.start_again()?;
+        self.victim.restart()?;
         until("the end of the sweep", WAIT_TIMEOUT, || {
             Ok((self.rows("SELECT count(*) FROM spent")? == 0).then_some(()))
         })?;
-        self.both_ways()?;
+        self.check_mail_both_ways()?;
         Ok(left == 0)
     }
 
     fn upgrade(&mut self, moment: Duration) -> Result<bool, TestRunError> {
         self.victim.stop()?;
         self.victim.set_variables(&[("MESSAGING_TEST_RELEASE", "0.0.9".to_owned())]);
-        self.victim.start_again()?;
+        self.victim.restart()?;
         self.victim.set_variables(&[]);
         let home = self.victim.home().to_owned();
         let mut restart = self.restart()?;
@@ -325,7 +325,7 @@ impl LifecycleChaosCluster {
         until("the home for itself", WAIT_TIMEOUT, || {
             // The restart command may have been starting a daemon, which can lock the home before
             // ours does. Kill that one too.
-            let started = self.victim.start_again().is_ok();
+            let started = self.victim.restart().is_ok();
             let own = self.victim.process().map(|process| process.pid()).ok();
             if started && own.is_some() && own == locked(&home) {
                 return Ok(Some(()));
@@ -333,7 +333,7 @@ impl LifecycleChaosCluster {
             kill_locked(&home)?;
             Ok(None)
         })?;
-        self.both_ways()?;
+        self.check_mail_both_ways()?;
         Ok(done)
     }
 
@@ -354,7 +354,7 @@ impl LifecycleChaosCluster {
         );
         store.write(|tx| tx.execute(&sql, ()))?;
         drop(store);
-        self.victim.start_again()
+        self.victim.restart()
     }
 
     /// Queries one number from the victim's store, whether or not its daemon is running.
@@ -365,10 +365,10 @@ impl LifecycleChaosCluster {
     }
 
     /// Checks that mail to and from the victim arrives and that no alarm is raised.
-    fn both_ways(&mut self) -> Result<(), TestRunError> {
-        whole_alarms(&self.victim)?;
-        linked(&self.victim)?;
-        linked(&self.admin)?;
+    fn check_mail_both_ways(&mut self) -> Result<(), TestRunError> {
+        check_no_alarms(&self.victim)?;
+        wait_for_link(&self.victim)?;
+        wait_for_link(&self.admin)?;
         self.mails += 1;
         let text = format!("mail {}", self.mails);
         let daemons = [(&self.admin, "alice"), (&self.victim, "bob")];
@@ -456,7 +456,7 @@ fn check_backup_complete(folder: &Path) -> Result<(), TestRunError> {
     check_store_integrity(folder)
 }
 
-fn whole_alarms(daemon: &DaemonProcess) -> Result<(), TestRunError> {
+fn check_no_alarms(daemon: &DaemonProcess) -> Result<(), TestRunError> {
     let status = call(daemon, "daemon.status", &json!({}))?;
     for alarm in ["alarm", "divergence", "damaged", "twinSince"] {
         if let Some(stands) = status.get(alarm) {
@@ -466,7 +466,7 @@ fn whole_alarms(daemon: &DaemonProcess) -> Result<(), TestRunError> {
     Ok(())
 }
 
-fn linked(daemon: &DaemonProcess) -> Result<(), TestRunError> {
+fn wait_for_link(daemon: &DaemonProcess) -> Result<(), TestRunError> {
     let mut ipc = daemon.ipc()?;
     until("a link to the relay", WAIT_TIMEOUT, || {
         let health = answered(&mut ipc, "daemon.health", &json!({}))?;

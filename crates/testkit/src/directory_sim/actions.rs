@@ -22,7 +22,7 @@ struct SimDeviceOperation<'a> {
 
 impl DirectorySim {
     /// Performs a random action as a random person.
-    pub(super) fn live(&mut self) {
+    pub(super) fn random_action(&mut self) {
         let Some(at) = self.dice.index(self.citizens.len()) else { return };
         let Some(citizen) = self.citizens.get(at).filter(|citizen| !citizen.leaves) else { return };
         let account = citizen.account.clone();
@@ -105,7 +105,7 @@ impl DirectorySim {
         let Some(entry) = self.entry(person, head.as_ref(), &act) else { return };
         let conn = self.open();
         self.submit_entry(conn, person, "dir.bind", &entry);
-        self.hang_up(conn);
+        self.disconnect(conn);
     }
 
     /// Binds a new device with another device's approval.
@@ -137,7 +137,7 @@ impl DirectorySim {
     fn submit_entry(&mut self, conn: ConnId, person: &HostedPerson, t: &str, entry: &LogEntry) {
         let Ok(raw) = entry.to_value() else { return };
         let reply = self.ask(conn, json!({"t": t, "entry": raw}));
-        self.note(&format!("{person} {t} {}: {}", entry.seq().0, told(reply.as_ref())));
+        self.note(&format!("{person} {t} {}: {}", entry.seq().0, describe_reply(reply.as_ref())));
         if reply.is_some_and(|reply| reply["t"] == "dir.ok") {
             let before = self.promised.insert((person.clone(), entry.seq().0), *entry.hash());
             if before.is_some_and(|before| before != *entry.hash()) {
@@ -158,7 +158,7 @@ impl DirectorySim {
         };
         let Some(Ok(statement)) = self.keys.get(device).map(|key| draft.sign(key)) else { return };
         let reply = self.ask(conn, json!({"t": "dir.keys", "stmt": statement}));
-        self.note(&format!("{person} publishes: {}", told(reply.as_ref())));
+        self.note(&format!("{person} publishes: {}", describe_reply(reply.as_ref())));
     }
 
     /// A person asks to be forgotten.
@@ -187,7 +187,7 @@ impl DirectorySim {
         }
         let Authority::Jelly { token } = self.token(&account, by) else { return };
         let reply = self.ask(conn, json!({"t": "dir.erase", "entries": entries, "token": token}));
-        self.note(&format!("{person} asks to be forgotten: {}", told(reply.as_ref())));
+        self.note(&format!("{person} asks to be forgotten: {}", describe_reply(reply.as_ref())));
         if reply.is_some_and(|reply| reply["t"] == "dir.ok") {
             self.leaves(at);
         }
@@ -206,10 +206,10 @@ impl DirectorySim {
         let hello = HostedHello::sign(&challenge, &self.realm, person, self.now.wall, key).ok()?;
         let mut hello = json!(hello);
         hello["t"] = json!("hello");
-        let welcome =
-            self.say(conn, &hello, |said| said["t"] == "welcome" || said["t"] == "error")?;
+        let welcome = self
+            .send_and_wait(conn, &hello, |said| said["t"] == "welcome" || said["t"] == "error")?;
         if welcome["t"] != "welcome" {
-            self.hang_up(conn);
+            self.disconnect(conn);
             return None;
         }
         self.process.lines.get_mut(&conn)?.device = Some(*device);
@@ -221,7 +221,7 @@ impl DirectorySim {
     pub(super) fn ask(&mut self, conn: ConnId, mut frame: Value) -> Option<Value> {
         let req = json!(self.next_request()?);
         frame["req"] = req.clone();
-        self.say(conn, &frame, |said| {
+        self.send_and_wait(conn, &frame, |said| {
             said["req"] == req || (said["t"] == "nack" && said["id"] == req)
         })
     }
@@ -231,7 +231,7 @@ fn bind_op() -> Option<LogOp> {
     Some(LogOp::Bind { label: Label::parse("desk").ok()?, kind: DeviceKind::Laptop })
 }
 
-fn told(reply: Option<&Value>) -> String {
+fn describe_reply(reply: Option<&Value>) -> String {
     match reply {
         Some(reply) if reply["t"] == "nack" => reply["code"].to_string(),
         Some(reply) => reply["t"].to_string(),

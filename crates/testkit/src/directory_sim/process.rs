@@ -147,7 +147,7 @@ impl DirectorySim {
                 self.note(&format!("the directory starts, {missing} lines were missing"));
                 let rng = SimRng::stream(self.process.dice.roll(), 0);
                 self.process.engine = Some(TurnLoop::new(disk, engine, rng));
-                self.look_at_rows();
+                self.check_rows();
                 self.turn(vec![RelayInput::Tick]);
             }
             Err(refused) => {
@@ -249,7 +249,7 @@ impl DirectorySim {
 
     /// Advances time, running every tick and errand that falls due. A crashed process restarts
     /// within a minute.
-    pub(super) fn pass(&mut self, ms: u64) {
+    pub(super) fn advance(&mut self, ms: u64) {
         let until = self.now.mono.plus(ms);
         loop {
             if self.process.engine.is_none() {
@@ -270,7 +270,7 @@ impl DirectorySim {
             let at = if errand == Some(next) { next } else { next.max(self.now.mono.plus(1)) };
             self.move_to(at);
             if errand == Some(next) {
-                self.run_errand(next)
+                self.run_background_job(next)
             } else {
                 self.turn(vec![RelayInput::Tick])
             }
@@ -282,7 +282,7 @@ impl DirectorySim {
         self.now = Now { wall: self.now.wall.plus(step), mono: self.now.mono.plus(step) };
     }
 
-    fn run_errand(&mut self, due: Mono) {
+    fn run_background_job(&mut self, due: Mono) {
         let Some(index) = self.process.errands.iter().position(|(at, _)| *at == due) else {
             return;
         };
@@ -312,14 +312,14 @@ impl DirectorySim {
         conn
     }
 
-    pub(super) fn hang_up(&mut self, conn: ConnId) {
+    pub(super) fn disconnect(&mut self, conn: ConnId) {
         if self.process.lines.remove(&conn).is_some() {
             self.turn(vec![RelayInput::Closed { conn }]);
         }
     }
 
     /// Sends a frame and waits up to ten seconds for a response that matches `is_answer`.
-    pub(super) fn say(
+    pub(super) fn send_and_wait(
         &mut self,
         conn: ConnId,
         frame: &Value,
@@ -335,7 +335,7 @@ impl DirectorySim {
             if let Some(answer) = line.said.iter().find(|said| is_answer(said)) {
                 return Some(answer.clone());
             }
-            self.pass(500);
+            self.advance(500);
         }
         None
     }

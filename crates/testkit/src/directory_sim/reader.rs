@@ -61,7 +61,12 @@ impl DirectorySimVerifier {
     }
 
     /// Verifies and records the directory's view of a person.
-    fn believe(&mut self, who: &HostedPerson, reply: &Value, keys: &Value) -> Result<(), String> {
+    fn verify_and_record(
+        &mut self,
+        who: &HostedPerson,
+        reply: &Value,
+        keys: &Value,
+    ) -> Result<(), String> {
         let Some((adopted, head)) = &self.adopted else { return Err("no tree head".to_owned()) };
         let at = At { sth: &adopted.sth, head, kept: &self.kept };
         let view =
@@ -77,7 +82,7 @@ impl DirectorySimVerifier {
 
     /// Verifies a person's entry in the map. Unless the person was erased, it must be consistent
     /// with what was seen before.
-    fn believe_head(&mut self, who: &HostedPerson, reply: &Value) -> Result<(), String> {
+    fn verify_map_entry(&mut self, who: &HostedPerson, reply: &Value) -> Result<(), String> {
         let Some((adopted, head)) = &self.adopted else { return Err("no tree head".to_owned()) };
         let at = At { sth: &adopted.sth, head, kept: &self.kept };
         let theirs =
@@ -104,7 +109,7 @@ fn archive(keys: &Value) -> JellyKeyArchive {
 
 impl DirectorySim {
     /// Looks up a random person, over any device's connection.
-    pub(super) fn read_somebody(&mut self) {
+    pub(super) fn read_random_person(&mut self) {
         if let Some(at) = self.dice.index(self.citizens.len()) {
             self.read(at);
         }
@@ -112,7 +117,7 @@ impl DirectorySim {
 
     pub(super) fn read(&mut self, at: usize) {
         let Some(who) = self.citizens.get(at).map(|citizen| citizen.person.clone()) else { return };
-        let Some(conn) = self.any_line() else { return self.read_as_stranger(&who) };
+        let Some(conn) = self.any_line() else { return self.read_unauthenticated(&who) };
         let Some(size) = self.adopt(conn) else { return };
         let known = match self.reader.persons.get(&who) {
             Some(PersonState::Live(held)) => held.log.head().map(|head| head.seq),
@@ -132,22 +137,22 @@ impl DirectorySim {
             return;
         }
         let keys = self.outside.keys();
-        if let Err(why) = self.reader.believe(&who, &reply, &keys) {
+        if let Err(why) = self.reader.verify_and_record(&who, &reply, &keys) {
             self.violation(&format!("{who} is not to be believed: {why}"));
         }
     }
 
     /// Reads the public data without a `hello`, for when no person has a device left.
-    fn read_as_stranger(&mut self, who: &HostedPerson) {
+    fn read_unauthenticated(&mut self, who: &HostedPerson) {
         let conn = self.open();
         if let Some(size) = self.adopt(conn) {
             let ask = json!({"t": "dir.heads", "persons": [who], "size": size});
             let reply = self.ask(conn, ask).filter(|reply| reply["t"] == "dir.headsAre");
-            if let Some(Err(why)) = reply.map(|reply| self.reader.believe_head(who, &reply)) {
+            if let Some(Err(why)) = reply.map(|reply| self.reader.verify_map_entry(who, &reply)) {
                 self.violation(&format!("the head of {who} is not to be believed: {why}"));
             }
         }
-        self.hang_up(conn);
+        self.disconnect(conn);
     }
 
     /// Fetches and adopts the latest tree head. Returns its size.

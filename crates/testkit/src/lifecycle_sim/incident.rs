@@ -76,7 +76,7 @@ impl LifecycleSim {
     }
 
     /// Applies the incident while all daemons are down.
-    pub(super) fn befall(&mut self) {
+    pub(super) fn apply_incident(&mut self) {
         let victim = self.fate.victim;
         match self.fate.kind {
             SimIncidentKind::Nothing => {}
@@ -91,7 +91,7 @@ impl LifecycleSim {
                     self.world.put_home(victim, &copy);
                     self.world.watch.mixes.extend(copy.mix());
                     self.letters.forget(victim, at);
-                    self.letters.excuse(Some(victim));
+                    self.letters.waive_delivery(Some(victim));
                 }
             }
             SimIncidentKind::OldKeys => {
@@ -103,18 +103,18 @@ impl LifecycleSim {
                     self.world.put_keys(victim, Some(copy));
                     self.world.watch.mixes.extend(copy.mix());
                 }
-                self.letters.excuse(Some(victim));
+                self.letters.waive_delivery(Some(victim));
             }
             SimIncidentKind::NoKeys => self.world.put_keys(victim, None),
             SimIncidentKind::NoSeeds { downgrade } => self.lose_seeds(victim, downgrade),
-            SimIncidentKind::Twin => self.double(victim),
+            SimIncidentKind::Twin => self.run_duplicate(victim),
             SimIncidentKind::Clock { relay, by } => {
                 let party = if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
                 self.world.set_clock(party, by);
                 // A wrong clock on a device loses no mail (§5), but the relay's clock decides what
                 // has expired.
                 if relay {
-                    self.letters.excuse(None);
+                    self.letters.waive_delivery(None);
                 }
                 self.relay_wrong = relay;
                 self.mistimed = (!relay).then_some(victim);
@@ -129,19 +129,19 @@ impl LifecycleSim {
                     }
                 });
                 self.revoked.insert(victim);
-                self.letters.excuse(Some(victim));
+                self.letters.waive_delivery(Some(victim));
                 self.disturbed.insert(victim);
             }
         }
-        self.see_alarm(victim);
+        self.waive_if_restored(victim);
     }
 
     /// Waives the delivery guarantee for a device that raises the `restored` alarm.
-    fn see_alarm(&mut self, seat: usize) {
+    fn waive_if_restored(&mut self, seat: usize) {
         let machine =
             self.seats.get(seat).and_then(|held| held.machine.clone()).unwrap_or_default();
         if self.world.alarm_of(seat, &machine) == Some("restored") {
-            self.letters.excuse(Some(seat));
+            self.letters.waive_delivery(Some(seat));
             self.disturbed.insert(seat);
         }
     }
@@ -149,14 +149,14 @@ impl LifecycleSim {
     /// Starts an admin's device just long enough to run `act`.
     pub(super) fn with_host(&mut self, act: impl FnOnce(&mut Self, usize)) {
         self.wake(0);
-        self.pass(MINUTE);
+        self.advance(MINUTE);
         act(self, 0);
-        self.pass(MINUTE);
+        self.advance(MINUTE);
         self.close();
     }
 
     fn remove(&mut self, seat: usize) {
-        self.letters.excuse(Some(seat));
+        self.letters.waive_delivery(Some(seat));
         self.disturbed.insert(seat);
         self.with_host(|life, host| {
             let machine = life.seats.get(seat).and_then(|held| held.machine.clone());
@@ -171,10 +171,10 @@ impl LifecycleSim {
 
     /// Runs a duplicate of a home for some hours. The two must not displace each other forever, and
     /// nothing may be lost.
-    fn double(&mut self, victim: usize) {
+    fn run_duplicate(&mut self, victim: usize) {
         let label = self.seats.get(victim).map(|held| held.label.clone()).unwrap_or_default();
         let machine = self.seats.get(victim).and_then(|held| held.machine.clone());
-        let twin = self.add_seat(&label);
+        let twin = self.add_device(&label);
         let Some(copy) = self.world.copy_home(victim) else { return };
         self.world.put_home(twin, &copy);
         if let Some(held) = self.seats.get_mut(twin) {
@@ -191,20 +191,20 @@ impl LifecycleSim {
         for seat in here {
             self.wake(seat);
         }
-        self.pass(20_000);
+        self.advance(20_000);
         for round in 0..12 {
             for seat in here {
                 self.wake(seat);
                 if self.dice.chance(40) {
-                    self.write_to_somebody(seat);
+                    self.send_to_random_device(seat);
                 }
             }
-            self.pass(15 * MINUTE);
+            self.advance(15 * MINUTE);
             if round == 1 {
-                self.check_twin(victim, twin);
+                self.check_duplicate(victim, twin);
             }
         }
-        self.look();
+        self.record_arrivals();
         // Allow each copy one attempt per twenty minutes, plus the initial burst of reconnects.
         let dialled = dials(self) - before;
         if dialled > 40 {
@@ -213,13 +213,13 @@ impl LifecycleSim {
         // Recover by stopping one copy permanently.
         self.close();
         self.gone.insert(twin);
-        self.letters.excuse(Some(twin));
+        self.letters.waive_delivery(Some(twin));
         // One copy may have refused an envelope that the other fetched from the relay but had no
         // time to report.
-        self.letters.excuse(Some(victim));
+        self.letters.waive_delivery(Some(victim));
     }
 
-    fn check_twin(&mut self, victim: usize, twin: usize) {
+    fn check_duplicate(&mut self, victim: usize, twin: usize) {
         let mut said = Vec::new();
         for seat in [victim, twin] {
             let status = self.ask_at(seat, "daemon.status", json!({})).unwrap_or_default();
@@ -231,7 +231,7 @@ impl LifecycleSim {
     }
 
     /// Performs the recovery that the alarm asks for, one sitting later.
-    pub(super) fn remedy(&mut self) {
+    pub(super) fn recover_from_alarm(&mut self) {
         let victim = self.fate.victim;
         match self.fate.kind {
             SimIncidentKind::Nothing
@@ -251,18 +251,18 @@ impl LifecycleSim {
                 let party = if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
                 self.world.set_clock(party, 0);
                 if relay {
-                    self.letters.excuse(None);
+                    self.letters.waive_delivery(None);
                 }
                 self.relay_wrong = false;
                 self.mistimed = None;
             }
             SimIncidentKind::AdminRekey => {
                 self.wake(victim);
-                self.pass(MINUTE);
+                self.advance(MINUTE);
                 self.rotate_now(victim);
-                self.pass(MINUTE);
+                self.advance(MINUTE);
                 self.close();
-                self.letters.excuse(Some(victim));
+                self.letters.waive_delivery(Some(victim));
                 self.disturbed.remove(&victim);
             }
         }
@@ -280,12 +280,12 @@ impl LifecycleSim {
             self.remove(seat);
         }
         self.gone.insert(seat);
-        let new = self.add_seat("box-new");
+        let new = self.add_device("box-new");
         self.wake(0);
         self.wake(new);
-        self.pass(MINUTE);
+        self.advance(MINUTE);
         self.join(new);
-        self.pass(MINUTE);
+        self.advance(MINUTE);
         self.close();
     }
 
@@ -326,7 +326,7 @@ impl LifecycleSim {
             match self.ask_at(seat, "identity.rotateEnc", json!({})) {
                 Ok(_) => return,
                 Err(code) if matches!(code.as_str(), "relay_unavailable" | "roster_conflict") => {
-                    self.pass(2 * MINUTE);
+                    self.advance(2 * MINUTE);
                 }
                 Err(code) => {
                     return self
@@ -352,15 +352,15 @@ impl LifecycleSim {
             if invite.is_ok() {
                 self.violation(format!("machine {seat} runs from an older copy, and invites"));
             }
-            self.letters.excuse(Some(seat));
+            self.letters.waive_delivery(Some(seat));
             self.disturbed.insert(seat);
         }
     }
 
     /// Checks that after recovery every team member receives mail from every other.
     pub(super) fn recover(&mut self) {
-        self.look();
-        self.verify_letters();
+        self.record_arrivals();
+        self.verify_messages();
         let here: Vec<usize> = (0..self.seats.len())
             .filter(|seat| {
                 !self.gone.contains(seat) && self.seats.get(*seat).is_some_and(|held| held.is_in)
@@ -369,7 +369,7 @@ impl LifecycleSim {
         for seat in &here {
             self.wake(*seat);
         }
-        self.pass(3 * MINUTE);
+        self.advance(3 * MINUTE);
         // A device that was offline for long may only now detect that it was restored from a
         // backup.
         let is_well = |life: &Self, seat: usize| {
@@ -389,8 +389,8 @@ impl LifecycleSim {
                 }
             }
         }
-        self.pass(4 * MINUTE);
-        self.look();
+        self.advance(4 * MINUTE);
+        self.record_arrivals();
         for (token, from, to) in open {
             if !self.letters.has(&token) {
                 self.violation(format!("in the end {token} from machine {from} to {to} is lost"));

@@ -30,7 +30,7 @@ impl LifecycleSim {
         self.with_host(|life, host| {
             life.write(host, seat);
         });
-        self.letters.excuse(Some(seat));
+        self.letters.waive_delivery(Some(seat));
 
         self.world.edit_keys(seat, |keys| {
             keys.xwing.clear();
@@ -38,7 +38,7 @@ impl LifecycleSim {
             keys.pending = spare.map(|secret| PendingKey { secret, at: Ms(0) });
         });
         self.wake(seat);
-        self.with_host(|life, _| life.pass(MINUTE));
+        self.with_host(|life, _| life.advance(MINUTE));
 
         match self.last_stage() {
             Some((stage, code))

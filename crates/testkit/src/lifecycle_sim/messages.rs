@@ -35,7 +35,7 @@ struct OnlinePeriod {
 
 impl SimMessageTracker {
     /// Records the end of a sitting and the devices that took part.
-    pub(super) fn sat(&mut self, end: SimTimeMs, here: &[usize]) {
+    pub(super) fn record_period(&mut self, end: SimTimeMs, here: &[usize]) {
         self.sittings.push(OnlinePeriod { end, here: here.to_vec() });
     }
 
@@ -52,7 +52,7 @@ impl SimMessageTracker {
 
     /// Waives delivery of the in-flight messages to or from `machine`, or of all of them for
     /// `None`.
-    pub(super) fn excuse(&mut self, machine: Option<usize>) {
+    pub(super) fn waive_delivery(&mut self, machine: Option<usize>) {
         for letter in &mut self.all {
             let is_its =
                 machine.is_none_or(|machine| letter.from == machine || letter.to == machine);
@@ -69,7 +69,7 @@ impl SimMessageTracker {
     }
 
     /// Returns the messages that neither arrived nor failed visibly, including excused ones.
-    fn untold(&self) -> impl Iterator<Item = &TrackedSimMessage> {
+    fn unresolved(&self) -> impl Iterator<Item = &TrackedSimMessage> {
         self.all
             .iter()
             .filter(|letter| !self.has(&letter.token) && !self.closed.contains(&letter.token))
@@ -104,7 +104,7 @@ impl SimMessageTracker {
 
 impl LifecycleSim {
     /// Sends a message from this device's agent to the agent of a random other device.
-    pub(super) fn write_to_somebody(&mut self, seat: usize) {
+    pub(super) fn send_to_random_device(&mut self, seat: usize) {
         let others: Vec<usize> = (0..self.seats.len())
             .filter(|other| {
                 *other != seat
@@ -163,7 +163,7 @@ impl LifecycleSim {
     }
 
     /// Records which messages are in the inboxes, and which their senders saw fail.
-    pub(super) fn look(&mut self) {
+    pub(super) fn record_arrivals(&mut self) {
         for daemon in self.world.daemons() {
             let Some(rows) = daemon.rows() else { continue };
             let previews =
@@ -174,7 +174,7 @@ impl LifecycleSim {
             }
         }
 
-        let failed = self.letters.untold().filter(|letter| {
+        let failed = self.letters.unresolved().filter(|letter| {
             self.stage_of(letter)
                 .is_some_and(|(stage, _)| matches!(&*stage, "rejected" | "expired"))
         });
@@ -184,8 +184,8 @@ impl LifecycleSim {
 
     /// Checks that each sender that is still in use learns of every lost message, at the latest
     /// when it expires. No incident excuses this.
-    pub(super) fn verify_told(&mut self) {
-        let senders = self.letters.untold().map(|letter| letter.from);
+    pub(super) fn verify_losses_reported(&mut self) {
+        let senders = self.letters.unresolved().map(|letter| letter.from);
         let senders: BTreeSet<usize> =
             senders.filter(|sender| !self.gone.contains(sender)).collect();
         if senders.is_empty() {
@@ -195,10 +195,10 @@ impl LifecycleSim {
         self.close();
         self.sleep(7 * DAY + HOUR);
         senders.iter().for_each(|seat| self.wake(*seat));
-        self.pass(30 * MINUTE);
-        self.look();
+        self.advance(30 * MINUTE);
+        self.record_arrivals();
 
-        for letter in self.letters.untold().filter(|letter| senders.contains(&letter.from)) {
+        for letter in self.letters.unresolved().filter(|letter| senders.contains(&letter.from)) {
             let stage = self.stage_of(letter);
             self.world.watch.violation(format!("{letter:?} is lost; its sender reads {stage:?}"));
         }
@@ -210,7 +210,7 @@ impl LifecycleSim {
     }
 
     /// Checks that no required message was lost and that no decryptable message was refused.
-    pub(super) fn verify_letters(&mut self) {
+    pub(super) fn verify_messages(&mut self) {
         let mut found = Vec::new();
         for letter in self.letters.lost() {
             found.push(format!(
@@ -264,7 +264,7 @@ mod tests {
             excused: false,
         });
         for (number, here) in sittings.iter().enumerate() {
-            letters.sat(1 + number as u64 * DAY, here);
+            letters.record_period(1 + number as u64 * DAY, here);
         }
         letters
     }
@@ -286,9 +286,9 @@ mod tests {
         assert!(arrived.lost().is_empty());
         for (machine, lost) in [(Some(0), 0), (Some(1), 0), (Some(2), 1), (None, 0)] {
             let mut letters = letters(&[&[0, 1], &[0, 1]]);
-            letters.excuse(machine);
+            letters.waive_delivery(machine);
             assert_eq!(letters.lost().len(), lost, "{machine:?}");
-            assert_eq!(letters.untold().count(), 1, "its sender must still be told");
+            assert_eq!(letters.unresolved().count(), 1, "its sender must still be told");
         }
     }
 }

@@ -7,20 +7,20 @@ use serde_json::json;
 
 impl LifecycleSim {
     /// Creates the team: one person with several devices.
-    pub(super) fn found(&mut self) {
+    pub(super) fn create_team(&mut self) {
         self.world.watch.copies = true;
         let machines = self.dice.between(3, 4);
         for number in 0..machines {
-            self.add_seat(&format!("box-{number}"));
+            self.add_device(&format!("box-{number}"));
         }
         self.world.start(SimProcessId::Relay, 0);
-        self.pass(100);
+        self.advance(100);
         for seat in 0..self.seats.len() {
             let days = *self.dice.pick(&[2, 2, 3, 7, 30]).unwrap_or(&2);
             self.world.configure(seat, &json!({ "identity": { "rotateEncDays": days } }));
             self.wake(seat);
         }
-        self.pass(1_000);
+        self.advance(1_000);
         let create =
             json!({ "relay": RELAY_URL, "team": "garden", "person": "alice", "label": "box-0" });
         match self.ask_at(0, "team.create", create) {
@@ -38,11 +38,11 @@ impl LifecycleSim {
                 self.violation(format!("a role was refused: {code}"));
             }
         }
-        self.pass(MINUTE);
+        self.advance(MINUTE);
         self.close();
     }
 
-    pub(super) fn add_seat(&mut self, label: &str) -> usize {
+    pub(super) fn add_device(&mut self, label: &str) -> usize {
         let offset = i64::try_from(self.dice.below(8_000)).unwrap_or(0) - 4_000;
         let seat = self.world.add_machine(offset);
         let quality = crate::network::SimLinkLatency { delay: 20, worst: 500 };
@@ -94,13 +94,13 @@ impl LifecycleSim {
     /// Lets time pass with only the relay running.
     pub(super) fn sleep(&mut self, ms: u64) {
         let some = self.dice.below(HOUR);
-        self.pass(ms + some);
+        self.advance(ms + some);
     }
 
     /// Starts a device's daemon and connects its clients.
     pub(super) fn wake(&mut self, seat: usize) {
         self.world.start(SimProcessId::Daemon(seat), 0);
-        self.pass(50);
+        self.advance(50);
         self.connect(seat);
     }
 
@@ -129,7 +129,7 @@ impl LifecycleSim {
     }
 
     /// Chooses the devices that start in a sitting.
-    fn who_comes(&mut self) -> Vec<usize> {
+    fn choose_participants(&mut self) -> Vec<usize> {
         let now = self.world.now();
         let mut here = Vec::new();
         for seat in 0..self.seats.len() {
@@ -157,37 +157,37 @@ impl LifecycleSim {
     }
 
     /// Runs a sitting, in which the participating devices message each other for some minutes.
-    pub(super) fn sit(&mut self) {
-        let here = self.who_comes();
+    pub(super) fn run_online_period(&mut self) {
+        let here = self.choose_participants();
         for seat in &here {
             self.wake(*seat);
         }
-        self.pass(5_000);
+        self.advance(5_000);
         for round in 0..3 {
             for seat in &here {
                 self.connect(*seat);
                 if self.dice.chance(60) {
-                    self.write_to_somebody(*seat);
+                    self.send_to_random_device(*seat);
                 }
             }
             if round < 2 {
-                self.misfortune(&here);
+                self.inject_fault(&here);
             }
-            self.pass(50_000);
+            self.advance(50_000);
         }
         // Stop injecting faults and let in-flight work finish.
-        self.pass(2 * MINUTE);
+        self.advance(2 * MINUTE);
         // A device counts as offline if it has no keys, or a clock that the relay may refuse.
         let is_able = |seat: &usize| self.world.has_keys(*seat) && self.mistimed != Some(*seat);
         let able: Vec<usize> = here.iter().copied().filter(is_able).collect();
-        self.letters.sat(self.world.now(), &able);
+        self.letters.record_period(self.world.now(), &able);
         for seat in here {
             self.check_alarm(seat);
         }
         self.close();
     }
 
-    fn misfortune(&mut self, here: &[usize]) {
+    fn inject_fault(&mut self, here: &[usize]) {
         let Some(seat) = self.dice.pick(here).copied() else { return };
         match self.dice.below(10) {
             0..2 => self.world.cut(seat),
@@ -225,9 +225,9 @@ impl LifecycleSim {
         }
         // A daemon with pending work stops in its next turn.
         self.closing = true;
-        self.pass(20);
+        self.advance(20);
         self.closing = false;
-        self.look();
+        self.record_arrivals();
         for seat in 0..self.seats.len() {
             if let Some(held) = self.seats.get_mut(seat) {
                 held.client = None;

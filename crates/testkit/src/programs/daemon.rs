@@ -25,7 +25,7 @@ impl DaemonProcess {
         let ahead_ms = 0;
         let variables = Vec::new();
         let mut daemon = Self { executable, home, process: None, ahead_ms, variables };
-        daemon.start_again()?;
+        daemon.restart()?;
         Ok(daemon)
     }
 
@@ -67,7 +67,7 @@ impl DaemonProcess {
     pub fn stop(&mut self) -> Result<(), TestRunError> {
         let process = self.process()?;
         let status = process.stop()?;
-        let words = process.words().join("\n");
+        let words = process.stderr_lines().join("\n");
         self.process = None;
         if status.success() && words.is_empty() {
             Ok(())
@@ -83,7 +83,7 @@ impl DaemonProcess {
     }
 
     /// Restarts the daemon after a stop or a kill. Errors: as [`DaemonProcess::start`].
-    pub fn start_again(&mut self) -> Result<(), TestRunError> {
+    pub fn restart(&mut self) -> Result<(), TestRunError> {
         self.process = None;
         let arguments = [OsStr::new("--home"), self.home.as_os_str()];
         let mut process = TestChildProcess::start_in(
@@ -96,7 +96,9 @@ impl DaemonProcess {
         until("the daemon's hello", WAIT_TIMEOUT, || {
             if !process.is_running()? {
                 process.ended()?;
-                return Err(format!("the daemon ended: {}", process.words().join("\n")).into());
+                return Err(
+                    format!("the daemon ended: {}", process.stderr_lines().join("\n")).into()
+                );
             }
             BlockingAdminClient::connect(&self.home)
         })?;

@@ -54,7 +54,7 @@ impl BlockingAdminClient {
         method: &str,
         params: &Value,
     ) -> Result<Result<Value, AdminCallError>, TestRunError> {
-        let id = self.ask(method, params)?;
+        let id = self.send_request(method, params)?;
         let end = Instant::now() + WAIT_TIMEOUT;
         while let Some(line) = self.line(end.saturating_duration_since(Instant::now()))? {
             // The response to a malformed request has no ID.
@@ -64,7 +64,7 @@ impl BlockingAdminClient {
                     None => Err(AdminCallError::read(&line)),
                 });
             }
-            self.keep(line);
+            self.queue_event(line);
         }
         Err(format!("{method} was not answered").into())
     }
@@ -72,7 +72,7 @@ impl BlockingAdminClient {
     /// Sends a request without waiting for its answer.
     ///
     /// Errors: the connection ended.
-    pub fn ask(&mut self, method: &str, params: &Value) -> Result<u64, TestRunError> {
+    pub fn send_request(&mut self, method: &str, params: &Value) -> Result<u64, TestRunError> {
         self.calls += 1;
         let request =
             json!({"jsonrpc": "2.0", "id": self.calls, "method": method, "params": params});
@@ -87,14 +87,14 @@ impl BlockingAdminClient {
         let end = Instant::now() + patience;
         while self.events.is_empty() {
             match self.line(end.saturating_duration_since(Instant::now()))? {
-                Some(line) => self.keep(line),
+                Some(line) => self.queue_event(line),
                 None => break,
             }
         }
         Ok(self.events.pop_front())
     }
 
-    fn keep(&mut self, mut line: Value) {
+    fn queue_event(&mut self, mut line: Value) {
         if line["method"] == "event" {
             self.events.push_back(line["params"].take());
         }

@@ -98,14 +98,14 @@ impl TestChildProcess {
             line["address"].as_str()?.rsplit_once(':')?.1.parse().ok()
         };
         let port = until(event, WAIT_TIMEOUT, || {
-            if let Some(port) = self.words().iter().find_map(port_in) {
+            if let Some(port) = self.stderr_lines().iter().find_map(port_in) {
                 return Ok(Some(Some(port)));
             }
             if self.is_running()? {
                 return Ok(None);
             }
             self.ended()?;
-            let words = self.words().join("\n");
+            let words = self.stderr_lines().join("\n");
             let is_taken = wished != 0 && words.contains("in use");
             if is_taken { Ok(Some(None)) } else { Err(format!("the server ended: {words}").into()) }
         })?;
@@ -127,7 +127,7 @@ impl TestChildProcess {
 
     /// Returns the lines written to stderr so far.
     #[must_use]
-    pub fn words(&self) -> Vec<String> {
+    pub fn stderr_lines(&self) -> Vec<String> {
         self.words.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -136,9 +136,11 @@ impl TestChildProcess {
     /// Errors: the process had already exited (the error includes its output), or an OS error.
     pub fn kill(&mut self) -> Result<(), TestRunError> {
         if let Some(status) = self.child.try_wait()? {
-            return Err(
-                format!("it had ended by itself, {status}: {}", self.words().join("\n")).into()
-            );
+            return Err(format!(
+                "it had ended by itself, {status}: {}",
+                self.stderr_lines().join("\n")
+            )
+            .into());
         }
         self.child.kill()?;
         self.child.wait()?;

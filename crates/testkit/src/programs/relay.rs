@@ -35,7 +35,7 @@ impl RelayProcess {
             process: None,
             ahead_ms: 0,
         };
-        relay.start_again()?;
+        relay.restart()?;
         Ok(relay)
     }
 
@@ -94,7 +94,7 @@ impl RelayProcess {
     /// Restarts the relay on the same store and port, after a stop or a kill.
     ///
     /// Errors: the relay failed to start. The error includes its output.
-    pub fn start_again(&mut self) -> Result<(), TestRunError> {
+    pub fn restart(&mut self) -> Result<(), TestRunError> {
         self.process = None;
         // Another connection may briefly occupy the port.
         let (process, port) = until("a relay that listens", WAIT_TIMEOUT, || self.try_start())?;

@@ -74,12 +74,12 @@ impl TauSpineProcess {
             port: 0,
             process: None,
         };
-        spine.start_again()?;
+        spine.restart()?;
         Ok(spine)
     }
 
     /// Kills it if it runs, and starts it on the same database and port. Errors: as [`start`](Self::start).
-    pub fn start_again(&mut self) -> Result<(), TestRunError> {
+    pub fn restart(&mut self) -> Result<(), TestRunError> {
         self.kill();
         let listen = self.address();
         let mut arguments = ["tau", "spine", "--listen", &listen, "--db"].map(OsStr::new).to_vec();

@@ -111,7 +111,7 @@ impl PtyProcess {
     }
 
     /// Waits until the screen shows a text. Errors: as [`until`](Self::until).
-    pub fn shows(&mut self, text: &str) -> Result<String, TestRunError> {
+    pub fn wait_for_text(&mut self, text: &str) -> Result<String, TestRunError> {
         self.until(text, |screen| screen.contains(text))
     }
 

@@ -27,7 +27,7 @@ impl OfflinePeriodState {
 
 impl SimScenario {
     /// Starts the absence halfway through a run that has one.
-    pub(super) fn perhaps_leave(&mut self) {
+    pub(super) fn maybe_go_offline(&mut self) {
         let is_time = self.acts_left <= self.profile.actions / 2;
         if self.profile.away == 0 || !is_time || !matches!(self.absence, OfflinePeriodState::Before)
         {
@@ -41,7 +41,7 @@ impl SimScenario {
             let crash = SimCrashPlan { inputs: 0, effects: 0, silent: false };
             self.world.crash(SimProcessId::Daemon(machine), crash);
         }
-        self.remind(self.profile.away, ScheduledSimStep::Return);
+        self.schedule(self.profile.away, ScheduledSimStep::Return);
     }
 
     /// Brings the absent device back online.

@@ -143,20 +143,20 @@ impl SimScenario {
         {
             held.client = None;
             held.registered = false;
-            self.world.leave(client);
-            self.hung(client);
-            self.remind(1_000, ScheduledSimStep::Connect(agent));
+            self.world.client_disconnect(client);
+            self.on_disconnected(client);
+            self.schedule(1_000, ScheduledSimStep::Connect(agent));
         }
     }
 
-    pub(super) fn agent_hung(&mut self, client: SimClientId) {
+    pub(super) fn agent_disconnected(&mut self, client: SimClientId) {
         for agent in 0..self.agents.len() {
             let Some(held) = self.agents.get_mut(agent) else { continue };
             if held.client == Some(client) {
                 held.client = None;
                 held.registered = false;
                 let delay = self.dice.tail(30, 2_000);
-                self.remind(delay, ScheduledSimStep::Connect(agent));
+                self.schedule(delay, ScheduledSimStep::Connect(agent));
             }
         }
     }
@@ -166,10 +166,10 @@ impl SimScenario {
         let Some(held) = self.agents.get_mut(agent) else { return };
         let Some(client) = held.client.take() else { return };
         held.registered = false;
-        self.world.leave(client);
-        self.hung(client);
+        self.world.client_disconnect(client);
+        self.on_disconnected(client);
         let delay = self.dice.tail(500, 60_000);
-        self.remind(delay, ScheduledSimStep::Connect(agent));
+        self.schedule(delay, ScheduledSimStep::Connect(agent));
     }
 
     /// Ends an agent's session cleanly. The daemon keeps the session, and the next client to
@@ -186,9 +186,9 @@ impl SimScenario {
             json!({ "key": key }),
             SimRequestPurpose::TeamAct,
         );
-        self.world.leave(client);
+        self.world.client_disconnect(client);
         // The agent does not wait for the response.
-        self.hung(client);
+        self.on_disconnected(client);
     }
 
     /// Returns an agent's address, with or without the device label.
@@ -311,7 +311,7 @@ impl SimScenario {
                 let Some(agent) = agent else { return };
                 let Some(seat) = self.agents.get(agent).map(|held| held.seat) else { return };
                 let id = event["item"]["id"].as_str().unwrap_or_default().to_owned();
-                self.ledger.shown(seat, &id, &mut self.world.watch);
+                self.ledger.record_shown(seat, &id, &mut self.world.watch);
                 self.plan_for(agent, &id);
             }
             Some("delivery") => {
@@ -334,11 +334,11 @@ impl SimScenario {
     fn plan_for(&mut self, agent: usize, id: &str) {
         if self.dice.chance(70) {
             let delay = self.dice.tail(50, 3_000);
-            self.remind(delay, ScheduledSimStep::Take(agent, id.to_owned()));
+            self.schedule(delay, ScheduledSimStep::Take(agent, id.to_owned()));
         }
         if self.dice.chance(60) {
             let delay = self.dice.tail(100, 8_000);
-            self.remind(delay, ScheduledSimStep::Read(agent, id.to_owned()));
+            self.schedule(delay, ScheduledSimStep::Read(agent, id.to_owned()));
         }
     }
 

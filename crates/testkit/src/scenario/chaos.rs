@@ -14,7 +14,7 @@ pub(super) enum FaultRecovery {
 }
 
 impl SimScenario {
-    pub(super) fn misfortune(&mut self) {
+    pub(super) fn inject_fault(&mut self) {
         // Inject no faults during the idle days while a device is offline. Simulating those days is
         // already slow.
         if self.healed || (self.acts_left == 0 && self.absence.lasts()) {
@@ -48,7 +48,7 @@ impl SimScenario {
             _ => self.clock_jumps(),
         }
         let wait = self.dice.tail(self.profile.misfortune, self.profile.misfortune * 5);
-        self.remind(wait, ScheduledSimStep::Misfortune);
+        self.schedule(wait, ScheduledSimStep::Misfortune);
     }
 
     /// Makes the account service unavailable or slow for a while, or rotates its signing key.
@@ -63,7 +63,7 @@ impl SimScenario {
             _ => outside.rekey(now),
         }
         let lasts = self.dice.tail(5_000, 120_000);
-        self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Accounts));
+        self.schedule(lasts, ScheduledSimStep::Heal(FaultRecovery::Accounts));
     }
 
     fn party(&mut self) -> SimProcessId {
@@ -77,7 +77,7 @@ impl SimScenario {
     fn cut_off(&mut self, machine: usize) {
         self.world.set_cut_off(machine, true);
         let lasts = self.dice.tail(5_000, 120_000);
-        self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(machine)));
+        self.schedule(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(machine)));
     }
 
     fn crash(&mut self) {
@@ -99,7 +99,7 @@ impl SimScenario {
         if was_up && !self.world.is_up(party) {
             // The process died immediately, so the simulation emits no event for its death. Handle
             // it here.
-            self.hear(crate::world::SimObservation::Down(party));
+            self.observe(crate::world::SimObservation::Down(party));
         }
     }
 
@@ -123,7 +123,7 @@ impl SimScenario {
         self.world.watch.store_faults = true;
         let plan = FaultPlan::none().and(InjectedStoreFault { from, until, how, error });
         self.world.set_faults(party, plan);
-        self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Store(party)));
+        self.schedule(lasts, ScheduledSimStep::Heal(FaultRecovery::Store(party)));
     }
 
     /// Makes a clock jump, usually within the tolerated skew, where everything must still work.

@@ -53,7 +53,7 @@ impl ChatScenarioState {
         (self.lines.len() - 1, token)
     }
 
-    pub(super) fn taken(&mut self, line: usize, result: &Value) {
+    pub(super) fn on_accepted(&mut self, line: usize, result: &Value) {
         let id = result["id"].as_str().or_else(|| result["results"][0]["messageId"].as_str());
         if let (Some(line), Some(id)) = (self.lines.get_mut(line), id) {
             line.fate = SimChatOutcome::Promised(id.to_owned());
@@ -81,21 +81,21 @@ impl ChatScenarioState {
     }
 
     /// Returns the number of chat messages that daemons accepted.
-    pub(super) fn taken_lines(&self) -> usize {
+    pub(super) fn accepted_count(&self) -> usize {
         self.lines.iter().filter(|line| matches!(line.fate, SimChatOutcome::Promised(_))).count()
     }
 }
 
 impl SimScenario {
     /// Performs a random grant change, channel change or send, on one device or on several at once.
-    pub(super) fn act_in_circle(&mut self) {
-        self.perhaps_lose();
-        let here = self.seats_here();
+    pub(super) fn random_chat_action(&mut self) {
+        self.maybe_lose_device();
+        let here = self.connected_devices();
         let Some(by) = self.dice.pick(&here).copied() else { return };
         match self.dice.below(100) {
-            0..18 => self.say_at(by),
-            18..28 => self.say_apart(by),
-            28..36 => self.found_channel(by),
+            0..18 => self.set_random_grant(by),
+            18..28 => self.set_conflicting_grants(by),
+            28..36 => self.create_channel(by),
             36..50 => self.change_channel(by),
             50..58 => self.change_at_once(by),
             58..80 => self.write_line(by),
@@ -107,7 +107,7 @@ impl SimScenario {
     }
 
     /// Returns the member devices whose person is connected.
-    fn seats_here(&self) -> Vec<usize> {
+    fn connected_devices(&self) -> Vec<usize> {
         let is_here = |seat: &usize| {
             self.seats
                 .get(*seat)
@@ -121,12 +121,15 @@ impl SimScenario {
     }
 
     /// Returns the connected devices of the person at `seat`.
-    pub(super) fn own_seats(&self, seat: usize) -> Vec<usize> {
+    pub(super) fn own_devices(&self, seat: usize) -> Vec<usize> {
         let person = self.person_of(seat);
-        self.seats_here().into_iter().filter(|other| self.person_of(*other) == person).collect()
+        self.connected_devices()
+            .into_iter()
+            .filter(|other| self.person_of(*other) == person)
+            .collect()
     }
 
-    fn somebody_else(&mut self, seat: usize) -> String {
+    fn random_other_person(&mut self, seat: usize) -> String {
         let own = self.person_of(seat);
         let others: Vec<&String> = self.persons.iter().filter(|other| **other != own).collect();
         self.dice.pick(&others).map(|other| (*other).clone()).unwrap_or_default()
@@ -145,7 +148,7 @@ impl SimScenario {
     }
 
     /// Sets a random grant for a person or for a channel's members.
-    pub(super) fn say_at(&mut self, seat: usize) {
+    pub(super) fn set_random_grant(&mut self, seat: usize) {
         let channels = self.channels_of(seat);
         let channel = match self.dice.pick(&channels).cloned() {
             Some(channel) if self.dice.chance(20) => Some(channel),
@@ -154,7 +157,7 @@ impl SimScenario {
         let is_person = channel.is_none();
         let mut params = match channel {
             Some((_, name)) => json!({ "subject": { "channel": name } }),
-            None => json!({ "subject": { "person": self.somebody_else(seat) } }),
+            None => json!({ "subject": { "person": self.random_other_person(seat) } }),
         };
         if is_person && self.dice.chance(60) {
             let chat = self.dice.pick(&["open", "open", "muted", "blocked"]).copied();
@@ -174,18 +177,18 @@ impl SimScenario {
     }
 
     /// Sets conflicting grants on a person's devices while they are partitioned.
-    fn say_apart(&mut self, seat: usize) {
-        let seats = self.own_seats(seat);
+    fn set_conflicting_grants(&mut self, seat: usize) {
+        let seats = self.own_devices(seat);
         for seat in &seats {
             if self.profile.misfortune > 0 && self.dice.chance(60) {
                 self.world.set_cut_off(*seat, true);
                 let lasts = self.dice.tail(5_000, 60_000);
-                self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(*seat)));
+                self.schedule(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(*seat)));
             }
         }
         for seat in seats {
             for _ in 0..self.dice.between(1, 2) {
-                self.say_at(seat);
+                self.set_random_grant(seat);
             }
         }
     }
@@ -201,7 +204,7 @@ impl SimScenario {
         .unwrap_or_default()
     }
 
-    fn found_channel(&mut self, seat: usize) {
+    fn create_channel(&mut self, seat: usize) {
         let name = self.dice.pick(&["eng", "ops", "all"]).copied().unwrap_or("eng");
         let own = self.person_of(seat);
         let persons: Vec<&String> =
@@ -213,13 +216,13 @@ impl SimScenario {
     fn change_channel(&mut self, seat: usize) {
         let channels = self.channels_of(seat);
         let Some((_, name)) = self.dice.pick(&channels).cloned() else {
-            return self.found_channel(seat);
+            return self.create_channel(seat);
         };
         self.change(seat, &name);
     }
 
     fn change(&mut self, seat: usize, name: &str) {
-        let person = self.somebody_else(seat);
+        let person = self.random_other_person(seat);
         let members = json!({ "name": name, "persons": [person] });
         let (method, params) = match self.dice.below(100) {
             0..55 => ("channel.invite", members),
@@ -233,9 +236,9 @@ impl SimScenario {
     fn change_at_once(&mut self, seat: usize) {
         let channels = self.channels_of(seat);
         let Some((id, _)) = self.dice.pick(&channels).cloned() else {
-            return self.found_channel(seat);
+            return self.create_channel(seat);
         };
-        for seat in self.seats_here() {
+        for seat in self.connected_devices() {
             let held = self.channels_of(seat).into_iter().find(|(other, _)| *other == id);
             if let Some((_, name)) = held
                 && self.dice.chance(50)
@@ -250,7 +253,7 @@ impl SimScenario {
         match self.dice.pick(&channels).cloned() {
             Some((_, name)) if self.dice.chance(60) => format!("channel:{name}"),
             _ if self.dice.chance(10) => format!("dm:{}", self.person_of(seat)),
-            _ => format!("dm:{}", self.somebody_else(seat)),
+            _ => format!("dm:{}", self.random_other_person(seat)),
         }
     }
 
@@ -305,20 +308,20 @@ impl SimScenario {
     /// Lists the pending requests on all of a person's devices, each of which then answers
     /// independently.
     fn answer_at_once(&mut self, seat: usize) {
-        for seat in self.own_seats(seat) {
+        for seat in self.own_devices(seat) {
             self.ask_at(seat, "request.list", json!({}), SimRequestPurpose::Requests(seat));
         }
     }
 
     /// Halfway through a run, picks a device to lose. It sets a few more grants and is then
     /// removed.
-    fn perhaps_lose(&mut self) {
+    fn maybe_lose_device(&mut self) {
         if self.circle.chosen || self.acts_left > self.profile.actions / 2 {
             return;
         }
         let spare = |least: usize| -> Vec<usize> {
-            let is_spare = |seat: &usize| *seat != 0 && self.own_seats(*seat).len() >= least;
-            self.seats_here().into_iter().filter(is_spare).collect()
+            let is_spare = |seat: &usize| *seat != 0 && self.own_devices(*seat).len() >= least;
+            self.connected_devices().into_iter().filter(is_spare).collect()
         };
         // Prefer a person with two remaining devices, so that one can learn of the removal while
         // the other does not.
@@ -326,31 +329,31 @@ impl SimScenario {
         let Some(seat) = self.dice.pick(&spare).copied() else { return };
         self.circle.chosen = true;
         let others: Vec<usize> =
-            self.own_seats(seat).into_iter().filter(|other| *other != seat).collect();
+            self.own_devices(seat).into_iter().filter(|other| *other != seat).collect();
         // The other devices set grants first. Then one of them is partitioned.
         for other in &others {
-            self.say_at(*other);
+            self.set_random_grant(*other);
         }
         let away = self.dice.pick(&others).copied();
         if let Some(away) = away
             && self.profile.misfortune > 0
             && self.dice.chance(60)
         {
-            self.remind(2_000, ScheduledSimStep::Part(away));
+            self.schedule(2_000, ScheduledSimStep::Part(away));
         }
         for turn in 0..self.dice.between(1, 4) {
-            self.remind(3_000 + 1_000 * turn, ScheduledSimStep::Say(seat));
+            self.schedule(3_000 + 1_000 * turn, ScheduledSimStep::Say(seat));
         }
         let delay = 6_000 + self.dice.tail(2_000, 20_000);
-        self.remind(delay, ScheduledSimStep::Lose(seat));
+        self.schedule(delay, ScheduledSimStep::Lose(seat));
     }
 
     /// Partitions a device for long enough to miss the other devices' updates.
-    pub(super) fn part(&mut self, seat: usize) {
+    pub(super) fn partition(&mut self, seat: usize) {
         if !self.healed {
             self.world.set_cut_off(seat, true);
             let lasts = self.dice.between(30_000, 90_000);
-            self.remind(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(seat)));
+            self.schedule(lasts, ScheduledSimStep::Heal(FaultRecovery::Join(seat)));
         }
     }
 
@@ -358,18 +361,18 @@ impl SimScenario {
     /// partitioned.
     pub(super) fn lose(&mut self, seat: usize) {
         let others: Vec<usize> =
-            self.own_seats(seat).into_iter().filter(|other| *other != seat).collect();
+            self.own_devices(seat).into_iter().filter(|other| *other != seat).collect();
         if self.healed || others.is_empty() || self.circle.lost.is_some() {
             return;
         }
         if self.dice.chance(40) {
-            self.say_apart(seat);
+            self.set_conflicting_grants(seat);
         }
         let other = !self.profile.directory && self.dice.chance(70);
         let by = if other { 0 } else { self.dice.pick(&others).copied().unwrap_or(0) };
         let client = self.seats.get(by).and_then(|held| held.client);
         let (Some((method, params)), Some(client)) = (self.removal(by, seat), client) else {
-            return self.remind(2_000, ScheduledSimStep::Lose(seat));
+            return self.schedule(2_000, ScheduledSimStep::Lose(seat));
         };
         self.circle.lost = Some(seat);
         self.ledger.may_be_removed(seat);

@@ -9,9 +9,9 @@ const ROUND: u64 = 10_000;
 
 impl SimScenario {
     /// Sets a device's missing grants and lists its pending requests.
-    pub(super) fn consents(&mut self, seat: usize) {
+    pub(super) fn update_consent(&mut self, seat: usize) {
         let delay = self.dice.tail(ROUND, 2 * ROUND);
-        self.remind(delay, ScheduledSimStep::Consent(seat));
+        self.schedule(delay, ScheduledSimStep::Consent(seat));
         let Some(held) = self.seats.get(seat) else { return };
         let Some(client) = held.client else { return };
         let own = held.person.clone();
@@ -30,7 +30,7 @@ impl SimScenario {
         self.request(client, "request.list", json!({}), SimRequestPurpose::Requests(seat));
     }
 
-    pub(super) fn welcomed(&mut self, seat: usize, person: String) {
+    pub(super) fn record_allowed_person(&mut self, seat: usize, person: String) {
         if let Some(held) = self.seats.get_mut(seat) {
             held.welcomed.push(person);
         }

@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 
 impl SimScenario {
     /// Starts binding an unbound device to its person.
-    pub(super) fn enter_directory(&mut self, seat: usize, client: SimClientId) {
+    pub(super) fn start_binding(&mut self, seat: usize, client: SimClientId) {
         if !self.world.has_keys(seat) {
-            return self.remind(1_000, ScheduledSimStep::Pursue(seat));
+            return self.schedule(1_000, ScheduledSimStep::Pursue(seat));
         }
         let Some(held) = self.seats.get_mut(seat) else { return };
         held.busy = true;
         let label = held.label.clone();
-        let own = self.own_seats(seat);
+        let own = self.own_devices(seat);
         match (self.dice.below(3), self.dice.pick(&own).copied()) {
             (0, _) => {
                 let token = self.token(seat);
@@ -53,19 +53,19 @@ impl SimScenario {
     }
 
     /// Approves a link, as a person who sees the same digits on both screens.
-    pub(super) fn linked(&mut self, seat: usize, by: usize, result: &Value) {
+    pub(super) fn approve_link(&mut self, seat: usize, by: usize, result: &Value) {
         let params = json!({ "link": result["link"], "sas": result["sas"] });
         self.ask_at(by, "device.approve", params, SimRequestPurpose::TeamAct);
-        self.look_again(seat);
+        self.requery_status(seat);
     }
 
     /// Schedules the person's decision on a sign-in code in the browser.
-    pub(super) fn signs_in(&mut self, seat: usize, result: &Value) {
+    pub(super) fn schedule_sign_in(&mut self, seat: usize, result: &Value) {
         if let Some(code) = result["userCode"].as_str() {
             let delay = self.dice.tail(1_000, 60_000);
-            self.remind(delay, ScheduledSimStep::Decide(seat, code.to_owned()));
+            self.schedule(delay, ScheduledSimStep::Decide(seat, code.to_owned()));
         }
-        self.look_again(seat);
+        self.requery_status(seat);
     }
 
     /// Approves a sign-in, or occasionally denies it.
@@ -79,7 +79,7 @@ impl SimScenario {
     }
 
     /// Checks that a binding was refused for a legitimate reason. The person then retries.
-    pub(super) fn not_bound(&mut self, code: &str) {
+    pub(super) fn on_bind_refused(&mut self, code: &str) {
         let is_fair = matches!(
             code,
             "directory_unavailable"
@@ -91,14 +91,14 @@ impl SimScenario {
                 | "binding_invalid"
                 | "admission_invalid"
         );
-        if !is_fair && !self.lies.are_told() {
+        if !is_fair && !self.lies.has_begun() {
             self.world.watch.violation(format!("a device was not bound: {code}"));
         }
     }
 
     /// Performs a random device management action.
     pub(super) fn act_on_devices(&mut self, by: usize, client: SimClientId) {
-        let own = self.own_seats(by);
+        let own = self.own_devices(by);
         match self.dice.below(10) {
             0..3 => {
                 let params = json!({ "token": self.token(by) });
@@ -153,7 +153,7 @@ impl SimScenario {
                     SimRequestPurpose::Replace(seat),
                 );
             }
-            None => self.remind(2_000, ScheduledSimStep::Replace(seat)),
+            None => self.schedule(2_000, ScheduledSimStep::Replace(seat)),
         }
     }
 
@@ -166,10 +166,10 @@ impl SimScenario {
         }
         let code = result["userCode"].as_str().map(str::to_owned);
         if let Some(code) = code {
-            self.remind(2_000, ScheduledSimStep::Decide(seat, code));
+            self.schedule(2_000, ScheduledSimStep::Decide(seat, code));
         }
         let delay = self.dice.tail(15_000, 60_000);
-        self.remind(delay, ScheduledSimStep::Replace(seat));
+        self.schedule(delay, ScheduledSimStep::Replace(seat));
     }
 
     pub(super) fn not_replaced(&mut self, seat: usize, code: &str) {
@@ -183,7 +183,7 @@ impl SimScenario {
             "not_found" => self.removed(seat),
             _ => {
                 let delay = self.dice.tail(3_000, 20_000);
-                self.remind(delay, ScheduledSimStep::Replace(seat));
+                self.schedule(delay, ScheduledSimStep::Replace(seat));
             }
         }
     }

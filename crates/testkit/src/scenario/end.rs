@@ -34,30 +34,30 @@ impl SimScenario {
     /// Runs the simulation until no work is in flight.
     pub(super) fn settle(&mut self) {
         for agent in 0..self.agents.len() {
-            self.remind(500, ScheduledSimStep::Connect(agent));
+            self.schedule(500, ScheduledSimStep::Connect(agent));
         }
         for seat in 0..self.seats.len() {
-            self.remind(500, ScheduledSimStep::Open(seat));
-            self.remind(2_000, ScheduledSimStep::Pursue(seat));
+            self.schedule(500, ScheduledSimStep::Open(seat));
+            self.schedule(2_000, ScheduledSimStep::Pursue(seat));
         }
         // Daemons are not notified of the healing, so a 30 s backoff and a 90 s idle timeout may
         // have to pass first.
-        self.rest(2 * 60_000);
+        self.run_then_settle(2 * 60_000);
     }
 
     /// Runs the simulation for `first` ms, and then until no work is in flight.
-    pub(super) fn rest(&mut self, first: u64) {
+    pub(super) fn run_then_settle(&mut self, first: u64) {
         let mut end = self.world.now() + LONGEST_SETTLING;
         let latest = end + TTL_MS;
         let mut look = self.world.now() + first;
         while self.world.now() < end {
             while let Some(happened) = self.world.next(look) {
-                self.hear(happened);
+                self.observe(happened);
             }
             if self.world.now() < look {
                 return;
             }
-            if self.what_is_under_way().is_empty() {
+            if self.pending_work().is_empty() {
                 return;
             }
             if self.is_paced() {
@@ -65,7 +65,7 @@ impl SimScenario {
             }
             look += LOOK;
         }
-        for what in self.what_is_under_way() {
+        for what in self.pending_work() {
             self.world.watch.violation(format!("does not settle: {what}"));
         }
     }
@@ -81,7 +81,7 @@ impl SimScenario {
         self.profile.directory && machines.any(|(rows, wall)| count(&rows, sql) > wall.as_i64())
     }
 
-    fn what_is_under_way(&self) -> Vec<String> {
+    fn pending_work(&self) -> Vec<String> {
         let mut open = Vec::new();
         let chain = self.chain();
         if let Some(rows) = self.world.relay().rows() {
@@ -94,8 +94,8 @@ impl SimScenario {
                     ))
                 });
             for (sender, recipient, id) in waiting.unwrap_or_default() {
-                let from = self.who(&chain, &sender);
-                let to = self.who(&chain, &recipient);
+                let from = self.describe_device(&chain, &sender);
+                let to = self.describe_device(&chain, &recipient);
                 open.push(format!("{id} waits at the relay, from {from} to {to}"));
             }
         }
@@ -124,7 +124,9 @@ impl SimScenario {
             }
             if self.profile.directory {
                 open.extend(
-                    chain.behind(&rows).map(|who| format!("machine {number} sees an older {who}")),
+                    chain
+                        .stale_persons(&rows)
+                        .map(|who| format!("machine {number} sees an older {who}")),
                 );
             } else if head(&rows, "SELECT hash FROM roster ORDER BY seq DESC LIMIT 1") != chain.head
             {
@@ -138,7 +140,7 @@ impl SimScenario {
     }
 
     /// Describes a device for a violation message.
-    fn who(&self, chain: &RelayChainSnapshot, machine: &str) -> String {
+    fn describe_device(&self, chain: &RelayChainSnapshot, machine: &str) -> String {
         let number = self.seats.iter().position(|seat| seat.machine.as_deref() == Some(machine));
         let number = number.map_or("unknown".to_owned(), |number| number.to_string());
         let member = if chain.is_member(Some(machine)) { "" } else { ", no member" };
@@ -149,10 +151,10 @@ impl SimScenario {
     pub(super) fn check_stage(&mut self, seat: usize, event: &Value) {
         let id = event["envelopeId"].as_str().unwrap_or_default();
         let stage = event["stage"].as_str().unwrap_or_default();
-        if !self.ledger.told(id, stage) {
+        if !self.ledger.record_stage(id, stage) {
             self.world.watch.violation(format!("{id} went back to {stage}"));
         }
-        if !self.is_true(id, stage) && !self.lies.are_told() {
+        if !self.is_true(id, stage) && !self.lies.has_begun() {
             self.world.watch.violation(format!("machine {seat} was told {stage} of {id}: untrue"));
         }
     }
@@ -257,7 +259,8 @@ impl SimScenario {
             arrived += usize::from(item.is_some());
             // A wrong clock does not excuse a lost message, because the clock has been corrected by
             // now. Spec: §5
-            let excused = self.parted(chain, from) || to.is_none_or(|to| self.parted(chain, to));
+            let excused =
+                self.has_departed(chain, from) || to.is_none_or(|to| self.has_departed(chain, to));
             if !in_order(&sent.history) {
                 found.push(format!("{} ({id}): its stages are {}", message.token, sent.history));
             }
@@ -278,7 +281,7 @@ impl SimScenario {
     }
 
     /// Whether a device left or was removed, in which case its in-flight messages may be lost.
-    fn parted(&self, chain: &RelayChainSnapshot, seat: usize) -> bool {
+    fn has_departed(&self, chain: &RelayChainSnapshot, seat: usize) -> bool {
         let machine = self.seats.get(seat).and_then(|seat| seat.machine.as_deref());
         self.ledger.was_perhaps_removed(seat) || !chain.is_member(machine)
     }
@@ -411,9 +414,12 @@ impl RelayChainSnapshot {
     }
 
     /// Whether a device's statements still count, because it or a successor is a member.
-    fn speaks(&self, machine: &str) -> bool {
+    fn is_or_has_member_successor(&self, machine: &str) -> bool {
         self.is_member(Some(machine))
-            || self.successors.get(machine).is_some_and(|successor| self.speaks(successor))
+            || self
+                .successors
+                .get(machine)
+                .is_some_and(|successor| self.is_or_has_member_successor(successor))
     }
 
     fn is_member(&self, machine: Option<&str>) -> bool {

@@ -187,7 +187,7 @@ impl SimSendLedger {
         }
     }
 
-    pub(super) fn shown(&mut self, seat: usize, id: &str, watch: &mut InvariantChecker) {
+    pub(super) fn record_shown(&mut self, seat: usize, id: &str, watch: &mut InvariantChecker) {
         if !self.shown.insert((seat, id.to_owned())) {
             watch.violation(format!("machine {seat} showed {id} twice"));
         }
@@ -228,7 +228,7 @@ impl SimSendLedger {
 
     /// Records a stage reported for an envelope. Returns `false` unless it is later than the
     /// previous one.
-    pub(super) fn told(&mut self, id: &str, stage: &str) -> bool {
+    pub(super) fn record_stage(&mut self, id: &str, stage: &str) -> bool {
         let rank = rank(stage);
         match self.told.insert(id.to_owned(), rank) {
             Some(before) => before < rank,
@@ -244,7 +244,7 @@ impl SimSendLedger {
     }
 
     /// Records that an agent received an update. Returns `false` for a duplicate.
-    pub(super) fn told_of(&mut self, agent: usize, update: String) -> bool {
+    pub(super) fn record_update(&mut self, agent: usize, update: String) -> bool {
         self.updates.insert((agent, update))
     }
 

@@ -19,14 +19,14 @@ impl SimMisbehaviorPlan {
         Self { lie, ..Self::default() }
     }
 
-    pub(super) fn are_told(&self) -> bool {
+    pub(super) fn has_begun(&self) -> bool {
         self.begun
     }
 }
 
 impl SimScenario {
     /// Makes the directory start lying partway through a run.
-    pub(super) fn perhaps_lie(&mut self) {
+    pub(super) fn maybe_start_misbehavior(&mut self) {
         let Some(lie) = self.lies.lie else { return };
         if self.lies.begun {
             return;
@@ -41,20 +41,20 @@ impl SimScenario {
         if self.acts_left <= begins {
             self.lies.begun = true;
             let old = self.lies.old.take();
-            self.world.lie(lie, old);
+            self.world.start_misbehavior(lie, old);
         }
     }
 
     /// Runs the simulation on while the lying directory builds further epochs.
-    pub(super) fn outlast_lies(&mut self) {
+    pub(super) fn run_past_misbehavior(&mut self) {
         let end = self.world.now() + DETECTION_TIMEOUT_MS;
         while let Some(happened) = self.world.next(end) {
-            self.hear(happened);
+            self.observe(happened);
         }
         let directory = LyingDirectory::read(&self.world);
         for machine in 0..self.seats.len() {
             let rows = self.world.daemons().get(machine).and_then(|daemon| daemon.rows());
-            if let Some(what) = rows.and_then(|rows| directory.deceived(&rows)) {
+            if let Some(what) = rows.and_then(|rows| directory.undetected_fork(&rows)) {
                 self.world.watch.violation(format!("machine {machine} {what}"));
             }
         }

@@ -110,7 +110,7 @@ impl SimTaskTracker {
     }
 
     /// Records a task's ID.
-    pub(super) fn named(&mut self, job: usize, id: &str) {
+    pub(super) fn set_id(&mut self, job: usize, id: &str) {
         if let Some(held) = self.all.get_mut(job) {
             held.id = Some(id.to_owned());
             self.by_id.insert(id.to_owned(), job);
@@ -125,7 +125,7 @@ impl SimTaskTracker {
         }
         let token = record["title"].as_str()?.split(' ').next()?;
         let job = *self.by_token.get(token)?;
-        self.named(job, id);
+        self.set_id(job, id);
         Some(job)
     }
 }

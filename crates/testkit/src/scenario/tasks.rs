@@ -51,7 +51,7 @@ impl SimScenario {
 
     /// Checks the response to a task request: it must be refused for widening a delegation chain if
     /// and only if it widens one.
-    pub(super) fn asked_for_task(&mut self, request: usize, result: &Value) {
+    pub(super) fn check_task_response(&mut self, request: usize, result: &Value) {
         let Some((by, SimMessageKind::Request(number))) =
             self.ledger.message(request).map(|sent| (sent.by, sent.about))
         else {
@@ -59,7 +59,7 @@ impl SimScenario {
         };
         let result = &result["results"][0];
         if let Some(id) = result["taskId"].as_str() {
-            self.jobs.named(number, id);
+            self.jobs.set_id(number, id);
         }
         let to = result["to"].as_str().unwrap_or_default();
         let Some(job) = self.jobs.get(number) else { return };
@@ -78,7 +78,7 @@ impl SimScenario {
         }
         if !is_rejected && self.dice.chance(25) {
             let delay = self.dice.tail(50, 30_000);
-            self.remind(delay, ScheduledSimStep::Cancel(by, number));
+            self.schedule(delay, ScheduledSimStep::Cancel(by, number));
         }
     }
 
@@ -90,20 +90,20 @@ impl SimScenario {
 
     pub(super) fn tasks_listed(&mut self, agent: usize, result: &Value) {
         for record in result["tasks"].as_array().into_iter().flatten() {
-            self.see_task(agent, record);
+            self.on_task_record(agent, record);
         }
     }
 
     pub(super) fn task_event(&mut self, agent: usize, event: &Value) {
         let record = &event["task"];
-        self.see_task(agent, record);
+        self.on_task_record(agent, record);
         if record["role"] == "requester" {
             self.check_update(agent, event);
         }
     }
 
     /// Handles a task record that an agent received, and may schedule a reaction.
-    fn see_task(&mut self, agent: usize, record: &Value) {
+    fn on_task_record(&mut self, agent: usize, record: &Value) {
         let Some(number) = self.jobs.of_record(record) else { return };
         let state = record["status"]["state"].as_str().unwrap_or_default();
         let has_ended = TaskState::parse(state).is_some_and(TaskState::is_terminal);
@@ -126,7 +126,7 @@ impl SimScenario {
             if !has_ended && !job.answering && self.dice.chance(chance) {
                 job.answering = true;
                 let delay = self.dice.tail(100, 8_000);
-                self.remind(delay, ScheduledSimStep::Answer(agent, number));
+                self.schedule(delay, ScheduledSimStep::Answer(agent, number));
             }
             return;
         }
@@ -143,7 +143,7 @@ impl SimScenario {
         let Some(job) = self.jobs.get_mut(number).filter(|job| !job.planned) else { return };
         job.planned = true;
         let delay = self.dice.tail(100, 5_000);
-        self.remind(delay, ScheduledSimStep::Work(agent, number));
+        self.schedule(delay, ScheduledSimStep::Work(agent, number));
     }
 
     /// Performs the executor's next step on a task.
@@ -225,7 +225,7 @@ impl SimScenario {
         if let Some(job) = self.jobs.get_mut(number) {
             job.settle(piece, ChunkAcceptance::Yes);
         }
-        self.see_task(agent, &result["task"]);
+        self.on_task_record(agent, &result["task"]);
     }
 
     pub(super) fn report_refused(
@@ -288,7 +288,7 @@ impl SimScenario {
     }
 
     /// Cancels a task as its requester.
-    pub(super) fn give_up(&mut self, agent: usize, number: usize) {
+    pub(super) fn cancel_task(&mut self, agent: usize, number: usize) {
         let line = self.agents.get(agent).and_then(super::agents::ScenarioAgent::line);
         let id = self.jobs.get(number).and_then(|job| job.id.clone());
         if let (Some((client, key)), Some(id)) = (line, id) {

@@ -28,18 +28,18 @@ impl SimScenario {
         if let Some(held) = self.seats.get_mut(seat) {
             held.client = client;
         }
-        self.pursue(seat);
+        self.advance_join(seat);
     }
 
     /// Takes the next step toward getting a device into the team.
-    pub(super) fn pursue(&mut self, seat: usize) {
+    pub(super) fn advance_join(&mut self, seat: usize) {
         let Some(held) = self.seats.get(seat) else { return };
         let Some(client) = held.client else { return };
         if held.busy || held.standing != SimMembership::Outside {
             return;
         }
         if self.profile.directory {
-            return self.enter_directory(seat, client);
+            return self.start_binding(seat, client);
         }
         let person = held.person.clone();
         let label = held.label.clone();
@@ -59,7 +59,7 @@ impl SimScenario {
         }
     }
 
-    pub(super) fn entered(&mut self, seat: usize, result: &Value) {
+    pub(super) fn on_joined(&mut self, seat: usize, result: &Value) {
         if let Some(held) = self.seats.get_mut(seat) {
             held.busy = false;
             held.standing = SimMembership::Member;
@@ -67,34 +67,34 @@ impl SimScenario {
         }
     }
 
-    pub(super) fn not_entered(&mut self, seat: usize, code: &str) {
+    pub(super) fn on_join_refused(&mut self, seat: usize, code: &str) {
         let Some(held) = self.seats.get_mut(seat) else { return };
         held.busy = false;
         match code {
             // The ticket is no longer usable, so a new invite is needed.
             "invite_invalid" | "expired" | "forbidden" => held.ticket = None,
             // The device may have joined already, with the response lost.
-            "invalid_state" => return self.look(seat),
+            "invalid_state" => return self.query_status(seat),
             "relay_unavailable" | "rate_limited" | "internal" | "roster_conflict"
             | "daemon_unavailable" => {}
-            other if self.profile.directory => self.not_bound(other),
+            other if self.profile.directory => self.on_bind_refused(other),
             other => {
                 self.world.watch.violation(format!("founding or joining was refused: {other}"));
             }
         }
         let delay = self.dice.between(500, 5_000);
-        self.remind(delay, ScheduledSimStep::Pursue(seat));
+        self.schedule(delay, ScheduledSimStep::Pursue(seat));
     }
 
     /// Queries the daemon's status after a lost response.
-    pub(super) fn look_again(&mut self, seat: usize) {
+    pub(super) fn requery_status(&mut self, seat: usize) {
         if let Some(held) = self.seats.get_mut(seat) {
             held.busy = false;
         }
-        self.look(seat);
+        self.query_status(seat);
     }
 
-    fn look(&mut self, seat: usize) {
+    fn query_status(&mut self, seat: usize) {
         let Some(held) = self.seats.get_mut(seat) else { return };
         // If the client is disconnected, `pursue` sends the query after it reconnects.
         if let Some(client) = held.client {
@@ -103,7 +103,7 @@ impl SimScenario {
         }
     }
 
-    pub(super) fn looked(&mut self, seat: usize, status: &Value) {
+    pub(super) fn on_status(&mut self, seat: usize, status: &Value) {
         let Some(held) = self.seats.get_mut(seat) else { return };
         held.busy = false;
         let is_in = if self.profile.directory { "identity" } else { "team" };
@@ -113,7 +113,7 @@ impl SimScenario {
         }
         // Joining a key directory takes longer, both for the directory and for the person.
         let delay = if self.profile.directory { self.dice.between(5_000, 40_000) } else { 1_000 };
-        self.remind(delay, ScheduledSimStep::Pursue(seat));
+        self.schedule(delay, ScheduledSimStep::Pursue(seat));
     }
 
     pub(super) fn invited(&mut self, to: usize, result: &Value) {
@@ -123,7 +123,7 @@ impl SimScenario {
         {
             held.ticket = result["ticket"].as_str().map(str::to_owned);
             let delay = self.dice.tail(300, 20_000);
-            self.remind(delay, ScheduledSimStep::Pursue(to));
+            self.schedule(delay, ScheduledSimStep::Pursue(to));
         }
     }
 

@@ -149,19 +149,19 @@ struct FuzzedRelay {
 pub fn run(plan: &FrameFuzzPlan) -> Result<FrameFuzzReport, LoadgenError> {
     runtime()?.block_on(async {
         let mut rng = SeededRandom::new(plan.seed);
-        let (teams, team) = team::found(&plan.folder, &mut rng).await?;
-        let (persons, directory) = directory::found(&plan.folder, &mut rng).await?;
+        let (teams, team) = team::start_team(&plan.folder, &mut rng).await?;
+        let (persons, directory) = directory::start_directory(&plan.folder, &mut rng).await?;
         let until = Instant::now() + plan.time;
         let (mut report, other) = tokio::try_join!(
-            siege(teams, Arc::new(team), until, (plan.seed, plan.kind)),
-            siege(persons, Arc::new(directory), until, (!plan.seed, plan.kind)),
+            run_fuzzers(teams, Arc::new(team), until, (plan.seed, plan.kind)),
+            run_fuzzers(persons, Arc::new(directory), until, (!plan.seed, plan.kind)),
         )?;
         report.add(other);
         Ok(report)
     })
 }
 
-async fn siege(
+async fn run_fuzzers(
     target: FuzzedRelay,
     realm: Arc<dyn FuzzedRealm>,
     until: Instant,

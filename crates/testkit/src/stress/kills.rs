@@ -102,25 +102,26 @@ pub fn run(
     let mut report = RelayKillTestReport::default();
     for round in 1..=plan.rounds {
         let url = relay.url();
-        let sitting = runtime.spawn(sit(url, team, Arc::clone(&taker), writers, inbox, false));
+        let sitting =
+            runtime.spawn(run_round(url, team, Arc::clone(&taker), writers, inbox, false));
         std::thread::sleep(Duration::from_millis(dice.tail(60, 300)));
         relay.kill()?;
         (writers, inbox) = runtime.block_on(sitting)?;
         let start = Instant::now();
-        relay.start_again()?;
+        relay.restart()?;
         report.slowest_start = report.slowest_start.max(start.elapsed());
         report.kills += 1;
         if round % 100 == 0 {
             tell(&format!("{round} kills, {} deliveries", inbox.firsts.len()));
         }
     }
-    let last = sit(relay.url(), team, Arc::clone(&taker), writers, inbox, true);
+    let last = run_round(relay.url(), team, Arc::clone(&taker), writers, inbox, true);
     (writers, inbox) = runtime.block_on(last);
     relay.stop()?;
     if report.slowest_start > START {
         report.violations.push(format!("a start took {}", seconds(report.slowest_start)));
     }
-    judge(&writers, inbox, &mut report);
+    verify_deliveries(&writers, inbox, &mut report);
     report.took = began.elapsed();
     Ok(report)
 }
@@ -133,7 +134,7 @@ pub fn run(
 ///
 /// Errors: the team cannot be created, or the relay is still down at the end. Invariant violations
 /// go in the report instead.
-pub fn follow(
+pub fn run_external(
     url: &str,
     seed: u64,
     wait: impl FnOnce() + Send + 'static,
@@ -143,10 +144,10 @@ pub fn follow(
         wait();
         ended.send(())
     });
-    runtime()?.block_on(follow_until(url, seed, end))
+    runtime()?.block_on(run_external_until(url, seed, end))
 }
 
-async fn follow_until(
+async fn run_external_until(
     url: &str,
     seed: u64,
     end: impl Future,
@@ -163,7 +164,7 @@ async fn follow_until(
     }));
     let taking = async {
         loop {
-            let _ = inbox.take(url, &team, &taker, None).await;
+            let _ = inbox.receive(url, &team, &taker, None).await;
             sleep(REDIAL).await;
         }
     };
@@ -183,12 +184,12 @@ async fn follow_until(
     let acked = acked_by(&writers);
     let rest = async {
         while !acked.is_subset(&inbox.seen) {
-            let _ = inbox.take(url, &team, &taker, Some(&acked)).await;
+            let _ = inbox.receive(url, &team, &taker, Some(&acked)).await;
             sleep(REDIAL).await;
         }
     };
     let _ = timeout(REST, rest).await;
-    judge(&writers, inbox, &mut report);
+    verify_deliveries(&writers, inbox, &mut report);
     // Ignore `internal` refusals: they are the correct response when the relay's database fails.
     report.violations.retain(|violation| violation != "refused: internal");
     report.took = began.elapsed();
@@ -219,7 +220,7 @@ async fn gather(
 
 /// Keeps all devices connected until the relay dies or, in the `last` round, until everything is
 /// delivered.
-async fn sit(
+async fn run_round(
     url: String,
     team: Hash,
     taker: Arc<SimTeamDevice>,
@@ -239,14 +240,14 @@ async fn sit(
         })
         .collect();
     if !last {
-        let _ = inbox.take(&url, &team, &taker, None).await;
+        let _ = inbox.receive(&url, &team, &taker, None).await;
     }
     let mut writers = Vec::new();
     for writer in writing {
         writers.extend(writer.await);
     }
     if last {
-        let _ = timeout(REST, inbox.take(&url, &team, &taker, Some(&acked_by(&writers)))).await;
+        let _ = timeout(REST, inbox.receive(&url, &team, &taker, Some(&acked_by(&writers)))).await;
     }
     (writers, inbox)
 }
@@ -255,7 +256,11 @@ fn acked_by(writers: &[KillTestSender]) -> BTreeSet<Ulid> {
     writers.iter().flat_map(|writer| writer.acked.iter().copied()).collect()
 }
 
-fn judge(writers: &[KillTestSender], inbox: KillTestInbox, report: &mut RelayKillTestReport) {
+fn verify_deliveries(
+    writers: &[KillTestSender],
+    inbox: KillTestInbox,
+    report: &mut RelayKillTestReport,
+) {
     let KillTestInbox { firsts, again, violations, .. } = inbox;
     report.violations.extend(violations);
     report.again = again;
@@ -375,7 +380,7 @@ struct KillTestInbox {
 
 impl KillTestInbox {
     /// Receives envelopes until the relay dies or `all` have arrived.
-    async fn take(
+    async fn receive(
         &mut self,
         url: &str,
         team: &Hash,

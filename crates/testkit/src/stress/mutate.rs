@@ -6,26 +6,26 @@ use serde_json::{Map, Value, json};
 use crate::rng::SimRng;
 
 /// Applies one to three mutations to a frame.
-pub(super) fn bend(frame: &str, dice: &mut SimRng) -> Vec<u8> {
+pub(super) fn mutate(frame: &str, dice: &mut SimRng) -> Vec<u8> {
     let mut text = frame.to_owned();
     if dice.chance(70)
         && let Ok(mut value) = parse(frame.as_bytes(), frame.len())
     {
         for _ in 0..=dice.below(3) {
-            bend_value(&mut value, dice);
+            mutate_value(&mut value, dice);
         }
         text = value.to_string();
     }
     let mut bytes = text.into_bytes();
     if dice.chance(40) {
         for _ in 0..=dice.below(3) {
-            bend_text(&mut bytes, dice);
+            mutate_text(&mut bytes, dice);
         }
     }
     bytes
 }
 
-fn bend_value(value: &mut Value, dice: &mut SimRng) {
+fn mutate_value(value: &mut Value, dice: &mut SimRng) {
     match value {
         Value::Object(members) if !members.is_empty() && dice.chance(80) => {
             let at = dice.index(members.len()).unwrap_or(0);
@@ -33,7 +33,7 @@ fn bend_value(value: &mut Value, dice: &mut SimRng) {
             match dice.below(8) {
                 0 => drop(members.remove(&name)),
                 1 => drop(members.insert(format!("{name}x"), json!(1))),
-                _ => members.get_mut(&name).into_iter().for_each(|value| bend_value(value, dice)),
+                _ => members.get_mut(&name).into_iter().for_each(|value| mutate_value(value, dice)),
             }
         }
         Value::Array(items) if !items.is_empty() && dice.chance(80) => {
@@ -41,15 +41,15 @@ fn bend_value(value: &mut Value, dice: &mut SimRng) {
             match dice.below(6) {
                 0 => drop(items.remove(at)),
                 1 => items.extend(items.get(at).cloned()),
-                _ => items.get_mut(at).into_iter().for_each(|value| bend_value(value, dice)),
+                _ => items.get_mut(at).into_iter().for_each(|value| mutate_value(value, dice)),
             }
         }
-        other => *other = odd(dice),
+        other => *other = edge_case_value(dice),
     }
 }
 
 /// Returns a random edge-case value.
-fn odd(dice: &mut SimRng) -> Value {
+fn edge_case_value(dice: &mut SimRng) -> Value {
     match dice.below(16) {
         0 => Value::Null,
         1 => json!(true),
@@ -72,7 +72,7 @@ fn odd(dice: &mut SimRng) -> Value {
     }
 }
 
-fn bend_text(bytes: &mut Vec<u8>, dice: &mut SimRng) {
+fn mutate_text(bytes: &mut Vec<u8>, dice: &mut SimRng) {
     const MARKS: [&[u8]; 12] = [
         b"{",
         b"}",

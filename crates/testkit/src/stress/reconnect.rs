@@ -114,13 +114,13 @@ pub fn run(plan: &ReconnectStressPlan) -> Result<ReconnectStressReport, LoadgenE
         .zip(0..)
         .map(|(machine, n)| {
             let dice = SimRng::stream(plan.seed, 100 + n);
-            let client = come_back(relay.url(), team, machine, dice, Arc::clone(&dials));
+            let client = reconnect(relay.url(), team, machine, dice, Arc::clone(&dials));
             let sent = Arc::clone(&sent);
             runtime.spawn(async move {
                 let (machine, socket) = client.await;
                 let welcomed = start.elapsed();
                 let expected = sent.get(&machine.member.machine).cloned().unwrap_or_default();
-                let fault = take(socket, expected).await;
+                let fault = receive_all(socket, expected).await;
                 (welcomed, start.elapsed(), fault.err().map(|problem| problem.to_string()))
             })
         })
@@ -219,7 +219,7 @@ async fn write_to_all(
 }
 
 /// Reconnects until welcomed, with the protocol's exponential backoff and full jitter.
-async fn come_back(
+async fn reconnect(
     url: String,
     team: Hash,
     machine: SimTeamDevice,
@@ -239,7 +239,7 @@ async fn come_back(
 
 /// Receives all queued mail, and checks that each sender's envelopes arrive in order, ignoring
 /// redeliveries.
-async fn take(
+async fn receive_all(
     mut socket: RelayWebSocket,
     mut expected: BTreeMap<MachineId, VecDeque<Ulid>>,
 ) -> Result<(), LoadgenError> {

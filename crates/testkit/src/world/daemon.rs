@@ -13,7 +13,7 @@ use messaging_ipc::request::Request;
 use messaging_store::{FaultPlan, MAX_BATCH, SqlStore, StoreReader, TurnLoop};
 
 use super::files::{SimFileWrite, SimHomeFiles};
-use super::relay::brief;
+use super::relay::truncate_for_trace;
 use super::{
     RELAY_URL, SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld, SimWorldEvent,
 };
@@ -87,7 +87,7 @@ impl SimDaemon {
     }
 
     /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
-    pub(super) fn doom(&mut self, crash: SimCrashPlan) -> bool {
+    pub(super) fn schedule_crash(&mut self, crash: SimCrashPlan) -> bool {
         if self.engine.is_some() && !self.inbox.is_empty() {
             self.doomed = Some(crash);
             return true;
@@ -124,14 +124,14 @@ impl SimWorld {
     }
 
     /// Sends a line from a client, with a short delay.
-    pub fn ask(&mut self, client: SimClientId, line: Vec<u8>) {
+    pub fn client_send(&mut self, client: SimClientId, line: Vec<u8>) {
         let delay = self.dice.below(3);
         let at = self.asking(client, delay);
         self.agenda.at(at, SimWorldEvent::Asked(client, line));
     }
 
     /// Disconnects a client. Lines that it already sent still arrive.
-    pub fn leave(&mut self, client: SimClientId) {
+    pub fn client_disconnect(&mut self, client: SimClientId) {
         let at = self.asking(client, 0);
         self.agenda.at(at, SimWorldEvent::Left(client));
     }
@@ -150,7 +150,10 @@ impl SimWorld {
         let Some(machine) = self.machine_of_client(client) else { return };
         self.note(|| {
             let text = String::from_utf8_lossy(line);
-            format!("machine {machine}, client {client} asks: {}", brief(text.trim_end()))
+            format!(
+                "machine {machine}, client {client} asks: {}",
+                truncate_for_trace(text.trim_end())
+            )
         });
         match Request::parse(line.trim_ascii_end()) {
             Ok(request) => {
@@ -203,9 +206,9 @@ impl SimWorld {
                     daemon.engine = Some(engine);
                 }
                 for out in first {
-                    self.daemon_does(machine, out);
+                    self.apply_daemon_effect(machine, out);
                 }
-                self.daemon_goes_on(machine);
+                self.schedule_daemon(machine);
             }
             Err(error) => {
                 // The failed start took ownership of the store and dropped it, so this device
@@ -229,7 +232,7 @@ impl SimWorld {
         for (client, held) in std::mem::take(&mut daemon.clients) {
             self.agenda.at(held.busy + 1, SimWorldEvent::Hung(client));
         }
-        self.network.died(&mut self.agenda, SimLinkEnd::Daemon, Some(machine), silent);
+        self.network.on_process_died(&mut self.agenda, SimLinkEnd::Daemon, Some(machine), silent);
     }
 
     pub(super) fn daemon_input(&mut self, machine: usize, input: DaemonInput) {
@@ -261,7 +264,9 @@ impl SimWorld {
                 self.daemon_input(machine, DaemonInput::LinkUp { link, tls_group: None })
             }
             SimNetworkEvent::Frame(text) => {
-                self.note(|| format!("machine {machine} hears on {over}: {}", brief(&text)));
+                self.note(|| {
+                    format!("machine {machine} hears on {over}: {}", truncate_for_trace(&text))
+                });
                 self.daemon_input(machine, DaemonInput::LinkFrame { link, text: text.to_string() });
             }
             SimNetworkEvent::Closed(close) => {
@@ -317,10 +322,10 @@ impl SimWorld {
         }
         let exits = released.iter().any(|out| matches!(out, DaemonEffect::Exit));
         if let Some(rows) = daemon.rows() {
-            self.watch.daemon_turned(machine, &rows);
+            self.watch.check_daemon_turn(machine, &rows);
         }
         for out in released {
-            self.daemon_does(machine, out);
+            self.apply_daemon_effect(machine, out);
         }
         if let Some(crash) = doomed {
             self.die(SimProcessId::Daemon(machine), crash.silent);
@@ -330,11 +335,11 @@ impl SimWorld {
             self.die(SimProcessId::Daemon(machine), false);
             return SimObservation::Down(SimProcessId::Daemon(machine));
         }
-        self.daemon_goes_on(machine);
+        self.schedule_daemon(machine);
         SimObservation::Nothing
     }
 
-    fn daemon_goes_on(&mut self, machine: usize) {
+    fn schedule_daemon(&mut self, machine: usize) {
         let now = self.agenda.now();
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         let Some(engine) = &daemon.engine else { return };
@@ -353,7 +358,7 @@ impl SimWorld {
         }
     }
 
-    fn daemon_does(&mut self, machine: usize, out: DaemonEffect) {
+    fn apply_daemon_effect(&mut self, machine: usize, out: DaemonEffect) {
         match out {
             DaemonEffect::IpcSend { conn, line, .. } => self.line_to_client(machine, conn.0, line),
             DaemonEffect::IpcClose { conn } => {
@@ -369,7 +374,7 @@ impl SimWorld {
                 }
                 self.daemon_dials(machine, link);
             }
-            DaemonEffect::LinkSend { link, text } => self.daemon_says(machine, link, text),
+            DaemonEffect::LinkSend { link, text } => self.daemon_sends_frame(machine, link, text),
             DaemonEffect::LinkClose { link } => {
                 let Some(daemon) = self.daemons.get_mut(machine) else { return };
                 if let Some((held, over)) = daemon.link
@@ -448,16 +453,16 @@ impl SimWorld {
         }
     }
 
-    fn daemon_says(&mut self, machine: usize, link: LinkId, text: String) {
+    fn daemon_sends_frame(&mut self, machine: usize, link: LinkId, text: String) {
         let Some(daemon) = self.daemons.get(machine) else { return };
         let Some((held, over)) = daemon.link else { return };
         if held != link {
             return;
         }
         if let Some(rows) = daemon.rows() {
-            self.watch.daemon_says(machine, over, &text, &rows);
+            self.watch.check_daemon_frame(machine, over, &text, &rows);
         }
-        self.note(|| format!("machine {machine} says on {over}: {}", brief(&text)));
+        self.note(|| format!("machine {machine} says on {over}: {}", truncate_for_trace(&text)));
         self.check_key(machine, &text);
         self.check_seal(machine, &text);
         self.record(&text);
@@ -479,7 +484,9 @@ impl SimWorld {
         let Some(held) = daemon.clients.get_mut(&client) else { return };
         held.busy = held.busy.max(now + delay);
         let at = held.busy;
-        self.note(|| format!("machine {machine} tells client {client}: {}", brief(&text)));
+        self.note(|| {
+            format!("machine {machine} tells client {client}: {}", truncate_for_trace(&text))
+        });
         self.agenda.at(at, SimWorldEvent::Line(client, text));
     }
 
@@ -491,7 +498,7 @@ impl SimWorld {
     ) {
         let delay = self.dice.tail(3, 200);
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
-        daemon.files.ask(token, write);
+        daemon.files.queue_write(token, write);
         self.agenda.after(delay, SimWorldEvent::Written(machine, daemon.life));
     }
 }

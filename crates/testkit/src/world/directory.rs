@@ -154,7 +154,7 @@ impl SimWorld {
     }
 
     /// Starts one of the directory's errands, which completes after a delay.
-    pub(super) fn errand_begins(&mut self, errand: RelayBackgroundJob) {
+    pub(super) fn start_background_job(&mut self, errand: RelayBackgroundJob) {
         let takes = if matches!(errand, RelayBackgroundJob::Resume(_)) {
             0
         } else {
@@ -164,7 +164,7 @@ impl SimWorld {
     }
 
     /// Completes an errand. The result is dropped if the requesting process has died.
-    pub(super) fn errand_ends(&mut self, life: u32, errand: RelayBackgroundJob) {
+    pub(super) fn finish_background_job(&mut self, life: u32, errand: RelayBackgroundJob) {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else { return };
         let answer = outside.run(errand, now);

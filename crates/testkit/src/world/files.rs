@@ -82,7 +82,7 @@ impl SimHomeFiles {
         &self.config
     }
 
-    pub(super) fn ask(&mut self, token: SaveToken, write: SimFileWrite) {
+    pub(super) fn queue_write(&mut self, token: SaveToken, write: SimFileWrite) {
         self.pending.push((token, write));
     }
 

@@ -90,7 +90,7 @@ impl SimWorld {
         let Some(keys) = self.daemons.get(machine)?.files.identity() else {
             return Some("keys_missing");
         };
-        let named = self.named_key(member)?;
+        let named = self.roster_key(member)?;
         (named.is_own && !keys.has_private_key(&named.enc)).then_some("restored")
     }
 
@@ -122,7 +122,7 @@ impl SimWorld {
     }
 
     /// The key that the team's roster names for a member.
-    fn named_key(&self, member: &str) -> Option<RosterMemberKey> {
+    fn roster_key(&self, member: &str) -> Option<RosterMemberKey> {
         let rows = self.relay.rows()?;
         let entries: Vec<String> =
             rows.rows("SELECT entry FROM roster ORDER BY seq", (), |row| row.get(0)).ok()?;

@@ -51,13 +51,13 @@ impl InvariantChecker {
 
     pub(super) fn relay_hears(&mut self, link: SimLinkId, text: &str) {
         let Ok(frame) = serde_json::from_str::<Value>(text) else { return };
-        match word(&frame, "t") {
+        match str_field(&frame, "t") {
             "hello" => {
-                self.machines.insert(link, greets(&frame).to_owned());
+                self.machines.insert(link, hello_device(&frame).to_owned());
             }
             "roster.append" => {
                 if let Ok(entry) = Entry::read(&frame["entry"]) {
-                    let key = (link, word(&frame, "req").to_owned());
+                    let key = (link, str_field(&frame, "req").to_owned());
                     self.appended.insert(key, entry.hash().as_str().to_owned());
                 }
             }
@@ -65,20 +65,25 @@ impl InvariantChecker {
         }
     }
 
-    pub(super) fn relay_says(&mut self, link: SimLinkId, text: &str, rows: &StoreReader<'_>) {
+    pub(super) fn check_relay_frame(
+        &mut self,
+        link: SimLinkId,
+        text: &str,
+        rows: &StoreReader<'_>,
+    ) {
         let Ok(frame) = serde_json::from_str::<Value>(text) else {
             return self.violation("the relay said something that is no JSON");
         };
-        match word(&frame, "t") {
+        match str_field(&frame, "t") {
             "ack" => {
                 let sender = self.machines.get(&link).cloned().unwrap_or_default();
-                let id = word(&frame, "id");
+                let id = str_field(&frame, "id");
                 if !has(rows, "SELECT 1 FROM seen WHERE sender = ?1 AND id = ?2", &[&sender, id]) {
                     self.violation(format!("the relay acked {id} before it was on disk"));
                 }
             }
             "roster.ok" => {
-                let req = (link, word(&frame, "req").to_owned());
+                let req = (link, str_field(&frame, "req").to_owned());
                 if let Some(hash) = self.appended.remove(&req)
                     && !has(rows, "SELECT 1 FROM roster WHERE hash = ?1", &[&hash])
                 {
@@ -86,11 +91,11 @@ impl InvariantChecker {
                 }
             }
             "nack" => {
-                let req = (link, word(&frame, "id").to_owned());
+                let req = (link, str_field(&frame, "id").to_owned());
                 if let Some(hash) = self.appended.remove(&req)
                     // A write that was reported lost may have been applied: then the answer is `internal`, not a refusal.
-                    && word(&frame, "code") != "internal"
-                    && word(&frame, "code") != "roster_conflict"
+                    && str_field(&frame, "code") != "internal"
+                    && str_field(&frame, "code") != "roster_conflict"
                     && has(rows, "SELECT 1 FROM roster WHERE hash = ?1", &[&hash])
                 {
                     self.violation("the relay refused an entry and keeps it");
@@ -111,7 +116,7 @@ impl InvariantChecker {
         }
     }
 
-    pub(super) fn daemon_says(
+    pub(super) fn check_daemon_frame(
         &mut self,
         machine: usize,
         link: SimLinkId,
@@ -121,12 +126,12 @@ impl InvariantChecker {
         let Ok(frame) = serde_json::from_str::<Value>(text) else {
             return self.violation("a daemon said something that is no JSON");
         };
-        match word(&frame, "t") {
+        match str_field(&frame, "t") {
             "send" => {
                 self.check_sealing(machine, &frame["env"], rows);
-                let id = word(&frame["env"], "id");
-                let device = word(&frame["env"]["from"], "device");
-                if self.records.knew_removed(machine, word(&frame["env"]["to"], "device")) {
+                let id = str_field(&frame["env"], "id");
+                let device = str_field(&frame["env"]["from"], "device");
+                if self.records.knew_removed(machine, str_field(&frame["env"]["to"], "device")) {
                     self.violation(format!("machine {machine} sent {id} to one that was removed"));
                 }
                 // A removal in the same turn empties the outbox.
@@ -144,7 +149,7 @@ impl InvariantChecker {
             }
             "presence" => {
                 let env = &frame["env"];
-                let device = word(&env["from"], "device").to_owned();
+                let device = str_field(&env["from"], "device").to_owned();
                 let seq = env["body"]["seq"].as_u64().unwrap_or_default();
                 let last = self.presence.insert(device, seq);
                 if last.is_some_and(|last| last >= seq) && !self.copies {
@@ -152,7 +157,7 @@ impl InvariantChecker {
                 }
             }
             "hello" => {
-                self.machines.insert(link, greets(&frame).to_owned());
+                self.machines.insert(link, hello_device(&frame).to_owned());
             }
             _ => {}
         }
@@ -163,7 +168,7 @@ impl InvariantChecker {
             return self.violation("a daemon answered with something that is no JSON");
         };
         for result in answer["result"]["results"].as_array().into_iter().flatten() {
-            let id = word(result, "envelopeId");
+            let id = str_field(result, "envelopeId");
             if !has(rows, "SELECT 1 FROM sent WHERE id = ?1", &[id])
                 && !has(rows, "SELECT 1 FROM lines WHERE id = ?1", &[id])
             {
@@ -171,13 +176,13 @@ impl InvariantChecker {
             }
         }
         let event = &answer["params"];
-        if word(event, "type") == "conv"
-            && let Some(what) = self.persons.told(machine, event)
+        if str_field(event, "type") == "conv"
+            && let Some(what) = self.persons.check_change_seq(machine, event)
         {
             self.violation(what);
         }
-        if word(event, "type") == "inbox" {
-            let id = word(&event["item"], "id");
+        if str_field(event, "type") == "inbox" {
+            let id = str_field(&event["item"], "id");
             if !has(rows, "SELECT 1 FROM inbox WHERE id = ?1", &[id]) {
                 self.violation(format!("machine {machine} showed {id} before it was on disk"));
             }
@@ -191,11 +196,11 @@ impl InvariantChecker {
     }
 
     /// Runs the per-turn checks after a daemon's turn.
-    pub(super) fn daemon_turned(&mut self, machine: usize, rows: &StoreReader<'_>) {
-        for what in self.records.look(machine, rows) {
+    pub(super) fn check_daemon_turn(&mut self, machine: usize, rows: &StoreReader<'_>) {
+        for what in self.records.check(machine, rows) {
             self.violation(what);
         }
-        for what in self.persons.look(machine, rows) {
+        for what in self.persons.check(machine, rows) {
             self.violation(what);
         }
     }
@@ -218,12 +223,12 @@ impl InvariantChecker {
 }
 
 /// Returns the device ID in a `hello`. Teams and directories use different field names.
-fn greets(frame: &Value) -> &str {
-    let team = word(frame, "machine");
-    if team.is_empty() { word(frame, "device") } else { team }
+fn hello_device(frame: &Value) -> &str {
+    let team = str_field(frame, "machine");
+    if team.is_empty() { str_field(frame, "device") } else { team }
 }
 
-fn word<'a>(value: &'a Value, name: &str) -> &'a str {
+fn str_field<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default()
 }
 

@@ -43,7 +43,7 @@ impl SimWorld {
     }
 
     /// Makes the directory lie from now on. Alarms then no longer count as violations.
-    pub fn lie(&mut self, lie: SimMisbehaviorKind, old: Option<OldDirectory>) {
+    pub fn start_misbehavior(&mut self, lie: SimMisbehaviorKind, old: Option<OldDirectory>) {
         self.note(|| format!("the directory lies: {lie:?}"));
         self.watch.lies = true;
         self.lie = Some(lie);
@@ -58,7 +58,7 @@ impl SimWorld {
     }
 
     /// Applies the lie to a frame from the directory.
-    pub(super) fn bend(&self, text: Arc<str>) -> Arc<str> {
+    pub(super) fn tamper_frame(&self, text: Arc<str>) -> Arc<str> {
         let Some(lie) = self.lie.filter(|lie| *lie != SimMisbehaviorKind::History) else {
             return text;
         };

@@ -62,18 +62,18 @@ impl PersonInvariantChecker {
     }
 
     /// Checks a device's committed rows and returns the violations.
-    pub(super) fn look(&mut self, machine: usize, rows: &StoreReader<'_>) -> Vec<String> {
+    pub(super) fn check(&mut self, machine: usize, rows: &StoreReader<'_>) -> Vec<String> {
         if !self.are_there {
             return Vec::new();
         }
         let kept = self.machines.entry(machine).or_default();
         let mut found = Vec::new();
-        kept.look_at_roster(rows);
+        kept.read_roster(rows);
         let grants = StoredGrantSnapshot::all(rows);
-        kept.look_at_lines(rows, &grants, &mut found);
-        kept.look_at_cursors(rows, &mut found);
+        kept.check_messages(rows, &grants, &mut found);
+        kept.check_cursors(rows, &mut found);
         if kept.grants != grants {
-            kept.look_at_grants(rows, &grants, &mut found);
+            kept.check_grants(rows, &grants, &mut found);
             for (subject, grant) in &grants {
                 let about = (grant.person.clone(), subject.clone());
                 let said = self.said.entry(about).or_default().entry(grant.place.clone());
@@ -100,7 +100,7 @@ impl PersonInvariantChecker {
     }
 
     /// Checks that the sequence number of a change event was not used for another change.
-    pub(super) fn told(&mut self, machine: usize, event: &Value) -> Option<String> {
+    pub(super) fn check_change_seq(&mut self, machine: usize, event: &Value) -> Option<String> {
         let kept = self.machines.entry(machine).or_default();
         let seq = event["seq"].as_u64()?;
         let line = event["id"].as_str().unwrap_or_default().to_owned();
@@ -119,7 +119,7 @@ impl PersonInvariantChecker {
 impl PersonStateSnapshot {
     /// Checks that messages and changes are numbered consecutively, and that no message from a
     /// blocked person is stored.
-    fn look_at_lines(
+    fn check_messages(
         &mut self,
         rows: &StoreReader<'_>,
         grants: &BTreeMap<String, StoredGrantSnapshot>,
@@ -177,7 +177,7 @@ impl PersonStateSnapshot {
         self.seq = seq;
     }
 
-    fn look_at_cursors(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
+    fn check_cursors(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
         let cursors: BTreeMap<String, i64> = rows
             .rows("SELECT room, up_to FROM read_cursors", (), |row| {
                 Ok((row.get::<_, String>(0)?, row.get::<_, i64>(1)?))
@@ -200,7 +200,7 @@ impl PersonStateSnapshot {
         self.cursors = cursors;
     }
 
-    fn look_at_grants(
+    fn check_grants(
         &self,
         rows: &StoreReader<'_>,
         grants: &BTreeMap<String, StoredGrantSnapshot>,
@@ -214,7 +214,7 @@ impl PersonStateSnapshot {
                 if !restricting(&before.levels).is_empty() && !was_replaced {
                     found.push(format!("what was kept out of {subject} lapsed"));
                 }
-                self.look_at_review(rows, subject, before, found);
+                self.check_review(rows, subject, before, found);
                 continue;
             };
             // An older restriction applies again when a later grant lapses.
@@ -225,13 +225,13 @@ impl PersonStateSnapshot {
                 if after.levels != restricting(&before.levels) {
                     found.push(format!("{subject}: {:?} became {:?}", before.levels, after.levels));
                 }
-                self.look_at_review(rows, subject, before, found);
+                self.check_review(rows, subject, before, found);
             }
         }
-        let is_in = self.own.as_ref().is_some_and(|own| !self.removed.hold(own));
+        let is_in = self.own.as_ref().is_some_and(|own| !self.removed.is_removed(own));
         if is_in {
             for (subject, grant) in grants.iter() {
-                if self.removed.hold(&grant.by) {
+                if self.removed.is_removed(&grant.by) {
                     found.push(format!("{subject} is said by a machine that was removed"));
                 }
             }
@@ -239,7 +239,7 @@ impl PersonStateSnapshot {
     }
 
     /// Checks that permissions granted by a removed device are queued for the person's review.
-    fn look_at_review(
+    fn check_review(
         &self,
         rows: &StoreReader<'_>,
         subject: &str,
@@ -247,7 +247,7 @@ impl PersonStateSnapshot {
         found: &mut Vec<String>,
     ) {
         let (place, waits) = waiting(rows, subject);
-        let was_removed = self.removed.hold(&before.by);
+        let was_removed = self.removed.is_removed(&before.by);
         // A grant that was replaced before it lapsed is not the one under review.
         if place < before.place {
             found.push(format!("{subject}: {:?} lapsed and does not wait", before.levels));
@@ -264,12 +264,12 @@ impl PersonStateSnapshot {
         }
     }
 
-    fn look_at_roster(&mut self, rows: &StoreReader<'_>) {
+    fn read_roster(&mut self, rows: &StoreReader<'_>) {
         if self.own.is_none() {
             let sql = "SELECT value FROM kv WHERE key = 'identity.machine'";
             self.own = rows.row(sql, (), |row| row.get(0)).ok().flatten();
         }
-        self.removed.look(rows);
+        self.removed.read_new_entries(rows);
     }
 }
 
@@ -315,7 +315,7 @@ pub(crate) fn restricting(levels: &Map<String, Value>) -> Map<String, Value> {
 fn lapsed(rows: &StoreReader<'_>) -> Vec<(String, GrantMergeOrder)> {
     rows.rows("SELECT subject, levels FROM grant_review", (), |row| {
         let said: Value = serde_json::from_str(&row.get::<_, String>(1)?).unwrap_or_default();
-        Ok((row.get::<_, String>(0)?, place(&said)))
+        Ok((row.get::<_, String>(0)?, merge_order(&said)))
     })
     .unwrap_or_default()
 }
@@ -325,10 +325,10 @@ fn waiting(rows: &StoreReader<'_>, subject: &str) -> (GrantMergeOrder, Value) {
     let sql = "SELECT levels FROM grant_review WHERE subject = ?1";
     let waits = rows.row(sql, params![subject], |row| row.get::<_, String>(0)).ok().flatten();
     let waits = waits.and_then(|waits| serde_json::from_str(&waits).ok()).unwrap_or_default();
-    (place(&waits), waits)
+    (merge_order(&waits), waits)
 }
 
-fn place(said: &Value) -> GrantMergeOrder {
+fn merge_order(said: &Value) -> GrantMergeOrder {
     let id = said["id"].as_str().unwrap_or_default();
     (said["ts"].as_u64().unwrap_or_default(), id.to_owned())
 }
@@ -361,7 +361,7 @@ mod tests {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let kept = PersonStateSnapshot { grants: before, ..PersonStateSnapshot::default() };
         let mut found = Vec::new();
-        kept.look_at_grants(&store.view(), after, &mut found);
+        kept.check_grants(&store.view(), after, &mut found);
         found.len()
     }
 
@@ -386,9 +386,9 @@ mod tests {
     fn a_number_is_told_of_one_change() {
         let mut persons = PersonInvariantChecker::default();
         let event = |seq: u64, id: &str| json!({ "seq": seq, "id": id });
-        assert_eq!(persons.told(0, &event(1, "a")), None);
-        assert_eq!(persons.told(0, &event(1, "a")), None);
-        assert_eq!(persons.told(1, &event(1, "b")), None);
-        assert!(persons.told(0, &event(1, "b")).is_some());
+        assert_eq!(persons.check_change_seq(0, &event(1, "a")), None);
+        assert_eq!(persons.check_change_seq(0, &event(1, "a")), None);
+        assert_eq!(persons.check_change_seq(1, &event(1, "b")), None);
+        assert!(persons.check_change_seq(0, &event(1, "b")).is_some());
     }
 }

@@ -44,23 +44,23 @@ impl RecordInvariantChecker {
 
     /// Whether a device knew before its last turn that `other` was removed.
     pub(super) fn knew_removed(&self, machine: usize, other: &str) -> bool {
-        self.machines.get(&machine).is_some_and(|kept| kept.removed.held(other))
+        self.machines.get(&machine).is_some_and(|kept| kept.removed.was_removed(other))
     }
 
     /// Checks a device's committed rows and returns the violations.
-    pub(super) fn look(&mut self, machine: usize, rows: &StoreReader<'_>) -> Vec<String> {
+    pub(super) fn check(&mut self, machine: usize, rows: &StoreReader<'_>) -> Vec<String> {
         let kept = self.machines.entry(machine).or_default();
         let mut found = Vec::new();
-        kept.look_at_tasks(rows, &mut found);
-        kept.look_at_items(rows, &mut found);
+        kept.check_tasks(rows, &mut found);
+        kept.check_items(rows, &mut found);
         // Read removals last, because items from the same turn may have arrived before the removal.
-        kept.removed.look(rows);
+        kept.removed.read_new_entries(rows);
         found.into_iter().map(|what| format!("machine {machine}: {what}")).collect()
     }
 }
 
 impl DaemonRecordsSnapshot {
-    fn look_at_tasks(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
+    fn check_tasks(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
         let heads = rows.rows("SELECT id, role, updated_at FROM tasks", (), |row| {
             Ok((row.get::<_, String>(0)?, row.get::<_, String>(1)?, row.get::<_, i64>(2)?))
         });
@@ -71,22 +71,22 @@ impl DaemonRecordsSnapshot {
             }
             let Some(task) = ObservedTaskRecord::read(rows, &key) else { continue };
             let before = self.tasks.insert(key.clone(), task.clone());
-            let from_removed = self.removed.hold(&task.peer);
+            let from_removed = self.removed.is_removed(&task.peer);
             let mut says = |what: String| found.push(format!("task {} ({}): {what}", key.0, key.1));
             if let Some(fault) = in_order(&task.pieces) {
                 says(fault);
             }
             let Some(before) = before else { continue };
-            if let Some(fault) = became(&before, &task, &key.1) {
+            if let Some(fault) = check_transition(&before, &task, &key.1) {
                 says(fault);
             }
-            if from_removed && task.took_from_peer(&before, &key.1) {
+            if from_removed && task.came_from_peer(&before, &key.1) {
                 says("took something from a machine that was removed".to_owned());
             }
         }
     }
 
-    fn look_at_items(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
+    fn check_items(&mut self, rows: &StoreReader<'_>, found: &mut Vec<String>) {
         let newer = rows.rows(
             "SELECT seq, from_device, id FROM inbox WHERE seq > ?1 ORDER BY seq",
             params![self.item],
@@ -94,7 +94,7 @@ impl DaemonRecordsSnapshot {
         );
         for (seq, device, id) in newer.unwrap_or_default() {
             self.item = seq;
-            if self.removed.hold(&device) {
+            if self.removed.is_removed(&device) {
                 found.push(format!("took {id} from a machine that was removed"));
             }
         }
@@ -123,7 +123,7 @@ impl ObservedTaskRecord {
     }
 
     /// Whether the change can only have come from the peer.
-    fn took_from_peer(&self, before: &Self, role: &str) -> bool {
+    fn came_from_peer(&self, before: &Self, role: &str) -> bool {
         if role == "requester" {
             return self.touched != before.touched || self.pieces != before.pieces;
         }
@@ -162,7 +162,11 @@ fn in_order(pieces: &[(String, String)]) -> Option<String> {
 }
 
 /// Checks a state transition, and returns a violation if it is invalid.
-fn became(before: &ObservedTaskRecord, after: &ObservedTaskRecord, role: &str) -> Option<String> {
+fn check_transition(
+    before: &ObservedTaskRecord,
+    after: &ObservedTaskRecord,
+    role: &str,
+) -> Option<String> {
     let (Some(old), Some(new)) = (TaskState::parse(&before.state), TaskState::parse(&after.state))
     else {
         return Some("a state that is none".to_owned());
@@ -204,7 +208,7 @@ mod tests {
     #[test]
     fn a_record_that_leaves_its_end_is_found() {
         let ok = |before: &ObservedTaskRecord, after: &ObservedTaskRecord, role| {
-            became(before, after, role).is_none()
+            check_transition(before, after, role).is_none()
         };
         let working = task("WORKING", "");
         let done = task("COMPLETED", "done");

@@ -70,7 +70,7 @@ impl SimRelay {
     }
 
     /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
-    pub(super) fn doom(&mut self, crash: SimCrashPlan) -> bool {
+    pub(super) fn schedule_crash(&mut self, crash: SimCrashPlan) -> bool {
         if self.engine.is_some() && !self.inbox.is_empty() {
             self.doomed = Some(crash);
             return true;
@@ -125,7 +125,7 @@ impl SimWorld {
         self.relay.tick_at = None;
         self.relay.doomed = None;
         self.relay.connections.clear();
-        self.network.died(&mut self.agenda, SimLinkEnd::Relay, None, silent);
+        self.network.on_process_died(&mut self.agenda, SimLinkEnd::Relay, None, silent);
     }
 
     pub(super) fn relay_input(&mut self, input: RelayInput) {
@@ -159,7 +159,9 @@ impl SimWorld {
                     return;
                 };
                 let frame = connection.preparer.prepare(text.as_bytes());
-                self.note(|| format!("relay hears on {}: {}", carried.link, brief(&text)));
+                self.note(|| {
+                    format!("relay hears on {}: {}", carried.link, truncate_for_trace(&text))
+                });
                 self.watch.relay_hears(carried.link, &text);
                 self.relay_input(RelayInput::Frame { conn, bytes: text.len(), frame });
             }
@@ -198,7 +200,7 @@ impl SimWorld {
             released.truncate(crash.effects);
         }
         for out in released {
-            self.relay_does(out);
+            self.apply_relay_effect(out);
         }
         if let Some(crash) = doomed {
             self.die(SimProcessId::Relay, crash.silent);
@@ -208,11 +210,11 @@ impl SimWorld {
             self.die(SimProcessId::Relay, false);
             return SimObservation::Down(SimProcessId::Relay);
         }
-        self.relay_goes_on();
+        self.schedule_relay();
         SimObservation::Nothing
     }
 
-    fn relay_goes_on(&mut self) {
+    fn schedule_relay(&mut self) {
         let now = self.agenda.now();
         let host = &mut self.relay;
         let Some(engine) = &host.engine else { return };
@@ -230,15 +232,15 @@ impl SimWorld {
         }
     }
 
-    fn relay_does(&mut self, out: RelayEffect) {
+    fn apply_relay_effect(&mut self, out: RelayEffect) {
         match out {
             RelayEffect::Send { conn, text } => {
-                self.note(|| format!("relay says on {}: {}", conn.0, brief(&text)));
+                self.note(|| format!("relay says on {}: {}", conn.0, truncate_for_trace(&text)));
                 if let Some(rows) = self.relay.rows() {
-                    self.watch.relay_says(conn.0, &text, &rows);
+                    self.watch.check_relay_frame(conn.0, &text, &rows);
                 }
                 self.record(&text);
-                let text = self.bend(text);
+                let text = self.tamper_frame(text);
                 self.network.send(&mut self.agenda, conn.0, SimLinkEnd::Relay, text);
             }
             RelayEffect::Close { conn, code } => {
@@ -257,7 +259,7 @@ impl SimWorld {
                 self.note(|| format!("relay logs {event:?}"));
                 self.watch.relay_logs(&event);
             }
-            RelayEffect::Errand(errand) => self.errand_begins(errand),
+            RelayEffect::Errand(errand) => self.start_background_job(errand),
             RelayEffect::Admitted { .. } | RelayEffect::Ready(_) => {}
         }
     }
@@ -268,7 +270,7 @@ impl SimWorld {
 const REPORT_BYTES: usize = 16_384;
 
 /// The beginning of a line, for a trace.
-pub(super) fn brief(text: &str) -> &str {
+pub(super) fn truncate_for_trace(text: &str) -> &str {
     let mut end = text.len().min(240);
     while !text.is_char_boundary(end) {
         end -= 1;

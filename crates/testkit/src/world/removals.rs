@@ -20,7 +20,7 @@ pub(super) struct DeviceRemovalTracker {
 
 impl DeviceRemovalTracker {
     /// Reads the entries added since the last call.
-    pub(super) fn look(&mut self, rows: &StoreReader<'_>) {
+    pub(super) fn read_new_entries(&mut self, rows: &StoreReader<'_>) {
         if self.before.len() < self.machines.len() {
             self.before.clone_from(&self.machines);
         }
@@ -38,10 +38,10 @@ impl DeviceRemovalTracker {
                 self.machines.insert(machine.to_owned());
             }
         }
-        self.look_at_logs(rows);
+        self.read_device_logs(rows);
     }
 
-    fn look_at_logs(&mut self, rows: &StoreReader<'_>) {
+    fn read_device_logs(&mut self, rows: &StoreReader<'_>) {
         let sql = "SELECT person, length(log) FROM dir_persons";
         let read = |row: &messaging_store::Row<'_>| Ok((row.get(0)?, row.get(1)?));
         for (person, length) in rows.rows::<(String, i64)>(sql, (), read).unwrap_or_default() {
@@ -59,12 +59,12 @@ impl DeviceRemovalTracker {
     }
 
     /// Whether a device was removed before the last turn.
-    pub(super) fn held(&self, machine: &str) -> bool {
+    pub(super) fn was_removed(&self, machine: &str) -> bool {
         self.before.contains(machine)
     }
 
     /// Whether a device has been removed.
-    pub(super) fn hold(&self, machine: &str) -> bool {
+    pub(super) fn is_removed(&self, machine: &str) -> bool {
         self.machines.contains(machine)
     }
 }

@@ -168,7 +168,7 @@ impl HostedWorldFixture {
         self.calls += 1;
         let client = self.clients[&home];
         let line = json!({"jsonrpc": "2.0", "id": self.calls, "method": method, "params": params});
-        self.world.ask(client, line.to_string().into_bytes());
+        self.world.client_send(client, line.to_string().into_bytes());
         (client, self.calls)
     }
 

@@ -90,7 +90,7 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
     assert_eq!(planner.call("contacts", json!({"query": "bo"}))["persons"][0]["handle"], "bob");
     let mail = json!({"to": "bob/cli", "text": "Soon."});
     assert_eq!(planner.call("send", mail)["stage"], "accepted");
-    town.directory.relay.start_again().unwrap();
+    town.directory.relay.restart().unwrap();
     arrives(&bob, "alice", "Later.");
 }
 

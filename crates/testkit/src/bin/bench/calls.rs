@@ -32,8 +32,8 @@ pub(crate) struct CallsBenchArgs {
 pub(crate) fn run(
     CallsBenchArgs { calls, folder: place }: CallsBenchArgs,
 ) -> Result<(), TestRunError> {
-    let executable = beside("messaging")?;
-    let trivial = beside("trivial")?;
+    let executable = sibling_program("messaging")?;
+    let trivial = sibling_program("trivial")?;
     let folder = tempfile::Builder::new().prefix("calls-").tempdir_in(place)?;
     let daemon = DaemonProcess::start(&executable, &folder.path().join("a"))?;
     let mut status = TestChildProcess::command(&executable, "messaging");
@@ -74,7 +74,7 @@ pub(crate) fn run(
 
 /// Returns the path of a program from the same build. An executable's startup time depends on
 /// everything linked into it.
-fn beside(name: &str) -> Result<PathBuf, TestRunError> {
+fn sibling_program(name: &str) -> Result<PathBuf, TestRunError> {
     let path = std::env::current_exe()?.with_file_name(name);
     if path.exists() { Ok(path) } else { Err(format!("build it with `--bin {name}` too").into()) }
 }

@@ -44,7 +44,7 @@ pub(crate) enum DirectoryBenchCommand {
 pub(crate) fn perform(action: DirectoryBenchCommand) -> Result<(), LargeDirectoryError> {
     match action {
         DirectoryBenchCommand::Make { folder, persons } => {
-            make(&folder.join("directory.db"), persons)
+            populate(&folder.join("directory.db"), persons)
         }
         DirectoryBenchCommand::Measure { folder, changes } => {
             measure(&folder.join("directory.db"), changes)
@@ -59,7 +59,7 @@ fn wall() -> Result<Ms, LargeDirectoryError> {
 
 /// Fills a store. Uses a simulated clock that is a day behind and advances 2 ms per `PreparedBindFrames` (one
 /// connection's batch of bindings). Epochs are built when due on that clock.
-fn make(db: &Path, persons: u32) -> Result<(), LargeDirectoryError> {
+fn populate(db: &Path, persons: u32) -> Result<(), LargeDirectoryError> {
     let start = Now { wall: wall()?.minus(86_400_000), mono: Mono(0) };
     let at = move |line: u32| {
         let ms = u64::from(line) * 2;
@@ -68,14 +68,14 @@ fn make(db: &Path, persons: u32) -> Result<(), LargeDirectoryError> {
     let mut crowd = LargeDirectory::open(db, start)?;
     crowd.settle(start);
     let people = crowd.people().clone();
-    let lines = persons.div_ceil(PreparedBindFrames::most());
+    let lines = persons.div_ceil(PreparedBindFrames::max_binds_per_conn());
     let began = Instant::now();
     let (give, take) = mpsc::sync_channel(64);
     std::thread::spawn(move || {
         for line in 0..lines {
             let made = PreparedBindFrames::of_new(
                 &people,
-                line * PreparedBindFrames::most(),
+                line * PreparedBindFrames::max_binds_per_conn(),
                 persons,
                 at(line).wall,
             );
@@ -90,7 +90,7 @@ fn make(db: &Path, persons: u32) -> Result<(), LargeDirectoryError> {
         if line % 5_000 == 4_999 {
             println!(
                 "{} persons after {:.0} s",
-                (line + 1) * PreparedBindFrames::most(),
+                (line + 1) * PreparedBindFrames::max_binds_per_conn(),
                 began.elapsed().as_secs_f64()
             );
         }
@@ -222,7 +222,7 @@ fn measure(db: &Path, changes: u32) -> Result<(), LargeDirectoryError> {
     );
 
     crowd.settle(start);
-    let askers = (0..ASKERS.min(persons)).map(|number| crowd.enter(start, number));
+    let askers = (0..ASKERS.min(persons)).map(|number| crowd.connect_person(start, number));
     let askers = askers.collect::<Result<Vec<_>, _>>()?;
     let (way_back, answers) = mpsc::channel();
     let mut live = RealTimeDirectory {
@@ -238,7 +238,7 @@ fn measure(db: &Path, changes: u32) -> Result<(), LargeDirectoryError> {
         hashed: Duration::ZERO,
         stored: Duration::ZERO,
     };
-    tell("while nothing changes", &live.serve(|_, time| time > CALM)?);
+    print_latencies("while nothing changes", &live.serve(|_, time| time > CALM)?);
 
     // Freeze the clock while binding the devices, so that one epoch commits them all.
     let now = live.now();
@@ -258,7 +258,7 @@ fn measure(db: &Path, changes: u32) -> Result<(), LargeDirectoryError> {
     let bound = chain(changes);
     let (size, _) = live.crowd.size();
     let seen = live.serve(|live, _| live.crowd.size().0 > size)?;
-    tell("while the epoch is made", &seen);
+    print_latencies("while the epoch is made", &seen);
     let ratio = |time: Duration| time.as_secs_f64() / bound.as_secs_f64();
     println!(
         "epoch of {changes}: {:.2} s in all; hashed in {:.0} ms, {:.2} of its hashes chained (goal 0.7 on two free cores); \
@@ -273,7 +273,7 @@ fn measure(db: &Path, changes: u32) -> Result<(), LargeDirectoryError> {
     Ok(())
 }
 
-fn tell(when: &str, seen: &LookupLatencies) {
+fn print_latencies(when: &str, seen: &LookupLatencies) {
     let at = |share: usize| {
         let index = (seen.lookups.len() * share / 1_000).min(seen.lookups.len().saturating_sub(1));
         seen.lookups.get(index).map_or(f64::NAN, |time| time.as_secs_f64() * 1e3)

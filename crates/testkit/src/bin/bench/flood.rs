@@ -52,7 +52,7 @@ const AFTER: Duration = Duration::from_secs(20);
 
 impl FloodBenchReport {
     /// Whether all checks passed.
-    pub(crate) fn holds(&self) -> bool {
+    pub(crate) fn passed(&self) -> bool {
         self.taken + self.waiting + self.refused == self.messages
             && self.out_of_order == 0
             && self.busy.last().is_some_and(|slowest| *slowest < BAR)

@@ -54,9 +54,9 @@ pub(crate) fn run(
     let tool = |bench: &HookBenchmark<'_>| bench.tool();
     bench.measure(few, tool)?;
     let pid = daemon.process()?.pid();
-    let before = LeakCheckSample::look(pid, &bench.home)?;
+    let before = LeakCheckSample::sample(pid, &bench.home)?;
     let up = bench.measure(calls, tool)?;
-    let after = LeakCheckSample::look(pid, &bench.home)?;
+    let after = LeakCheckSample::sample(pid, &bench.home)?;
     report("daemon up", &up);
     println!("{calls} calls left: {before} before, {after} after");
     if after.files > before.files + 8 || after.seats > before.seats {
@@ -214,7 +214,7 @@ struct LeakCheckSample {
 }
 
 impl LeakCheckSample {
-    fn look(pid: u32, home: &Path) -> Result<Self, TestRunError> {
+    fn sample(pid: u32, home: &Path) -> Result<Self, TestRunError> {
         Ok(Self {
             files: open_files_of(pid).ok_or("no count of open files")?.try_into()?,
             memory: resident_bytes_of(pid).ok_or("no memory")?,

@@ -85,7 +85,7 @@ pub(crate) fn run(args: LatencyBenchArgs) -> Result<String, TestRunError> {
     }
     let after = baselines::measure(&place)?;
     let yardsticks = before.between(&after);
-    let floors = floors(&yardsticks, percentile(&times.call, 50))?;
+    let floors = lower_bounds(&yardsticks, percentile(&times.call, 50))?;
     let report =
         LatencyBenchReport { messages, times, yardsticks, floors, steal: ticks.steal_since() };
     Ok(if as_json { report.json() } else { report.text() })
@@ -107,7 +107,10 @@ struct MailLatencies {
 
 /// Returns lower bounds for `relayed` and `shown`: only raw commits, cryptography and one call. The
 /// target is twice the bound.
-fn floors(yardsticks: &HardwareBaselines, call: Duration) -> Result<[Duration; 2], TestRunError> {
+fn lower_bounds(
+    yardsticks: &HardwareBaselines,
+    call: Duration,
+) -> Result<[Duration; 2], TestRunError> {
     let keys = Identity::from_secrets([1; 32], [2; 32]);
     let text = jcs::canonical(&json!("x".repeat(1_100)))?;
     let seal = median(|| black_box(EncSecret::from_bytes([3; 32])).agree(keys.enc.public()));
@@ -205,16 +208,16 @@ fn send_everything(
         let send = json!({"key": SENDER, "to": RECIPIENT, "parts": parts});
         let sent = ipc.call("msg.send", &send)??;
         let id = &sent["results"][0]["envelopeId"];
-        times.relayed.push(reaches(ipc, id, "relayed", start)?);
-        times.delivered.push(reaches(ipc, id, "delivered", start)?);
-        times.read.push(reaches(ipc, id, "read", start)?);
+        times.relayed.push(wait_for_stage(ipc, id, "relayed", start)?);
+        times.delivered.push(wait_for_stage(ipc, id, "delivered", start)?);
+        times.read.push(wait_for_stage(ipc, id, "read", start)?);
         times.shown.push(shown.recv_timeout(WAIT_TIMEOUT)?.duration_since(start));
     }
     Ok(())
 }
 
 /// Waits until an envelope reaches `stage`.
-fn reaches(
+fn wait_for_stage(
     ipc: &mut BlockingAdminClient,
     id: &Value,
     stage: &str,

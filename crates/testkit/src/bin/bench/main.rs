@@ -55,7 +55,7 @@ enum BenchmarkCommand {
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
     // The benchmarks start this executable under the names of the product's programs.
-    if let Some(status) = programs::stand_in(&arguments) {
+    if let Some(status) = programs::run_as_named_program(&arguments) {
         return status;
     }
     match run(BenchmarkCommand::parse_from(arguments)) {
@@ -74,7 +74,7 @@ fn run(benchmark: BenchmarkCommand) -> Result<(), TestRunError> {
         BenchmarkCommand::Flood { messages, folder } => {
             let report = flood::run(messages, &folder)?;
             println!("{report}");
-            if report.holds() { Ok(()) } else { Err("the run failed its checks".into()) }
+            if report.passed() { Ok(()) } else { Err("the run failed its checks".into()) }
         }
         BenchmarkCommand::Hooks(args) => hooks::run(args),
         BenchmarkCommand::Latency(args) => {

@@ -35,10 +35,10 @@ pub(crate) fn run() -> Result<(), TestRunError> {
     let store = SqlStore::open(&daemon.home().join("messaging.db"), &LAYOUT, &[])
         .map_err(|error| error.to_string())?;
     for (table, rows) in [("lines", 100_000), ("inbox", 50_000), ("sent", 50_000)] {
-        multiply(&store, table, rows)?;
+        duplicate_row(&store, table, rows)?;
     }
     drop(store);
-    daemon.start_again()?;
+    daemon.restart()?;
     measure("200,000 messages", &mut daemon)?;
 
     daemon.stop()?;
@@ -46,13 +46,13 @@ pub(crate) fn run() -> Result<(), TestRunError> {
         .map_err(|error| error.to_string())?;
     for table in ["inbox", "sent", "sent_text"] {
         store.write(|tx| tx.execute(&format!("DELETE FROM {table} WHERE id LIKE '0100%'"), ()))?;
-        multiply(&store, table, 100_000)?;
+        duplicate_row(&store, table, 100_000)?;
     }
     store.write(|tx| {
         tx.execute("INSERT INTO inbox_found (inbox_found) VALUES ('delete-all')", ())
     })?;
     drop(store);
-    daemon.start_again()?;
+    daemon.restart()?;
     search(&daemon)
 }
 
@@ -84,7 +84,7 @@ fn search(daemon: &DaemonProcess) -> Result<(), TestRunError> {
 }
 
 /// Copies a table's only row under new ids.
-fn multiply(store: &SqlStore, table: &str, rows: u32) -> Result<(), TestRunError> {
+fn duplicate_row(store: &SqlStore, table: &str, rows: u32) -> Result<(), TestRunError> {
     let sql = format!("SELECT name FROM pragma_table_info('{table}')");
     let columns: Vec<String> = store.view().rows(&sql, (), |row| row.get(0))?;
     let value = |column: &String| match column.as_str() {
@@ -111,7 +111,7 @@ fn measure(what: &str, daemon: &mut DaemonProcess) -> Result<(), TestRunError> {
         command.arg("--home").arg(daemon.home()).arg("ui");
         let start = Instant::now();
         let terminal = last.insert(PtyProcess::start(command, 120, 40)?);
-        terminal.shows("api ↔ web")?;
+        terminal.wait_for_text("api ↔ web")?;
         times[0].push(start.elapsed().as_secs_f64() * 1e3);
         // Each key is paired with a text that appears only after that key is pressed.
         for (at, key, text) in
@@ -119,7 +119,7 @@ fn measure(what: &str, daemon: &mut DaemonProcess) -> Result<(), TestRunError> {
         {
             let start = Instant::now();
             terminal.press(key)?;
-            terminal.shows(text)?;
+            terminal.wait_for_text(text)?;
             times[at].push(start.elapsed().as_secs_f64() * 1e3);
         }
     }

@@ -69,7 +69,8 @@ impl SimScenario {
             let Some(first) = seats.first().copied() else { continue };
             let held = self.grants(first).remove(subject);
             for (place, said) in said {
-                let is_lost = said.origin.as_ref().is_some_and(|by| !chain.speaks(by));
+                let is_lost =
+                    said.origin.as_ref().is_some_and(|by| !chain.is_or_has_member_successor(by));
                 let survives = held.as_ref().filter(|held| held.place == *place);
                 if is_lost && survives.is_some_and(|held| held.levels != restricting(&held.levels))
                 {
@@ -82,7 +83,8 @@ impl SimScenario {
             let Some((place, last)) = said.iter().rev().find(|(_, said)| known(said)) else {
                 continue;
             };
-            let is_lost = !last.origin.as_ref().is_some_and(|by| chain.speaks(by));
+            let is_lost =
+                !last.origin.as_ref().is_some_and(|by| chain.is_or_has_member_successor(by));
             let stays = if is_lost { restricting(&last.levels) } else { last.levels.clone() };
             let holds = held.as_ref().filter(|held| held.place == *place);
             let is_fair = match holds {
@@ -191,13 +193,13 @@ impl SimScenario {
     /// Changes one channel step by step after the system has settled. Everyone who has not blocked
     /// a change's author must end up with the same view, and every message must reach the right
     /// readers.
-    pub(in crate::scenario) fn sit_together(&mut self) {
+    pub(in crate::scenario) fn check_sequential_changes(&mut self) {
         if !self.profile.circle {
             return;
         }
         if self.profile.directory {
             // A device may still have cached that a person was absent.
-            self.rest(DIR_FRESH_FIRST_MS);
+            self.run_then_settle(DIR_FRESH_FIRST_MS);
         }
 
         let machines = self.machines(&self.chain());
@@ -219,13 +221,13 @@ impl SimScenario {
         ];
         for (by, step) in steps {
             let blocks = self.blocked(&machines, by);
-            let Some(seat) = self.seat_with_client(&machines, by) else { continue };
+            let Some(seat) = self.connected_device(&machines, by) else { continue };
             let before = views.clone();
             if !step.apply(by, &mut views, &blocks) {
                 continue;
             }
             let token = self.take_step(seat, &step);
-            self.rest(10_000);
+            self.run_then_settle(10_000);
             self.compare(&machines, &views, &format!("{by} {step:?}"));
             if let Some(token) = token {
                 let readers = readers(by, &before, &blocks);
@@ -234,7 +236,7 @@ impl SimScenario {
         }
     }
 
-    fn seat_with_client(
+    fn connected_device(
         &mut self,
         machines: &BTreeMap<String, Vec<usize>>,
         person: &str,

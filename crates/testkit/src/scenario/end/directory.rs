@@ -50,7 +50,7 @@ impl RelayChainSnapshot {
     /// Returns the persons whose record on a device differs from the directory's. If a device
     /// looked a person up before the directory knew them, it stores nothing and gets no updates for
     /// that person.
-    pub(super) fn behind(&self, rows: &StoreReader<'_>) -> impl Iterator<Item = &str> {
+    pub(super) fn stale_persons(&self, rows: &StoreReader<'_>) -> impl Iterator<Item = &str> {
         let held = rows.rows("SELECT person, log, keys FROM dir_persons", (), |row| {
             let json = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();
             Ok((row.get::<_, String>(0)?, json(row.get(1)?), json(row.get(2)?)))
@@ -58,7 +58,7 @@ impl RelayChainSnapshot {
         let held: BTreeMap<String, DirectoryPersonRecord> = held
             .unwrap_or_default()
             .into_iter()
-            .map(|(person, log, keys)| (person, DirectoryPersonRecord::held(log, &keys)))
+            .map(|(person, log, keys)| (person, DirectoryPersonRecord::from_stored(log, &keys)))
             .filter(|(_, log)| !log.entries.is_empty())
             .collect();
         self.logs
@@ -69,7 +69,7 @@ impl RelayChainSnapshot {
 }
 
 impl DirectoryPersonRecord {
-    fn held(log: Value, keys: &Value) -> Self {
+    fn from_stored(log: Value, keys: &Value) -> Self {
         let entries = if let Value::Array(entries) = log { entries } else { Vec::new() };
         let number = |statement: &Value| {
             Some((statement["device"].as_str()?.to_owned(), statement["seq"].as_u64()?))
@@ -118,7 +118,7 @@ impl LyingDirectory {
 
     /// Returns a violation if a device accepted a different history than the directory serves, yet
     /// raised no alarm. A device that knows it was removed is exempt, because it no longer queries.
-    pub(in crate::scenario) fn deceived(&self, rows: &StoreReader<'_>) -> Option<String> {
+    pub(in crate::scenario) fn undetected_fork(&self, rows: &StoreReader<'_>) -> Option<String> {
         if knows_its_removal(rows) {
             return None;
         }

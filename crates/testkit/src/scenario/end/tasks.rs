@@ -36,7 +36,7 @@ impl SimScenario {
             Some("artifact") => format!("{}", update["artifact"]["parts"]),
             _ => format!("{}", update["status"]),
         };
-        if !self.ledger.told_of(agent, format!("{id} {what}")) {
+        if !self.ledger.record_update(agent, format!("{id} {what}")) {
             self.world.watch.violation(format!("agent {agent} was told twice of {id}: {what}"));
         }
     }
@@ -75,7 +75,7 @@ impl SimScenario {
                 continue;
             };
             self.verify_chain(number, job, &asked, found);
-            let to = sent_row(&rows, id).and_then(|sent| self.seat_of(&sent.to_device));
+            let to = sent_row(&rows, id).and_then(|sent| self.device_index(&sent.to_device));
             let Some(to) = to else { continue };
             let done =
                 self.rows(to).and_then(|rows| StoredTaskSnapshot::read(&rows, task, "executor"));
@@ -99,7 +99,7 @@ impl SimScenario {
                     ));
                 }
             }
-            if self.parted(chain, from) || self.parted(chain, to) {
+            if self.has_departed(chain, from) || self.has_departed(chain, to) {
                 continue;
             }
             // Blocking a person withdraws the results not yet sent to them, so only the task's
@@ -123,7 +123,7 @@ impl SimScenario {
     pub(in crate::scenario) fn end_every_task(&mut self) {
         let chain = self.chain();
         let members: Vec<usize> =
-            (0..self.seats.len()).filter(|seat| !self.parted(&chain, *seat)).collect();
+            (0..self.seats.len()).filter(|seat| !self.has_departed(&chain, *seat)).collect();
         for role in ["requester", "executor"] {
             let mut canceled = false;
             for &seat in &members {
@@ -131,7 +131,8 @@ impl SimScenario {
                     continue;
                 };
                 for (task, peer) in self.open_tasks(seat, role) {
-                    let is_orphan = self.seat_of(&peer).is_none_or(|peer| !members.contains(&peer));
+                    let is_orphan =
+                        self.device_index(&peer).is_none_or(|peer| !members.contains(&peer));
                     if role == "requester" || is_orphan {
                         self.request(
                             client,
@@ -144,7 +145,7 @@ impl SimScenario {
                 }
             }
             if canceled {
-                self.rest(10_000);
+                self.run_then_settle(10_000);
             }
         }
         for seat in members {
@@ -168,7 +169,7 @@ impl SimScenario {
         self.rows(seat).and_then(read).unwrap_or_default()
     }
 
-    fn seat_of(&self, machine: &str) -> Option<usize> {
+    fn device_index(&self, machine: &str) -> Option<usize> {
         self.seats.iter().position(|seat| seat.machine.as_deref() == Some(machine))
     }
 
@@ -276,7 +277,7 @@ impl StoredTaskSnapshot {
                 status: json(row.get(1)?),
                 ended_here: row.get(5)?,
                 follow_ups: history.as_array().into_iter().flatten().filter_map(said).collect(),
-                results: whole(&pieces),
+                results: assemble_artifacts(&pieces),
                 pieces,
                 chain: json(row.get::<_, Option<String>>(4)?.unwrap_or_default()),
             })
@@ -302,7 +303,7 @@ impl StoredTaskSnapshot {
     }
 }
 
-fn whole(pieces: &[(String, String)]) -> Vec<(String, Vec<String>)> {
+fn assemble_artifacts(pieces: &[(String, String)]) -> Vec<(String, Vec<String>)> {
     let mut results: Vec<(String, Vec<String>)> = Vec::new();
     for (artifact, text) in pieces {
         match results.iter_mut().find(|(known, _)| known == artifact) {

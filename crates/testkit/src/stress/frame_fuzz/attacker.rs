@@ -17,7 +17,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
-use super::super::mutate::bend;
+use super::super::mutate::mutate;
 use super::{FrameFuzzReport, FuzzedRealm, FuzzedRelay, WAIT_TIMEOUT};
 use crate::rng::SimRng;
 use crate::team_device::{LoadgenError, RelayWebSocket, dial};
@@ -67,7 +67,7 @@ impl FrameFuzzClient {
             // Ignore errors: the relay is expected to close an attacker's connection.
             let _ = match self.dice.below(10) {
                 0 => self.bytes().await,
-                1..=4 => self.stranger().await,
+                1..=4 => self.fuzz_before_hello().await,
                 _ => self.member(until).await,
             };
         }
@@ -75,12 +75,12 @@ impl FrameFuzzClient {
     }
 
     /// Attacks before `hello`, when eight frames are allowed.
-    async fn stranger(&mut self) -> Result<(), LoadgenError> {
+    async fn fuzz_before_hello(&mut self) -> Result<(), LoadgenError> {
         let (mut socket, challenge) = dial(&self.url).await?;
         for _ in 0..8 {
             self.send(&mut socket, &challenge).await?;
         }
-        self.hear(&mut socket).await
+        self.drain_responses(&mut socket).await
     }
 
     /// Attacks after `hello`.
@@ -93,7 +93,7 @@ impl FrameFuzzClient {
             }
             self.send(&mut socket, &challenge).await?;
         }
-        self.hear(&mut socket).await
+        self.drain_responses(&mut socket).await
     }
 
     async fn send(
@@ -104,18 +104,18 @@ impl FrameFuzzClient {
         let (kind, frame) = self.realm.frame(self.who, self.turn, challenge, &mut self.rng)?;
         self.turn += usize::from(!self.stays);
         *self.report.frames.entry(kind).or_default() += 1;
-        let bent = bend(&frame, &mut self.dice);
+        let bent = mutate(&frame, &mut self.dice);
         // Send the raw bytes, even if they are not UTF-8.
         let raw = Frame::message(bent, OpCode::Data(Data::Text), true);
         socket.send(Message::Frame(raw)).await?;
         while let Some(said) = socket.next().now_or_never() {
-            self.judge(said.ok_or("closed")??)?;
+            self.check_frame(said.ok_or("closed")??)?;
         }
         Ok(())
     }
 
     /// Reads the relay's remaining output, until it answers a final ping or closes the connection.
-    async fn hear(&mut self, socket: &mut RelayWebSocket) -> Result<(), LoadgenError> {
+    async fn drain_responses(&mut self, socket: &mut RelayWebSocket) -> Result<(), LoadgenError> {
         socket.send(Message::text(r#"{"t":"ping","id":"the end"}"#)).await?;
         loop {
             let said = timeout(WAIT_TIMEOUT, socket.next()).await;
@@ -129,12 +129,12 @@ impl FrameFuzzClient {
             if matches!(&said, Message::Text(text) if text.contains("the end")) {
                 return Ok(());
             }
-            self.judge(said)?;
+            self.check_frame(said)?;
         }
     }
 
     /// Checks that a message from the relay is a valid frame.
-    fn judge(&mut self, said: Message) -> Result<(), LoadgenError> {
+    fn check_frame(&mut self, said: Message) -> Result<(), LoadgenError> {
         match said {
             Message::Text(text) => {
                 if RelayFrame::parse(text.as_bytes(), ROSTER_FRAME_BYTES).is_err() {

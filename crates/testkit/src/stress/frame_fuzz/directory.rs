@@ -54,7 +54,7 @@ const HOSTED: [&str; 3] = ["hosted hello", "hosted send", "hosted presence"];
 
 /// Starts a directory, and binds a device for each member. The first two devices belong to the same
 /// person.
-pub(super) async fn found(
+pub(super) async fn start_directory(
     folder: &Path,
     rng: &mut SeededRandom,
 ) -> Result<(FuzzedRelay, FuzzedDirectory), LoadgenError> {

@@ -22,7 +22,7 @@ pub(super) struct FuzzedTeam {
 }
 
 /// Starts a relay and creates a team on it.
-pub(super) async fn found(
+pub(super) async fn start_team(
     folder: &Path,
     rng: &mut SeededRandom,
 ) -> Result<(FuzzedRelay, FuzzedTeam), LoadgenError> {

@@ -26,7 +26,7 @@ pub(crate) fn measure(
         "inbound": {"quota": {"items": 0, "bytes": 0}},
     });
     std::fs::write(daemon.home().join("config.json"), config.to_string())?;
-    daemon.start_again()?;
+    daemon.restart()?;
     let create = json!({"relay": relay.url(), "team": "bench", "person": "alice", "label": "a"});
     daemon.ipc()?.call("team.create", &create)??;
     let mut connections = Vec::new();

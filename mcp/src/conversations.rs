@@ -73,7 +73,7 @@ pub(crate) async fn listen(
         match what {
             McpLinkEvent::Connected => tools.reconnected(),
             McpLinkEvent::Event(event) => {
-                tools.heard(&event);
+                tools.record_event(&event);
                 also(&event);
             }
         }

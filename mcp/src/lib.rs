@@ -169,7 +169,7 @@ impl PreparedMcpServer {
         let tools = Arc::new(
             AgentTools::new(link, SystemRandom, options.clone()).writing_to(args.persons.clone()),
         );
-        tools.recall(&handover.memory);
+        tools.restore_state(&handover.memory);
 
         let met = McpHostProcess::known(handover.host);
         let server = McpServer::new(
@@ -292,7 +292,7 @@ impl McpSelfUpgradeContext {
             lines: journal.again(),
             answered: journal.opening_answered(),
             rest: b64::encode(&paused.rest),
-            memory: self.tools.memory(),
+            memory: self.tools.export_state(),
         }
     }
 }

@@ -91,7 +91,7 @@ pub(crate) enum ResolvedToolAddress {
 
 impl ToolAddress {
     /// Resolves `me`. Returns `None` if the address uses `me` and `own` is not given.
-    pub(crate) fn place(self, own: Option<&PersonId>) -> Option<ResolvedToolAddress> {
+    pub(crate) fn resolve_me(self, own: Option<&PersonId>) -> Option<ResolvedToolAddress> {
         Some(match self {
             Self::Me => ResolvedToolAddress::Own(own?.clone()),
             Self::MyAgent(session, label) => {
@@ -139,10 +139,10 @@ mod tests {
     #[test]
     fn ones_own_name_is_me() {
         let own = PersonId::parse("alice").unwrap();
-        let place = |text| ToolAddress::parse(text).unwrap().place(Some(&own));
+        let place = |text| ToolAddress::parse(text).unwrap().resolve_me(Some(&own));
         assert_eq!(place("me"), Some(ResolvedToolAddress::Own(own.clone())));
         assert_eq!(place("alice"), Some(ResolvedToolAddress::Own(own.clone())));
         assert_eq!(place("me/api"), place("alice/api"));
-        assert_eq!(ToolAddress::parse("me").unwrap().place(None), None);
+        assert_eq!(ToolAddress::parse("me").unwrap().resolve_me(None), None);
     }
 }

@@ -18,7 +18,7 @@ use crate::AgentTools;
 use crate::arguments::state_word;
 use crate::contacts::is_cut_off;
 use crate::error::ToolError;
-use crate::fencing::put;
+use crate::fencing::insert_if_some;
 use crate::link::{AgentLink, ToolSession};
 use crate::notes;
 use crate::parts::PartReadPosition;
@@ -42,7 +42,7 @@ struct AwaitedAnswerStatus {
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Waits until a question has an outcome or the link's clock reaches `until`, and adds the
     /// outcome to `shown`, the tool's result.
-    pub(crate) async fn awaited(
+    pub(crate) async fn wait_for_outcome(
         &self,
         session: &ToolSession,
         sent: &SendResult,
@@ -51,7 +51,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         mut shown: Map<String, Value>,
     ) -> Result<Value, ToolError> {
         let (look, outcome) = loop {
-            let look = self.look(session, sent).await?;
+            let look = self.poll_status(session, sent).await?;
             let seen = Seen { stage: look.stage, task: look.state, present: look.present };
             let outcome = Outcome::of(seen);
             let now = self.link().now();
@@ -63,8 +63,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
         shown.insert("outcome".into(), outcome.as_str().into());
         shown.insert("stage".into(), look.stage.as_str().into());
-        put(&mut shown, "code", look.code.map(Code::as_str));
-        put(&mut shown, "state", look.state.map(state_word));
+        insert_if_some(&mut shown, "code", look.code.map(Code::as_str));
+        insert_if_some(&mut shown, "state", look.state.map(state_word));
 
         let note = match outcome {
             Outcome::Reply => {
@@ -83,7 +83,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 }
             }
             Outcome::Pending => {
-                put(&mut shown, "key", key.as_ref().map(Printable::as_str));
+                insert_if_some(&mut shown, "key", key.as_ref().map(Printable::as_str));
                 look.nobody.unwrap_or(notes::UNANSWERED).to_owned()
             }
             Outcome::Ended if look.stage == Stage::Rejected => {
@@ -99,7 +99,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         Ok(Value::Object(shown))
     }
 
-    async fn look(
+    async fn poll_status(
         &self,
         session: &ToolSession,
         sent: &SendResult,
@@ -124,7 +124,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             // Prefer the contact list's current estimate of when the recipient will see the
             // message, because a repeated send returns the estimate from the first send.
             let expect = entry.and_then(|entry| entry.expect).or(sent.expect);
-            look.nobody = notes::nobody(stage, expect, is_cut_off(&listed));
+            look.nobody = notes::recipient_unavailable(stage, expect, is_cut_off(&listed));
         }
         Ok(look)
     }

@@ -67,8 +67,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     reached |= sent.stage != Stage::Rejected;
                     context = context.or(Printable::parse(sent.context_id.as_untrusted()).ok());
                     results.push(
-                        self.sent(&sent, &ResolvedToolAddress::Agent(address), false, false, false)
-                            .into(),
+                        self.send_result(
+                            &sent,
+                            &ResolvedToolAddress::Agent(address),
+                            false,
+                            false,
+                            false,
+                        )
+                        .into(),
                     );
                 }
                 Err(error) if matches!(error.code, Code::DaemonUnavailable | Code::Internal) => {

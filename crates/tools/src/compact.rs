@@ -24,8 +24,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut text = String::new();
         let mut rest = result.as_object().cloned().unwrap_or_default();
         if let (Some(me), Some(persons)) = (rest.remove("me"), rest.remove("persons")) {
-            let _ =
-                writeln!(text, "You are {} (relay {}).", word(&me, "address"), word(&me, "relay"));
+            let _ = writeln!(
+                text,
+                "You are {} (relay {}).",
+                string_member(&me, "address"),
+                string_member(&me, "relay")
+            );
             for person in list(Some(&persons)) {
                 self.person_lines(person, &mut text);
             }
@@ -42,14 +46,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let _ = write!(
             text,
             "{} {} ask={}",
-            word(person, "person"),
-            word(person, "presence"),
-            word(can, "ask")
+            string_member(person, "person"),
+            string_member(person, "presence"),
+            string_member(can, "ask")
         );
         if can.get("agentMail") == Some(&Value::Bool(false)) {
             text.push_str(" mail=no");
         }
-        if word(person, "org") != "same" {
+        if string_member(person, "org") != "same" {
             write_member(person, "org", text);
         }
         write_member(can, "trustedUntil", text);
@@ -60,9 +64,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
         let mut about = Vec::new();
         for agent in list(person.get("agents")) {
-            let address = word(agent, "address");
-            let _ = write!(text, " {address} {} {}", word(agent, "client"), word(agent, "state"));
-            if agent.get("expect").is_none() && word(agent, "presence") == "offline" {
+            let address = string_member(agent, "address");
+            let _ = write!(
+                text,
+                " {address} {} {}",
+                string_member(agent, "client"),
+                string_member(agent, "state")
+            );
+            if agent.get("expect").is_none() && string_member(agent, "presence") == "offline" {
                 text.push_str(" offline");
             }
             write_member(agent, "expect", text);
@@ -71,7 +80,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
             text.push('\n');
             let said = ["repo", "branch", "doing"].into_iter().filter_map(|name| {
-                Some(format!(" {name}={}", unfenced(word(agent, name))?.trim().replace('\n', " ")))
+                Some(format!(
+                    " {name}={}",
+                    unfenced(string_member(agent, name))?.trim().replace('\n', " ")
+                ))
             });
             let said: String = said.collect();
             if !said.is_empty() {
@@ -83,7 +95,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
 
         if !about.is_empty() {
-            let about = self.fenced(&about.join("\n"), word(person, "person"), FenceKind::Presence);
+            let about = self.fenced(
+                &about.join("\n"),
+                string_member(person, "person"),
+                FenceKind::Presence,
+            );
             let _ = writeln!(text, "{about}");
         }
     }
@@ -147,7 +163,7 @@ fn unfenced(text: &str) -> Option<&str> {
     Some(rest.rsplit_once("</messaging-peer-")?.0)
 }
 
-fn word<'a>(of: &'a Value, name: &str) -> &'a str {
+fn string_member<'a>(of: &'a Value, name: &str) -> &'a str {
     of.get(name).and_then(Value::as_str).unwrap_or_default()
 }
 

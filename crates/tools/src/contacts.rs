@@ -22,7 +22,7 @@ use serde_json::{Map, Value, json};
 use crate::AgentTools;
 use crate::arguments::ContactsToolArgs;
 use crate::error::ToolError;
-use crate::fencing::put;
+use crate::fencing::insert_if_some;
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 
@@ -43,7 +43,7 @@ fn cursor(row: &ContactSortKey) -> String {
     b64::encode(format!("{}\n{}\n{}", u8::from(row.0), row.1, row.2).as_bytes())
 }
 
-fn place(cursor: &str) -> Result<ContactSortKey, ToolError> {
+fn parse_cursor(cursor: &str) -> Result<ContactSortKey, ToolError> {
     let wrong = || ToolError::field("cursor", "was not returned by this tool");
     let text = b64::decode(cursor).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let text = text.ok_or_else(wrong)?;
@@ -62,7 +62,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         session: &ToolSession,
         asked: ContactsToolArgs,
     ) -> Result<Value, ToolError> {
-        let after = asked.cursor.as_ref().map(|cursor| place(cursor)).transpose()?;
+        let after = asked.cursor.as_ref().map(|cursor| parse_cursor(cursor)).transpose()?;
         let status = self.ask::<DaemonStatus>(&Nothing {}).await?;
         let start = asked.query.as_ref().and_then(|query| Str::new(query.as_str()).ok());
         let colleagues = match start {
@@ -95,7 +95,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
             if shown.last().is_none_or(|(before, ..)| *before != person) {
                 let head = self.person(person, found, is_team, &own);
-                if shown.len() >= asked.limit.as_usize() || !room.take(&head) {
+                if shown.len() >= asked.limit.as_usize() || !room.reserve(&head) {
                     more = true;
                     break;
                 }
@@ -103,7 +103,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
             if let Some(entry) = entry {
                 let agent = self.agent(entry, found);
-                if !room.take(&agent) {
+                if !room.reserve(&agent) {
                     more = true;
                     break;
                 }
@@ -127,7 +127,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         answer.insert("channels".into(), channels.into());
         answer.insert("more".into(), more.into());
         if more {
-            put(&mut answer, "cursor", last.map(|row| cursor(&row)));
+            insert_if_some(&mut answer, "cursor", last.map(|row| cursor(&row)));
         }
         if colleagues.as_ref().is_some_and(|found| found.more) {
             answer.insert("note".into(), "More colleagues match. Use a longer query.".into());
@@ -161,10 +161,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         shown.insert("person".into(), person.as_str().into());
         let name = found.agents.iter().find_map(|entry| entry.name.as_ref());
         let name = name.or_else(|| found.colleague?.name.as_ref());
-        put(
+        insert_if_some(
             &mut shown,
             "name",
-            name.map(|name| self.short(name, person.as_str(), FenceKind::Name)),
+            name.map(|name| self.fenced_presence_text(name, person.as_str(), FenceKind::Name)),
         );
         let tie = found.reach.and_then(|reach| reach.org).unwrap_or(OrgTie::None);
         let org = if is_team || person == own { OrgTie::Same } else { tie };
@@ -175,7 +175,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let handle = if org == OrgTie::Same { handle } else { None };
         let handle = handle.or_else(|| found.colleague?.handle.as_ref());
         let handle = handle.and_then(|handle| PersonId::parse(handle.as_untrusted()).ok());
-        put(
+        insert_if_some(
             &mut shown,
             "handle",
             handle.filter(|handle| !handle.is_hosted()).map(|handle| handle.to_string()),
@@ -183,9 +183,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let online = found.agents.iter().any(|entry| entry.online)
             || found.colleague.is_some_and(|one| one.online == Some(true));
         shown.insert("presence".into(), presence(online).into());
-        let can = self.can(found.reach, person == own);
+        let can = self.capabilities(found.reach, person == own);
         shown.insert("can".into(), can);
-        put(
+        insert_if_some(
             &mut shown,
             "devicesChangedAt",
             found.reach.and_then(|reach| reach.devices_changed_at).map(|at| at.0),
@@ -193,13 +193,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         Value::Object(shown)
     }
 
-    fn can(&self, reach: Option<&Reach>, own: bool) -> Value {
+    fn capabilities(&self, reach: Option<&Reach>, own: bool) -> Value {
         let mut can = Map::new();
         let chats = self.options().persons && !own;
         can.insert("chat".into(), (chats && reach.is_none_or(|reach| reach.can.chat)).into());
         can.insert("agentMail".into(), reach.is_none_or(|reach| reach.can.agent_mail).into());
         can.insert("ask".into(), json!(ask_of(reach)));
-        put(
+        insert_if_some(
             &mut can,
             "trustedUntil",
             reach.and_then(|reach| reach.can.trusted_until).map(|at| at.0),
@@ -207,7 +207,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let signed = reach.is_some_and(|reach| reach.source == ReachSource::Card);
         can.insert("source".into(), if signed { "card" } else { "default" }.into());
         if signed {
-            put(&mut can, "card", reach.and_then(|reach| reach.at).map(|at| at.0));
+            insert_if_some(&mut can, "card", reach.and_then(|reach| reach.at).map(|at| at.0));
         }
         Value::Object(can)
     }
@@ -223,8 +223,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let state = if entry.kept.is_some() { json!("kept") } else { json!(entry.state) };
         shown.insert("state".into(), state);
         shown.insert("presence".into(), presence(entry.online).into());
-        put(&mut shown, "expect", entry.expect.map(|expect| json!(expect)));
-        let mut can = self.can(found.reach, false);
+        insert_if_some(&mut shown, "expect", entry.expect.map(|expect| json!(expect)));
+        let mut can = self.capabilities(found.reach, false);
         if let Some(can) = can.as_object_mut() {
             can.insert("chat".into(), false.into());
             for member in ["source", "card"] {
@@ -242,7 +242,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             ("doing", &entry.doing),
         ] {
             let text = text.as_ref().filter(|text| !text.is_empty());
-            put(&mut shown, member, text.map(|text| self.short(text, from, FenceKind::Presence)));
+            insert_if_some(
+                &mut shown,
+                member,
+                text.map(|text| self.fenced_presence_text(text, from, FenceKind::Presence)),
+            );
         }
         Value::Object(shown)
     }
@@ -261,7 +265,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let mut channel = Map::new();
             channel.insert("channel".into(), format!("#{local}").into());
             let name = view.name.as_ref().filter(|name| *name != local);
-            put(
+            insert_if_some(
                 &mut channel,
                 "name",
                 name.map(|name| self.fenced(name.as_str(), "unknown", FenceKind::Name)),
@@ -270,7 +274,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             channel.insert("can".into(), "default".into());
             channel.insert("presence".into(), "unknown".into());
             let channel = Value::Object(channel);
-            if room.take(&channel) {
+            if room.reserve(&channel) {
                 shown.push(channel);
             }
         }
@@ -279,7 +283,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
     /// Truncates and fences a presence text. Only the sender's daemon limits its length, and that
     /// daemon is not trusted.
-    fn short(&self, text: &PeerText, from: &str, kind: FenceKind) -> String {
+    fn fenced_presence_text(&self, text: &PeerText, from: &str, kind: FenceKind) -> String {
         self.fenced(messaging_core::json::utf16_cut(text.as_untrusted(), 200), from, kind)
     }
 }
@@ -386,8 +390,8 @@ mod tests {
     #[test]
     fn cursors_read_back() {
         let row = (true, "bob".to_owned(), "bob/api@laptop".to_owned());
-        assert_eq!(place(&cursor(&row)), Ok(row));
-        assert!(place("xx").is_err());
-        assert!(place(&b64::encode(b"1\na")).is_err());
+        assert_eq!(parse_cursor(&cursor(&row)), Ok(row));
+        assert!(parse_cursor("xx").is_err());
+        assert!(parse_cursor(&b64::encode(b"1\na")).is_err());
     }
 }

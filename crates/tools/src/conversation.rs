@@ -22,7 +22,7 @@ use crate::AgentTools;
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{ReadToolArgs, state_word};
 use crate::error::ToolError;
-use crate::fencing::{TextAuthor, from_of, put};
+use crate::fencing::{TextAuthor, from_of, insert_if_some};
 use crate::inbox::{cursor_of, entry_cursor};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
@@ -155,8 +155,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         answer.insert("conversation".into(), name.into());
         let lines: Vec<Value> = shown.into_iter().map(|(_, value)| value).collect();
         answer.insert("lines".into(), lines.into());
-        put(&mut answer, "before", at(first));
-        put(&mut answer, "after", rest.map(ChatReadPosition::cursor).or_else(|| at(last)));
+        insert_if_some(&mut answer, "before", at(first));
+        insert_if_some(
+            &mut answer,
+            "after",
+            rest.map(ChatReadPosition::cursor).or_else(|| at(last)),
+        );
         answer.insert("more".into(), (more || !all || rest.is_some()).into());
         Ok(Value::Object(answer))
     }
@@ -173,7 +177,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let before = *room;
         let mut shown = self.line_head(line);
         let text = line.text.as_untrusted();
-        let fits = room.take(&Value::Object(shown.clone()));
+        let fits = room.reserve(&Value::Object(shown.clone()));
         let end = room.take_text(text, start, usize::MAX);
         let Some(end) = end.filter(|end| fits && (*end == text.len() || may_cut)) else {
             *room = before;
@@ -192,7 +196,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut from = Map::new();
         from.insert("person".into(), line.person.as_str().into());
         let agent = line.agent.as_ref();
-        put(
+        insert_if_some(
             &mut from,
             "agent",
             agent.map(|name| self.fenced(name.as_str(), line.person.as_str(), FenceKind::Name)),
@@ -203,17 +207,17 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         shown.insert("at".into(), line.at.0.into());
         shown.insert("from".into(), Value::Object(from));
         shown.insert("author".into(), author_of(line).as_str().into());
-        put(&mut shown, "thread", line.thread.as_ref().map(|id| id.as_str()));
+        insert_if_some(&mut shown, "thread", line.thread.as_ref().map(|id| id.as_str()));
         let file = |file: &messaging_core::file::StoredFile| json!({"name": self.fenced(file.name.as_untrusted(), line.person.as_str(), FenceKind::Name), "bytes": file.size});
-        put(
+        insert_if_some(
             &mut shown,
             "files",
             (!line.files.is_empty()).then(|| Value::from_iter(line.files.iter().map(file))),
         );
-        put(&mut shown, "notice", line.notice.map(|_| true));
-        put(&mut shown, "state", line.state.map(|state| json!(state)));
-        put(&mut shown, "code", line.code.map(|code| code.as_str()));
-        put(&mut shown, "waiting", line.waiting.map(|waiting| json!(waiting)));
+        insert_if_some(&mut shown, "notice", line.notice.map(|_| true));
+        insert_if_some(&mut shown, "state", line.state.map(|state| json!(state)));
+        insert_if_some(&mut shown, "code", line.code.map(|code| code.as_str()));
+        insert_if_some(&mut shown, "waiting", line.waiting.map(|waiting| json!(waiting)));
         shown
     }
 
@@ -236,7 +240,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             Chat::Channel(name) => format!("channel:{name}"),
         };
         shown.insert("conversation".into(), name.into());
-        let (start, whole) = crate::output_budget::head(line.text.as_untrusted(), 1_500);
+        let (start, whole) = crate::output_budget::fitting_prefix(line.text.as_untrusted(), 1_500);
         self.line_text(&mut shown, line, start);
         if !whole {
             shown.insert("truncated".into(), true.into());
@@ -283,7 +287,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             if forward { Box::new(entries.iter()) } else { Box::new(entries.iter().rev()) };
         for entry in order {
             let (at, value) = self.entry(entry, &own);
-            if !room.take(&value) {
+            if !room.reserve(&value) {
                 break;
             }
             shown.push((at, value));
@@ -297,8 +301,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut answer = Map::new();
         answer.insert("kind".into(), "agent".into());
         answer.insert("conversation".into(), conversation.to_string().into());
-        put(&mut answer, "before", shown.first().map(|(at, _)| cursor_of(at)));
-        put(&mut answer, "after", shown.last().map(|(at, _)| cursor_of(at)));
+        insert_if_some(&mut answer, "before", shown.first().map(|(at, _)| cursor_of(at)));
+        insert_if_some(&mut answer, "after", shown.last().map(|(at, _)| cursor_of(at)));
         let entries: Vec<Value> = shown.into_iter().map(|(_, value)| value).collect();
         answer.insert("entries".into(), entries.into());
         answer.insert("more".into(), (more || !all).into());
@@ -358,10 +362,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 let preview = preview.map(|text| {
                     self.text(text.as_untrusted(), author, from_of(peer), FenceKind::Preview)
                 });
-                put(&mut shown, "preview", preview);
-                put(&mut shown, "attachments", *attachments);
+                insert_if_some(&mut shown, "preview", preview);
+                insert_if_some(&mut shown, "attachments", *attachments);
                 shown.insert("stage".into(), json!(stage));
-                put(&mut shown, "code", code.map(Code::as_str));
+                insert_if_some(&mut shown, "code", code.map(Code::as_str));
                 (EntryCursor { at: *at, id: *id }, Value::Object(shown))
             }
             ConvEntry::Task { id, at, direction, peer, title, state, .. } => {

@@ -52,7 +52,11 @@ pub(crate) fn lineage(item: &InboxItem) -> Option<Lineage<'_>> {
 }
 
 /// Inserts a field if `value` is present.
-pub(crate) fn put(to: &mut Map<String, Value>, name: &str, value: Option<impl Into<Value>>) {
+pub(crate) fn insert_if_some(
+    to: &mut Map<String, Value>,
+    name: &str,
+    value: Option<impl Into<Value>>,
+) {
     if let Some(value) = value {
         to.insert(name.to_owned(), value.into());
     }
@@ -92,11 +96,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Renders a peer as `{address?, person, label, agent?}`.
     pub(crate) fn peer(&self, peer: &PeerRef) -> Value {
         let mut shown = Map::new();
-        put(&mut shown, "address", peer.address.as_ref().map(SessionAddress::as_str));
+        insert_if_some(&mut shown, "address", peer.address.as_ref().map(SessionAddress::as_str));
         shown.insert("person".into(), peer.person.as_str().into());
         shown.insert("label".into(), peer.label.as_str().into());
         let agent = peer.agent.as_ref();
-        put(
+        insert_if_some(
             &mut shown,
             "agent",
             agent.map(|name| self.fenced(name.as_str(), from_of(peer), FenceKind::Name)),

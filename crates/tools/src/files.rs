@@ -67,7 +67,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
     /// Finishes a send: waits for its files to upload, or discards them if it was refused. Returns
     /// a note if the upload is still running.
-    pub(crate) async fn settle<T>(
+    pub(crate) async fn finish_uploads<T>(
         &self,
         files: Vec<StoredFile>,
         sent: Result<T, ToolError>,
@@ -144,7 +144,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             found => return found.map(|task| (task.results(), task.peer.person.to_string())),
         }
         let line = self.ask::<call::ConvLine>(&OneLine { id }).await?;
-        self.admit(&match line.conversation.clone() {
+        self.check_access(&match line.conversation.clone() {
             Room::Dm(person) => ResolvedToolAddress::Person(person),
             Room::Channel(name) => ResolvedToolAddress::Channel(name),
         })?;

@@ -19,7 +19,7 @@ use serde_json::{Map, Value, json};
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{InboxToolArgs, state_word};
 use crate::error::ToolError;
-use crate::fencing::{consent_of, from_of, lineage, put};
+use crate::fencing::{consent_of, from_of, insert_if_some, lineage};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
 use crate::{AgentTools, notes};
@@ -34,7 +34,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         asked: InboxToolArgs,
     ) -> Result<Value, ToolError> {
         let from = match asked.from {
-            Some(from) => Some(self.place(from, session).await?),
+            Some(from) => Some(self.resolve_address(from, session).await?),
             None => None,
         };
         if matches!(from, Some(ResolvedToolAddress::Channel(_))) {
@@ -45,7 +45,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
         // Reset the flag that marks unreported arrivals before listing, so that anything that
         // arrives later sets it again.
-        self.tells_unread();
+        self.mark_unread_reported();
         let mut room = OutputBudget::new(self.budget());
         let mut items = Vec::new();
         let mut handed = Vec::new();
@@ -65,7 +65,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 let wanted = from.as_ref().is_none_or(|from| is_from(item, from));
                 if wanted {
                     let shown = Value::Object(self.item(session, item));
-                    if items.len() >= asked.limit.as_usize() || !room.take(&shown) {
+                    if items.len() >= asked.limit.as_usize() || !room.reserve(&shown) {
                         more = true;
                         break 'pages;
                     }
@@ -83,20 +83,20 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
         }
 
-        self.hand(session, handed).await?;
+        self.mark_handed_to_agent(session, handed).await?;
         let mut answer = Map::new();
         answer.insert("items".into(), items.into());
         answer.insert("unread".into(), unread.into());
         answer.insert("more".into(), more.into());
         if more {
-            put(&mut answer, "cursor", before.map(|at| cursor_of(&at)));
+            insert_if_some(&mut answer, "cursor", before.map(|at| cursor_of(&at)));
         }
         Ok(Value::Object(answer))
     }
 
     /// Acknowledges items as handed to the agent. Pass only items that a finished tool result
     /// shows.
-    pub(crate) async fn hand(
+    pub(crate) async fn mark_handed_to_agent(
         &self,
         session: &ToolSession,
         ids: Vec<Ulid>,
@@ -111,7 +111,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Marks an item as read, because the agent answered it or ended its task. Errors are ignored.
-    pub(crate) async fn dealt_with(&self, session: &ToolSession, id: Ulid) {
+    pub(crate) async fn mark_read(&self, session: &ToolSession, id: Ulid) {
         if let Ok(ids) = List::new(vec![id]) {
             let params = Ack { key: session.key.clone(), ids, stage: AckStage::Read };
             // The item may be gone, or never have been in this inbox.
@@ -140,21 +140,21 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         shown.insert("stage".into(), json!(item.stage));
         shown.insert("messageId".into(), self.a2a_id(&item.message_id, from).into());
         shown.insert("contextId".into(), self.a2a_id(&item.context_id, from).into());
-        put(&mut shown, "taskId", item.task_id.as_ref().map(Ulid::as_str));
+        insert_if_some(&mut shown, "taskId", item.task_id.as_ref().map(Ulid::as_str));
         if let Some(state) = item.task_ended {
             shown.insert("state".into(), state_word(state).into());
             shown.insert("note".into(), notes::ENDED.into());
         }
-        put(&mut shown, "relation", item.relation.map(Kinship::as_str));
-        put(&mut shown, "steerKey", item.steer_key.as_deref());
+        insert_if_some(&mut shown, "relation", item.relation.map(Kinship::as_str));
+        insert_if_some(&mut shown, "steerKey", item.steer_key.as_deref());
         if item.steer_key.is_some() && item.task_ended.is_none() {
             shown.insert("note".into(), AFTER_STEER.into());
         }
-        put(&mut shown, "requireReply", item.require_reply);
-        put(&mut shown, "flags", (!item.flags.is_empty()).then(|| json!(item.flags)));
-        put(&mut shown, "replyTo", item.reply_to.as_ref().map(Ulid::as_str));
+        insert_if_some(&mut shown, "requireReply", item.require_reply);
+        insert_if_some(&mut shown, "flags", (!item.flags.is_empty()).then(|| json!(item.flags)));
+        insert_if_some(&mut shown, "replyTo", item.reply_to.as_ref().map(Ulid::as_str));
         shown.insert("at".into(), item.at.0.into());
-        put(&mut shown, "chain", self.chain(item.chain.as_ref(), from));
+        insert_if_some(&mut shown, "chain", self.chain(item.chain.as_ref(), from));
         shown
     }
 }

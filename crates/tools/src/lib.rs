@@ -206,7 +206,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         match tool.name {
             "messaging_contacts" => self.contacts(session, decode(tool, &arguments)?).await,
             "messaging_send" => {
-                let addressed = self.addressed(session, tool, &arguments).await?;
+                let addressed = self.with_reply_recipient(session, tool, &arguments).await?;
                 self.send(session, decode(tool, &addressed)?, call, &arguments).await
             }
             "messaging_spawn" => {
@@ -227,13 +227,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Exports the state kept between calls, for a process that replaces this one.
-    pub fn memory(&self) -> Value {
+    pub fn export_state(&self) -> Value {
         let state = self.state();
         serde_json::json!({ "sent": state.sent, "progress": state.progress })
     }
 
     /// Restores the state exported by another process. Parts that fail to parse are ignored.
-    pub fn recall(&self, memory: &Value) {
+    pub fn restore_state(&self, memory: &Value) {
         let mut state = self.state();
         if let Some(sent) = memory.get("sent").and_then(|sent| json::decode(sent).ok()) {
             state.sent = sent;
@@ -302,7 +302,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Checks that these tools may access a conversation, before calling the daemon.
-    pub(crate) fn admit(&self, place: &ResolvedToolAddress) -> Result<(), ToolError> {
+    pub(crate) fn check_access(&self, place: &ResolvedToolAddress) -> Result<(), ToolError> {
         let allowed = match place {
             ResolvedToolAddress::Agent(_) => true,
             ResolvedToolAddress::Own(_) | ResolvedToolAddress::Person(_) => self.options.persons,

@@ -65,7 +65,7 @@ fn list(key: SessionKey, limit: u64) -> ListNews {
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Records an event for the session.
-    pub fn heard(&self, event: &Event) {
+    pub fn record_event(&self, event: &Event) {
         let mut state = self.state();
         match event {
             Event::Inbox { .. } => state.changes.fresh = true,
@@ -91,7 +91,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Records that the current answer already includes the unread count.
-    pub(crate) fn tells_unread(&self) {
+    pub(crate) fn mark_unread_reported(&self) {
         let mut state = self.state();
         if state.changes.tasks.is_empty() {
             state.changes.fresh = false;
@@ -99,7 +99,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Records that a task was shown, so that its change is no longer news.
-    pub(crate) fn looked_at(&self, task: &Ulid) {
+    pub(crate) fn mark_task_shown(&self, task: &Ulid) {
         let changes = &mut self.state().changes;
         if changes.tasks.remove(task).is_some() && changes.shown.len() < TASKS {
             changes.shown.push(*task);

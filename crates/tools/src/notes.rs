@@ -80,7 +80,7 @@ pub(crate) fn of_send(result: &SendResult) -> String {
 }
 
 /// Returns the note for a message that the relay has deferred.
-pub(crate) fn waiting(delay: Option<Delay>) -> String {
+pub(crate) fn deferred_by_relay(delay: Option<Delay>) -> String {
     let delay = delay.unwrap_or_default();
     let step = if delay.stops_all() { " Tell your person to run `messaging doctor`." } else { "" };
     format!(
@@ -91,7 +91,7 @@ pub(crate) fn waiting(delay: Option<Delay>) -> String {
 
 /// Returns the note to show instead of waiting, if the recipient cannot answer now. If this device
 /// is offline, the recipient's state is unknown.
-pub(crate) const fn nobody(
+pub(crate) const fn recipient_unavailable(
     stage: Stage,
     expect: Option<Expect>,
     is_cut_off: bool,

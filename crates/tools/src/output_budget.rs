@@ -23,7 +23,7 @@ impl OutputBudget {
     }
 
     /// Reserves space for a value. If it does not fit, reserves nothing and returns false.
-    pub(crate) fn take(&mut self, value: &Value) -> bool {
+    pub(crate) fn reserve(&mut self, value: &Value) -> bool {
         match self.left.checked_sub(json::print(value).len().saturating_add(1)) {
             Some(left) => {
                 self.left = left;
@@ -69,7 +69,7 @@ fn cost(c: char) -> usize {
 
 /// Returns the longest prefix of `text` that fits in `bytes` after escaping, and whether it is the
 /// whole text.
-pub(crate) fn head(text: &str, bytes: usize) -> (&str, bool) {
+pub(crate) fn fitting_prefix(text: &str, bytes: usize) -> (&str, bool) {
     let mut room = OutputBudget { left: bytes.saturating_add(TAGS) };
     let end = room.take_text(text, 0, usize::MAX).unwrap_or(0);
     (text.get(..end).unwrap_or_default(), end == text.len())
@@ -112,10 +112,10 @@ mod tests {
     #[test]
     fn what_does_not_fit_takes_nothing() {
         let mut room = OutputBudget { left: 10 };
-        assert!(!room.take(&Value::String("x".repeat(20))));
-        assert!(room.take(&Value::String("x".into())));
+        assert!(!room.reserve(&Value::String("x".repeat(20))));
+        assert!(room.reserve(&Value::String("x".into())));
         assert_eq!(room.take_text("x", 0, 10), None);
-        assert_eq!(head("abc", 2), ("ab", false));
-        assert_eq!(head("abc", 3), ("abc", true));
+        assert_eq!(fitting_prefix("abc", 2), ("ab", false));
+        assert_eq!(fitting_prefix("abc", 3), ("abc", true));
     }
 }

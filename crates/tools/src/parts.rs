@@ -108,7 +108,7 @@ fn body(content: Content<'_>) -> PageablePartText<'_> {
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Renders sections from `start` until the budget runs out.
-    pub(crate) fn fill(
+    pub(crate) fn render_page(
         &self,
         sections: &[AuthoredParts<'_>],
         start: PartReadPosition,
@@ -118,7 +118,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         for (number, section) in sections.iter().enumerate().skip(start.section) {
             let first = if number == start.section { start.part } else { 0 };
             let mut parts = Vec::new();
-            if !room.take(&Value::Object(section.beside.clone())) {
+            if !room.reserve(&Value::Object(section.beside.clone())) {
                 let next = PartReadPosition { section: number, part: first, offset: 0, ..start };
                 return RenderedPartsPage { shown, next: Some(next) };
             }
@@ -187,7 +187,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
         let start = floor_to_char_boundary(&body.text, offset);
         let before = *room;
-        if !room.take(&Value::Object(part.clone())) {
+        if !room.reserve(&Value::Object(part.clone())) {
             return None;
         }
         let binary = body.bytes.is_some_and(|bytes| bytes > 0) && body.text.is_empty();

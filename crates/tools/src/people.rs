@@ -21,7 +21,7 @@ const NO_ANSWER: [Code; 3] =
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Resolves an address: replaces `me` and, in a directory realm, a handle with the person's id.
-    pub(crate) async fn place(
+    pub(crate) async fn resolve_address(
         &self,
         mut address: ToolAddress,
         session: &ToolSession,
@@ -38,7 +38,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             *person = self.by_handle(person.as_str()).await?;
         }
         address
-            .place(own.as_ref())
+            .resolve_me(own.as_ref())
             .ok_or_else(|| ToolError::new(Code::NoIdentity, "this device has no identity yet"))
     }
 
@@ -53,7 +53,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             return matches!(place, ResolvedToolAddress::Own(_));
         };
         for name in names {
-            let named = self.place(ToolAddress::Person(name.clone()), session).await;
+            let named = self.resolve_address(ToolAddress::Person(name.clone()), session).await;
             if matches!(named, Ok(ResolvedToolAddress::Person(named)) if named == *person) {
                 return true;
             }

@@ -17,9 +17,9 @@ use serde_json::{Map, Value, json};
 
 use crate::arguments::ReadToolArgs;
 use crate::error::ToolError;
-use crate::fencing::{TextAuthor, from_of, put};
+use crate::fencing::{TextAuthor, from_of, insert_if_some};
 use crate::link::{AgentLink, ToolSession};
-use crate::output_budget::{OutputBudget, head};
+use crate::output_budget::{OutputBudget, fitting_prefix};
 use crate::parts::{AuthoredParts, PartReadPosition};
 use crate::{AgentTools, notes};
 
@@ -37,7 +37,7 @@ const MESSAGES: usize = 64;
 
 impl MessageReadProgress {
     /// Records that a part was shown from `start` to `end`.
-    fn shown(&mut self, id: &Ulid, part: usize, start: usize, end: usize) {
+    fn record_shown(&mut self, id: &Ulid, part: usize, start: usize, end: usize) {
         let at = self.messages.iter().position(|(known, _)| known == id);
         let entry = match at {
             Some(at) => self.messages.get_mut(at),
@@ -62,7 +62,7 @@ impl MessageReadProgress {
     }
 
     /// Whether every part of a message was shown to its end.
-    fn whole(&self, id: &Ulid, lengths: &[usize]) -> bool {
+    fn is_fully_shown(&self, id: &Ulid, lengths: &[usize]) -> bool {
         let reached = self.messages.iter().find(|(known, _)| known == id);
         let parts = reached.map_or(&[][..], |(_, parts)| parts.as_slice());
         lengths.iter().enumerate().all(|(at, length)| parts.get(at).unwrap_or(&0) >= length)
@@ -92,7 +92,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 if asked.save {
                     return self.save(session, id).await;
                 }
-                let start = spot(&asked)?;
+                let start = start_position(&asked)?;
                 self.read_id(session, &id, start).await
             }
             (None, Some(with)) => {
@@ -102,8 +102,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 if paged {
                     return Err(ToolError::field("id", "required by part, offset and cursor"));
                 }
-                let place = self.place(with, session).await?;
-                self.admit(&place)?;
+                let place = self.resolve_address(with, session).await?;
+                self.check_access(&place)?;
                 self.conversation(session, place, &asked).await
             }
             _ => Err(ToolError::field("id", "exactly one of id and with")),
@@ -144,13 +144,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         match self.ask::<TaskGet>(&params).await {
             Ok(found) => {
                 let task = &found.task;
-                let decided = self.decided(session, task.role, task.request_id).await?;
+                let decided =
+                    self.request_consent_class(session, task.role, task.request_id).await?;
                 let shown = self.task(session, task, decided, start);
                 // A note names a request by its task, so reading the whole task reads the request.
                 let is_whole =
                     start == PartReadPosition::default() && shown.get("cursor").is_none();
                 if is_whole && task.role == TaskRole::Executor {
-                    self.dealt_with(session, task.request_id).await;
+                    self.mark_read(session, task.request_id).await;
                 }
                 return Ok(shown);
             }
@@ -166,7 +167,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     .map(|step| {
                         let mut shown = Map::new();
                         shown.insert("stage".into(), json!(step.stage));
-                        put(&mut shown, "code", step.code.map(Code::as_str));
+                        insert_if_some(&mut shown, "code", step.code.map(Code::as_str));
                         shown.insert("at".into(), step.at.0.into());
                         Value::Object(shown)
                     })
@@ -176,11 +177,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 shown.insert("id".into(), envelope_id.as_str().into());
                 shown.insert("to".into(), to.into());
                 shown.insert("stage".into(), json!(stage));
-                put(&mut shown, "code", code.map(Code::as_str));
+                insert_if_some(&mut shown, "code", code.map(Code::as_str));
                 shown.insert("history".into(), history.into());
-                put(&mut shown, "waiting", waiting.map(|waiting| json!(waiting)));
+                insert_if_some(&mut shown, "waiting", waiting.map(|waiting| json!(waiting)));
                 let note = if waiting.is_some() {
-                    notes::waiting(
+                    notes::deferred_by_relay(
                         self.ask::<OutboxStatus>(&OneSent { id: envelope_id }).await?.delay,
                     )
                 } else {
@@ -189,9 +190,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 shown.insert("note".into(), note.into());
                 let text = message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());
                 if let Some(text) = text {
-                    let (start, whole) = head(&text, OWN);
+                    let (start, whole) = fitting_prefix(&text, OWN);
                     shown.insert("text".into(), neutral(start).into());
-                    put(&mut shown, "truncated", (!whole).then_some(true));
+                    insert_if_some(&mut shown, "truncated", (!whole).then_some(true));
                 }
                 Ok(Value::Object(shown))
             }
@@ -219,14 +220,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             shown.insert("note".into(), notes::TYPED.into());
         }
         if item.task_ended.is_none() {
-            put(&mut shown, "note", message.approved().map(notes::approved));
+            insert_if_some(&mut shown, "note", message.approved().map(notes::approved));
         }
         // Move the item's kind to `type`, because `kind` names the kind of result here.
         let kind = shown.insert("kind".into(), "message".into());
         shown.insert("type".into(), kind.unwrap_or_default());
 
         let mut room = OutputBudget::new(self.budget());
-        room.take(&Value::Object(shown.clone()));
+        room.reserve(&Value::Object(shown.clone()));
         let section = AuthoredParts {
             lineage: crate::fencing::lineage(item),
             author: TextAuthor::Peer,
@@ -235,7 +236,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             object: &message,
             beside: Map::new(),
         };
-        let filled = self.fill(&[section], start, &mut room);
+        let filled = self.render_page(&[section], start, &mut room);
 
         let lengths: Vec<usize> = message
             .parts()
@@ -263,10 +264,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     0
                 };
                 if at >= start.part && end > 0 {
-                    state.progress.shown(&item.id, at, if first { start.offset } else { 0 }, end);
+                    state.progress.record_shown(
+                        &item.id,
+                        at,
+                        if first { start.offset } else { 0 },
+                        end,
+                    );
                 }
             }
-            state.progress.whole(&item.id, &lengths)
+            state.progress.is_fully_shown(&item.id, &lengths)
         };
 
         let parts: Vec<Value> = filled.shown.into_iter().flat_map(|(_, parts)| parts).collect();
@@ -282,14 +288,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let params = ReadItem { key: session.key.clone(), id: item.id };
             self.ask::<ItemRead>(&params).await?;
         } else if item.stage == InboxStage::Delivered {
-            self.hand(session, vec![item.id]).await?;
+            self.mark_handed_to_agent(session, vec![item.id]).await?;
         }
         Ok(Value::Object(shown))
     }
 }
 
 /// Returns the start position that a call requests.
-fn spot(asked: &ReadToolArgs) -> Result<PartReadPosition, ToolError> {
+fn start_position(asked: &ReadToolArgs) -> Result<PartReadPosition, ToolError> {
     let from_parts = asked.part.is_some() || asked.offset.is_some();
     match &asked.cursor {
         Some(_) if from_parts => {
@@ -327,16 +333,18 @@ mod tests {
     fn what_was_skipped_was_not_read() {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         let mut progress = MessageReadProgress::default();
-        assert!(progress.whole(&id, &[0, 0]));
-        progress.shown(&id, 0, 0, 10);
-        progress.shown(&id, 1, 50, 100);
-        assert!(!progress.whole(&id, &[10, 100]));
-        progress.shown(&id, 1, 0, 60);
-        assert!(!progress.whole(&id, &[10, 100]));
-        progress.shown(&id, 1, 60, 100);
-        assert!(progress.whole(&id, &[10, 100]));
+        assert!(progress.is_fully_shown(&id, &[0, 0]));
+        progress.record_shown(&id, 0, 0, 10);
+        progress.record_shown(&id, 1, 50, 100);
+        assert!(!progress.is_fully_shown(&id, &[10, 100]));
+        progress.record_shown(&id, 1, 0, 60);
+        assert!(!progress.is_fully_shown(&id, &[10, 100]));
+        progress.record_shown(&id, 1, 60, 100);
+        assert!(progress.is_fully_shown(&id, &[10, 100]));
         let memory = serde_json::to_value(&progress).unwrap();
         let recalled: MessageReadProgress = messaging_core::json::decode(&memory).unwrap();
-        assert!(recalled.whole(&id, &[10, 100]) && !recalled.whole(&id, &[11, 100]));
+        assert!(
+            recalled.is_fully_shown(&id, &[10, 100]) && !recalled.is_fully_shown(&id, &[11, 100])
+        );
     }
 }

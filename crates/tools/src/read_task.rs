@@ -16,9 +16,9 @@ use serde_json::{Map, Value, json};
 
 use crate::arguments::state_word;
 use crate::error::ToolError;
-use crate::fencing::{TextAuthor, consent_of, from_of, put};
+use crate::fencing::{TextAuthor, consent_of, from_of, insert_if_some};
 use crate::link::{AgentLink, ToolSession};
-use crate::output_budget::{OutputBudget, head};
+use crate::output_budget::{OutputBudget, fitting_prefix};
 use crate::parts::{AuthoredParts, PartReadPosition};
 use crate::{AgentTools, notes};
 
@@ -59,7 +59,10 @@ pub(crate) const fn role_word(role: TaskRole) -> &'static str {
 }
 
 /// Describes the request's delivery stage, for a task that has not started.
-pub(crate) fn reached(state: TaskState, delivery: Option<&TaskDelivery>) -> Option<String> {
+pub(crate) fn describe_delivery_stage(
+    state: TaskState,
+    delivery: Option<&TaskDelivery>,
+) -> Option<String> {
     let delivery = delivery?;
     (state == TaskState::Submitted).then(|| notes::of_stage(delivery.stage, delivery.code))
 }
@@ -96,7 +99,7 @@ const fn was_read(stage: Stage) -> bool {
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Returns the consent class that the daemon gave an incoming task's request. Returns `None` if
     /// the request is gone or this session is the requester.
-    pub(crate) async fn decided(
+    pub(crate) async fn request_consent_class(
         &self,
         session: &ToolSession,
         role: TaskRole,
@@ -142,7 +145,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         shown.insert("titleAuthor".into(), authors.request.as_str().into());
         let text = status.message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());
         if let Some(text) = text {
-            let (start, whole) = head(&text, STATUS);
+            let (start, whole) = fitting_prefix(&text, STATUS);
             let start = self.text(start, authors.status, from, FenceKind::Status);
             shown.insert("status".into(), start.into());
             shown.insert("statusAuthor".into(), authors.status.as_str().into());
@@ -165,7 +168,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         decided: Option<ConsentClass>,
         start: PartReadPosition,
     ) -> Value {
-        self.looked_at(&record.id);
+        self.mark_task_shown(&record.id);
         let authors = TaskTextAuthors::of(record.role, record.status.state);
         let from = from_of(&record.peer).to_owned();
         let mut shown = self.task_head(
@@ -181,18 +184,26 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let asker = match record.role {
             TaskRole::Requester => {
                 let mut own = Map::new();
-                put(&mut own, "address", session.address.as_ref().map(SessionAddress::as_str));
+                insert_if_some(
+                    &mut own,
+                    "address",
+                    session.address.as_ref().map(SessionAddress::as_str),
+                );
                 Value::Object(own)
             }
             TaskRole::Executor => self.peer(&record.peer),
         };
         shown.insert("from".into(), asker);
-        put(&mut shown, "chain", self.chain(record.chain.as_ref(), &from));
-        put(&mut shown, "followUps", self.follow_ups(record, &from));
-        put(&mut shown, "note", reached(record.status.state, record.delivery.as_ref()));
+        insert_if_some(&mut shown, "chain", self.chain(record.chain.as_ref(), &from));
+        insert_if_some(&mut shown, "followUps", self.follow_ups(record, &from));
+        insert_if_some(
+            &mut shown,
+            "note",
+            describe_delivery_stage(record.status.state, record.delivery.as_ref()),
+        );
         let is_asked = record.role == TaskRole::Executor && !record.status.state.is_terminal();
         if is_asked {
-            put(&mut shown, "note", record.request.approved().map(notes::approved));
+            insert_if_some(&mut shown, "note", record.request.approved().map(notes::approved));
         }
         let unread = unread(record);
         if record.status.state.is_terminal() && unread > 0 {
@@ -209,7 +220,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         shown.insert("createdAt".into(), record.created_at.0.into());
         shown.insert("updatedAt".into(), record.updated_at.0.into());
         let mut room = OutputBudget::new(self.budget());
-        room.take(&Value::Object(shown.clone()));
+        room.reserve(&Value::Object(shown.clone()));
 
         let none = A2aObject::default();
         let status = record.status.message.as_ref().unwrap_or(&none);
@@ -259,7 +270,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             sections.iter().map(|section| section.beside.clone()).collect();
         let section = current_section_index(start.section, border);
         let start = PartReadPosition { section, as_of: record.updated_at.0, ..start };
-        let filled = self.fill(&sections, start, &mut room);
+        let filled = self.render_page(&sections, start, &mut room);
         let mut history = Vec::new();
         let mut artifacts = Vec::new();
         for (number, parts) in filled.shown {
@@ -294,10 +305,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         shown.insert("id".into(), self.a2a_id_text(id, from).into());
         for name in ["name", "description"] {
             let text = member(name).map(|text| {
-                let (start, _) = head(text, 2_000);
+                let (start, _) = fitting_prefix(text, 2_000);
                 self.text(start, author, from, FenceKind::Name)
             });
-            put(&mut shown, name, text);
+            insert_if_some(&mut shown, name, text);
         }
         shown
     }

@@ -24,8 +24,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     ) -> Result<Value, ToolError> {
         let places = match asked.with {
             Some(with) => {
-                let place = self.place(with, session).await?;
-                self.admit(&place)?;
+                let place = self.resolve_address(with, session).await?;
+                self.check_access(&place)?;
                 vec![place]
             }
             None if self.options().persons => Vec::new(),
@@ -77,7 +77,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut shown = Vec::new();
         for line in &hits {
             let hit = self.hit(line);
-            if shown.len() >= asked.limit.as_usize() || !room.take(&hit) {
+            if shown.len() >= asked.limit.as_usize() || !room.reserve(&hit) {
                 more = true;
                 break;
             }

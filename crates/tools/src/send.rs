@@ -26,7 +26,7 @@ use crate::AgentTools;
 use crate::address::{ResolvedToolAddress, ToolRecipients};
 use crate::arguments::SendToolArgs;
 use crate::error::ToolError;
-use crate::fencing::put;
+use crate::fencing::insert_if_some;
 use crate::files::text_only;
 use crate::link::{AgentLink, ToolSession};
 use crate::notes;
@@ -38,7 +38,7 @@ const POLL_MS: u64 = 10;
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Adds the recipient to the arguments of a reply that names none.
-    pub(crate) async fn addressed(
+    pub(crate) async fn with_reply_recipient(
         &self,
         session: &ToolSession,
         tool: &ToolDefinition,
@@ -91,7 +91,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let until = asked
             .wait
             .map(|wait| self.link().now().saturating_add(wait.value().saturating_mul(1_000)));
-        let place = self.place(to, session).await?;
+        let place = self.resolve_address(to, session).await?;
         let target = match &place {
             ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
                 Target::Person(person.clone())
@@ -119,7 +119,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             return Err(ToolError::field("onBehalfOf", "only with ask"));
         }
         if !self.is_recipient(&place, session).await {
-            self.admit(&place)?;
+            self.check_access(&place)?;
         }
 
         let text = Part::text(asked.text.into_string());
@@ -196,12 +196,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let result = sent
             .and_then(|sent| sent.results.into_iter().next().ok_or_else(no_result))
             .map_err(|error| error.if_unknown(&if_unknown, notes::REPEAT_SEND));
-        let (result, uploading) = self.settle(stored, result).await?;
+        let (result, uploading) = self.finish_uploads(stored, result).await?;
         self.remember_sent(result.envelope_id);
         if agent.is_some()
             && let Some(id) = params.reply_to
         {
-            self.dealt_with(session, id).await;
+            self.mark_read(session, id).await;
         }
         let goes_on = params.reply_to.is_some() || params.task_id.is_some();
         let may_wait =
@@ -215,32 +215,37 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         };
         let seems_away = result.expect == Some(Expect::Offline) && result.stage == Stage::Accepted;
         let is_cut_off = seems_away && until.is_none() && self.is_cut_off().await;
-        let mut shown = self.sent(&result, &place, asked.ask, suggested, is_cut_off);
-        put(&mut shown, "upload", uploading);
+        let mut shown = self.send_result(&result, &place, asked.ask, suggested, is_cut_off);
+        insert_if_some(&mut shown, "upload", uploading);
         if is_first && let Some(note) = shown.get("note").and_then(Value::as_str) {
             let note = format!("{} {note}", notes::FIRST);
             shown.insert("note".into(), note.into());
         }
-        if let Some(state) = self.waiting(session, &result).await {
+        if let Some(state) = self.relay_delay(session, &result).await {
             shown.insert("waiting".into(), json!(state.waiting));
-            shown.insert("note".into(), notes::waiting(state.delay).into());
+            shown.insert("note".into(), notes::deferred_by_relay(state.delay).into());
             if until.is_some() && state.delay.is_some_and(Delay::stops_all) {
                 // No answer can come until a person acts.
                 shown.insert("outcome".into(), Outcome::Pending.as_str().into());
-                put(&mut shown, "key", params.idempotency_key.as_ref().map(Printable::as_str));
+                insert_if_some(
+                    &mut shown,
+                    "key",
+                    params.idempotency_key.as_ref().map(Printable::as_str),
+                );
                 return Ok(Value::Object(shown));
             }
         }
         let earns_wake =
             agent.is_some() && (params.reply_to.is_none() || params.metadata.is_some());
         let wakes = earns_wake && self.link().can_be_woken();
-        let Some(until) = until else { return Ok(with_wake(Value::Object(shown), wakes)) };
+        let Some(until) = until else { return Ok(with_wake_note(Value::Object(shown), wakes)) };
         let key = params.idempotency_key;
-        let awaited = self.awaited(session, &result, key.clone(), until, shown.clone()).await;
+        let awaited =
+            self.wait_for_outcome(session, &result, key.clone(), until, shown.clone()).await;
         // The send succeeded, so a failed wait must not look like a failed send.
-        Ok(awaited.map(|shown| with_wake(shown, wakes)).unwrap_or_else(|error| {
+        Ok(awaited.map(|shown| with_wake_note(shown, wakes)).unwrap_or_else(|error| {
             shown.insert("outcome".into(), Outcome::Pending.as_str().into());
-            put(&mut shown, "key", key.as_ref().map(Printable::as_str));
+            insert_if_some(&mut shown, "key", key.as_ref().map(Printable::as_str));
             shown.insert("note".into(), notes::wait_failed(error.code).into());
             Value::Object(shown)
         }))
@@ -248,7 +253,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
     /// Returns why the relay is delaying the message just sent, if it is. In a team, it waits for the
     /// relay's answer only if a refusal is likely. Spec: §15.10
-    async fn waiting(&self, session: &ToolSession, sent: &SendResult) -> Option<OutboxState> {
+    async fn relay_delay(&self, session: &ToolSession, sent: &SendResult) -> Option<OutboxState> {
         if sent.stage != Stage::Accepted {
             return None;
         }
@@ -265,7 +270,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
     }
 
-    pub(crate) fn sent(
+    pub(crate) fn send_result(
         &self,
         result: &SendResult,
         place: &ResolvedToolAddress,
@@ -293,13 +298,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         shown.insert("stage".into(), json!(result.stage));
         shown.insert("messageId".into(), self.a2a_id_text(&result.message_id, from).into());
         shown.insert("contextId".into(), self.a2a_id(&result.context_id, from).into());
-        put(&mut shown, "taskId", result.task_id.as_ref().map(Ulid::as_str));
-        put(&mut shown, "code", result.code.map(messaging_core::code::Code::as_str));
+        insert_if_some(&mut shown, "taskId", result.task_id.as_ref().map(Ulid::as_str));
+        insert_if_some(&mut shown, "code", result.code.map(messaging_core::code::Code::as_str));
         let expect = match result.stage {
             Stage::Held => Some(json!("on_consent")),
             _ => result.expect.map(|expect| json!(expect)),
         };
-        put(&mut shown, "expect", expect);
+        insert_if_some(&mut shown, "expect", expect);
         shown.insert("note".into(), note.into());
         shown
     }
@@ -342,7 +347,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 }
 
 /// Tells the agent that it need not poll, if the answer is still to come and `wakes` it.
-fn with_wake(mut shown: Value, wakes: bool) -> Value {
+fn with_wake_note(mut shown: Value, wakes: bool) -> Value {
     let is_lost = matches!(shown["stage"].as_str(), Some("rejected" | "expired"));
     let is_open = matches!(shown["outcome"].as_str(), None | Some("pending" | "held"));
     if wakes

@@ -21,10 +21,10 @@ use crate::arguments::{
     TaskCancelToolArgs, TaskRoleFilter, TaskUpdateToolArgs, TasksToolArgs, state_word,
 };
 use crate::error::ToolError;
-use crate::fencing::{from_of, put};
+use crate::fencing::{from_of, insert_if_some};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
-use crate::read_task::reached;
+use crate::read_task::describe_delivery_stage;
 use crate::{AgentTools, notes};
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
@@ -35,7 +35,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     ) -> Result<Value, ToolError> {
         let peer = match asked.with.clone() {
             None => None,
-            Some(with) => match self.place(with, session).await? {
+            Some(with) => match self.resolve_address(with, session).await? {
                 ResolvedToolAddress::Agent(address) => {
                     Some(self.qualified_address(&address).await?)
                 }
@@ -63,10 +63,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut shown = Vec::new();
         let mut decided = HashMap::new();
         for task in &page.tasks {
-            let class = self.decided(session, task.role, task.request_id).await?;
+            let class = self.request_consent_class(session, task.role, task.request_id).await?;
             decided.extend(class.map(|class| (task.id, class)));
-            let value = self.listed(session, task, class);
-            if !room.take(&value) {
+            let value = self.task_list_row(session, task, class);
+            if !room.reserve(&value) {
                 break;
             }
             shown.push((task.id, value));
@@ -82,24 +82,24 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 let class = match decided.get(&task.id) {
                     Some(class) => Some(*class),
                     // The task may have arrived since the first fetch.
-                    None => self.decided(session, task.role, task.request_id).await?,
+                    None => self.request_consent_class(session, task.role, task.request_id).await?,
                 };
-                shown.push((task.id, self.listed(session, task, class)));
+                shown.push((task.id, self.task_list_row(session, task, class)));
             }
         }
         for (id, _) in &shown {
-            self.looked_at(id);
+            self.mark_task_shown(id);
         }
 
         let tasks: Vec<Value> = shown.into_iter().map(|(_, value)| value).collect();
         let mut answer = Map::new();
         answer.insert("tasks".into(), tasks.into());
         answer.insert("total".into(), page.total.into());
-        put(&mut answer, "cursor", page.next_cursor);
+        insert_if_some(&mut answer, "cursor", page.next_cursor);
         Ok(Value::Object(answer))
     }
 
-    fn listed(
+    fn task_list_row(
         &self,
         session: &ToolSession,
         task: &TaskListItem,
@@ -110,8 +110,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let peer = &task.peer;
         let status = &task.status;
         let mut shown = self.task_head(session, &task.id, role, peer, title, status, decided);
-        put(&mut shown, "note", reached(status.state, task.delivery.as_ref()));
-        put(&mut shown, "chain", self.chain(task.chain.as_ref(), from_of(&task.peer)));
+        insert_if_some(
+            &mut shown,
+            "note",
+            describe_delivery_stage(status.state, task.delivery.as_ref()),
+        );
+        insert_if_some(&mut shown, "chain", self.chain(task.chain.as_ref(), from_of(&task.peer)));
         shown.insert("createdAt".into(), task.created_at.0.into());
         shown.insert("updatedAt".into(), task.updated_at.0.into());
         Value::Object(shown)
@@ -198,12 +202,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let updated = self.ask::<Update>(&params).await;
         let what = "the update may have been sent";
         let task = self
-            .settle(stored, updated.map_err(|error| error.if_unknown(what, notes::CHECK_UPDATE)))
+            .finish_uploads(
+                stored,
+                updated.map_err(|error| error.if_unknown(what, notes::CHECK_UPDATE)),
+            )
             .await?
             .0
             .task;
         if task.status.state.is_terminal() {
-            self.dealt_with(session, task.request_id).await;
+            self.mark_read(session, task.request_id).await;
         }
 
         let mut shown = Map::new();
@@ -212,7 +219,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         // Return the generated id, which later chunks of the artifact need.
         let made = if is_unnamed { task.artifacts.last() } else { None };
         let id = made.and_then(|made| made.members().get("artifactId")).and_then(Value::as_str);
-        put(&mut shown, "artifactId", id);
+        insert_if_some(&mut shown, "artifactId", id);
         shown.insert("note".into(), notes::UPDATED.into());
         Ok(Value::Object(shown))
     }

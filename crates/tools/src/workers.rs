@@ -159,7 +159,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 .iter()
                 .zip(&observed)
                 .map(|(worker, facts)| self.worker(worker, facts, bytes));
-            let shown: Vec<Value> = shown.take_while(|worker| room.take(worker)).collect();
+            let shown: Vec<Value> = shown.take_while(|worker| room.reserve(worker)).collect();
             if shown.len() == workers.len() || bytes <= LEAST_OUTPUT {
                 break shown;
             }
@@ -172,7 +172,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             // If this fails, a result is shown twice rather than never.
             let _ = self.ask::<NewsAck>(&ack).await;
         }
-        workers.iter().take(shown.len()).for_each(|worker| self.looked_at(&worker.task));
+        workers.iter().take(shown.len()).for_each(|worker| self.mark_task_shown(&worker.task));
         let left_out: Vec<_> =
             workers.iter().skip(shown.len()).map(|worker| &worker.name).collect();
         match left_out[..] {

@@ -335,7 +335,7 @@ fn news_are_told_once_and_again_when_more_came() {
     );
     assert_eq!(tools.run("tasks", json!({})).news, None);
     let event = json!({"type": "task", "key": KEY, "origin": "peer", "task": task("requester", "TASK_STATE_COMPLETED")});
-    tools.heard(&serde_json::from_value(event).unwrap());
+    tools.record_event(&serde_json::from_value(event).unwrap());
     assert_eq!(tools.run("inbox", json!({})).news.unwrap().tasks, 1);
     assert_eq!(tools.run("inbox", json!({})).news, None);
 }
@@ -353,7 +353,7 @@ fn an_answer_that_counts_what_is_unread_has_no_such_news_and_a_request_counts_on
     assert_eq!(tools.run("inbox", json!({})).news, None);
     let request = task("executor", "TASK_STATE_SUBMITTED");
     let event = json!({"type": "task", "key": KEY, "origin": "peer", "task": request});
-    tools.heard(&serde_json::from_value(event).unwrap());
+    tools.record_event(&serde_json::from_value(event).unwrap());
     let news = tools.run("tasks", json!({})).news.unwrap();
     assert_eq!((news.unread, news.tasks), (2, 0));
 }

@@ -157,7 +157,7 @@ impl TuiApp {
                     self.flash = None;
                     self.mode = TuiInputMode::Confirm { question, act, is_drawn: false };
                 }
-                _ => self.declined(act),
+                _ => self.keep_declined_text(act),
             },
             TuiBackendUpdate::Done(text) if text.is_empty() => {}
             TuiBackendUpdate::Done(text) => {
@@ -166,7 +166,7 @@ impl TuiApp {
                     self.mode = TuiInputMode::Browse;
                 }
             }
-            TuiBackendUpdate::Failed(act, why) => self.failed(act, &why),
+            TuiBackendUpdate::Failed(act, why) => self.handle_failure(act, &why),
         }
         self.mark_read();
     }
@@ -324,24 +324,24 @@ impl TuiApp {
         }
     }
 
-    fn failed(&mut self, act: UserAction, why: &str) {
+    fn handle_failure(&mut self, act: UserAction, why: &str) {
         if matches!(&self.mode, TuiInputMode::Awaiting(awaited) if *awaited == act) {
             self.mode = TuiInputMode::Browse;
         }
 
         let what = match act {
             UserAction::Send(to, text) => {
-                self.put_back(InputBoxPurpose::Write(to), &text);
+                self.restore_draft(InputBoxPurpose::Write(to), &text);
                 "Not sent; your text is kept"
             }
             UserAction::Spawn(_, folder, _, prompt) => {
-                self.put_back(InputBoxPurpose::Spawn(folder), &prompt);
+                self.restore_draft(InputBoxPurpose::Spawn(folder), &prompt);
                 "Not started; your text is kept"
             }
             UserAction::Review(
                 WorkerReviewStep::Write(name, text) | WorkerReviewStep::Restart { name, text, .. },
             ) => {
-                self.put_back(InputBoxPurpose::Continue(name), &text);
+                self.restore_draft(InputBoxPurpose::Continue(name), &text);
                 "Not sent; your text is kept"
             }
             UserAction::Preview(..) => "Not answered",
@@ -355,20 +355,20 @@ impl TuiApp {
     }
 
     /// Keeps the text of an action that was not confirmed.
-    fn declined(&mut self, act: UserAction) {
+    fn keep_declined_text(&mut self, act: UserAction) {
         if matches!(act, UserAction::Review(WorkerReviewStep::Restart { .. })) {
-            self.failed(act, "the worker was not started again");
+            self.handle_failure(act, "the worker was not started again");
         }
     }
 
-    fn put_back(&mut self, sent: InputBoxPurpose, text: &str) {
+    fn restore_draft(&mut self, sent: InputBoxPurpose, text: &str) {
         match &mut self.mode {
             TuiInputMode::Input { purpose, editor, .. } if *purpose == sent => {
-                editor.put_back(text)
+                editor.restore_text(text)
             }
             _ => {
                 let mut editor = self.take_draft(&sent);
-                editor.put_back(text);
+                editor.restore_text(text);
                 self.drafts.push((sent, editor));
             }
         }

@@ -18,7 +18,7 @@ pub(crate) fn load(home: &Path) -> Vec<(InputBoxPurpose, LineEditor)> {
     let drafts: Vec<(InputBoxPurpose, String)> = serde_json::from_slice(&bytes).unwrap_or_default();
     let editing = |(purpose, text): (InputBoxPurpose, String)| {
         let mut editor = LineEditor::default();
-        editor.put_back(&text);
+        editor.restore_text(&text);
         (purpose, editor)
     };
     drafts.into_iter().map(editing).collect()

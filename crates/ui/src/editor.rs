@@ -62,7 +62,7 @@ impl LineEditor {
     }
 
     /// Puts back a text that could not be sent, above anything that was typed since.
-    pub fn put_back(&mut self, text: &str) {
+    pub fn restore_text(&mut self, text: &str) {
         let typed = std::mem::take(self).text();
         self.insert(text);
         if !typed.is_empty() {
@@ -71,7 +71,7 @@ impl LineEditor {
     }
 
     /// Renders the text as one row of at most `room` columns: the part before the cursor, and the part from there on.
-    pub fn shown(&self, room: usize) -> (String, String) {
+    pub fn split_at_cursor(&self, room: usize) -> (String, String) {
         let cursor = self.area.cursor();
         let above = self.area.lines().iter().take(cursor.0).map(|row| row.chars().count() + 1);
         let at = above.sum::<usize>() + cursor.1;
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn an_unsent_text_does_not_replace_a_newer_one() {
         let (mut editor, _) = typed("newer");
-        editor.put_back("unsent");
+        editor.restore_text("unsent");
         assert_eq!(editor.text(), "unsent\nnewer");
     }
 
@@ -163,7 +163,7 @@ mod tests {
             ("a<a-enter>世界<left>", 20, "a⏎世|界"),
             ("\u{2764}\u{fe0f}\u{202e}", 20, "\u{2764}\u{fe0f}[U+202E]|"),
         ] {
-            let (before, after) = typed(script).0.shown(room);
+            let (before, after) = typed(script).0.split_at_cursor(room);
             assert_eq!(format!("{before}|{after}"), expected);
         }
     }

@@ -85,7 +85,7 @@ impl KeyboardReader {
             return Ok(keyboard);
         }
         restore_on_panic();
-        take_over(mode)?;
+        enter_mode(mode)?;
         std::thread::spawn(move || {
             let read = || {
                 if MARKS_PASTES {
@@ -115,7 +115,7 @@ impl KeyboardReader {
                     // SIGSTOP gives no chance to restore the terminal before stopping, and the
                     // shell has changed its settings since, so set it up again.
                     restore();
-                    take_over(self.mode).map_or(KeyboardInput::End, |()| KeyboardInput::Event(Event::FocusGained))
+                    enter_mode(self.mode).map_or(KeyboardInput::End, |()| KeyboardInput::Event(Event::FocusGained))
                 }
                 // crossterm reads a closed terminal in an endless loop, and SIGHUP may never come.
                 _ = self.checks.tick(), if self.mode != TerminalMode::Lines => match io::stdin().is_terminal() {
@@ -139,7 +139,7 @@ impl Drop for KeyboardReader {
 }
 
 /// Sets the terminal up for a mode.
-fn take_over(mode: TerminalMode) -> io::Result<()> {
+fn enter_mode(mode: TerminalMode) -> io::Result<()> {
     if mode == TerminalMode::Lines {
         return Ok(());
     }

@@ -195,7 +195,7 @@ impl TuiListBuilder<'_> {
         };
         let mut tree = Vec::new();
         for root in agents.iter().filter(is_root) {
-            descend(&agents, root, ("", ""), &mut tree);
+            append_subtree(&agents, root, ("", ""), &mut tree);
         }
 
         let row = |(name, agent): (String, &AgentView)| {
@@ -294,7 +294,7 @@ impl TuiListBuilder<'_> {
 
 /// Appends an agent and its descendants to the tree. `own` is the prefix of the agent's row, and
 /// `below` is the prefix of the rows under it.
-fn descend<'a>(
+fn append_subtree<'a>(
     agents: &[&'a AgentView],
     agent: &'a AgentView,
     (own, below): (&str, &str),
@@ -306,7 +306,12 @@ fn descend<'a>(
     while let Some(child) = children.next() {
         let (branch, trunk) =
             if children.peek().is_some() { ("├ ", "│ ") } else { ("└ ", "  ") };
-        descend(agents, child, (&format!("{below}{branch}"), &format!("{below}{trunk}")), tree);
+        append_subtree(
+            agents,
+            child,
+            (&format!("{below}{branch}"), &format!("{below}{trunk}")),
+            tree,
+        );
     }
 }
 

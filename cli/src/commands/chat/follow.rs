@@ -495,7 +495,7 @@ impl ChatOutputMode {
         let Self::Terminal(live, editor) = self else { return Ok(()) };
         let why = format!("not sent: {}: {}", fault.code, fault.message);
         let said = live.render_status(&why, TextStyle::Bad, editor);
-        editor.put_back(text);
+        editor.restore_text(text);
         write(&(said + &live.typing(editor)))
     }
 }

@@ -119,7 +119,7 @@ impl LiveChatView {
         let Some(prompt) = &self.prompt else { return String::new() };
         let head = format!("{prompt}> ");
         let room = self.screen.width.saturating_sub(width(&head)).max(1);
-        let (before, after) = editor.shown(room);
+        let (before, after) = editor.split_at_cursor(room);
         let head = self.screen.paint(TextStyle::Dim, &head);
         format!("{CLEAR}{head}{before}{HERE}{after}{THERE}")
     }
@@ -159,7 +159,7 @@ mod tests {
     fn lines_go_above_what_is_being_typed() {
         let mut live = live(Some("bob"));
         let mut editor = LineEditor::default();
-        editor.put_back("half a li");
+        editor.restore_text("half a li");
         let shown = live.line(&line(1, "hello", json!({})), &editor);
         let rows: Vec<&str> = shown.split("\r\n").collect();
         assert!(

@@ -48,8 +48,8 @@ impl TuiApp {
 
         if key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT) {
             return match key.code {
-                KeyCode::Char('d' | 'f') => self.go(page),
-                KeyCode::Char('u' | 'b') => self.go(-page),
+                KeyCode::Char('d' | 'f') => self.scroll_or_select(page),
+                KeyCode::Char('u' | 'b') => self.scroll_or_select(-page),
                 _ => {}
             };
         }
@@ -64,12 +64,12 @@ impl TuiApp {
             KeyCode::BackTab => self.switch(turn(TuiTab::ALL.len() - 1)),
             KeyCode::Down | KeyCode::Char('j') if self.is_open => self.pane.step(true),
             KeyCode::Up | KeyCode::Char('k') if self.is_open => self.pane.step(false),
-            KeyCode::Down | KeyCode::Char('j') => self.go(1),
-            KeyCode::Up | KeyCode::Char('k') => self.go(-1),
-            KeyCode::PageDown => self.go(page),
-            KeyCode::PageUp => self.go(-page),
-            KeyCode::End | KeyCode::Char('G') => self.go(isize::MAX),
-            KeyCode::Home | KeyCode::Char('g') => self.go(isize::MIN),
+            KeyCode::Down | KeyCode::Char('j') => self.scroll_or_select(1),
+            KeyCode::Up | KeyCode::Char('k') => self.scroll_or_select(-1),
+            KeyCode::PageDown => self.scroll_or_select(page),
+            KeyCode::PageUp => self.scroll_or_select(-page),
+            KeyCode::End | KeyCode::Char('G') => self.scroll_or_select(isize::MAX),
+            KeyCode::Home | KeyCode::Char('g') => self.scroll_or_select(isize::MIN),
             KeyCode::Enter | KeyCode::Right | KeyCode::Char('l') => {
                 self.is_open = self.shown.is_some()
             }
@@ -100,7 +100,7 @@ impl TuiApp {
     }
 
     /// Scrolls the open pane, or else moves the selection.
-    fn go(&mut self, rows: isize) {
+    fn scroll_or_select(&mut self, rows: isize) {
         if self.is_open {
             return self.pane.scroll(rows);
         }
@@ -163,7 +163,7 @@ impl TuiApp {
                     InputBoxPurpose::Save(
                         AttachmentSource::Mail(id) | AttachmentSource::Task(id),
                     ) if editor.is_empty() => {
-                        editor.put_back(&format!("messaging-{id}"));
+                        editor.restore_text(&format!("messaging-{id}"));
                     }
                     InputBoxPurpose::Write(_)
                         if matches!(self.shown, Some(TuiRowSubject::Thread(..))) =>
@@ -186,7 +186,7 @@ impl TuiApp {
         };
         match std::mem::replace(&mut self.mode, TuiInputMode::Browse) {
             TuiInputMode::Confirm { act, .. } if is_yes => self.run(act),
-            TuiInputMode::Confirm { act, .. } => self.declined(act),
+            TuiInputMode::Confirm { act, .. } => self.keep_declined_text(act),
             _ => {}
         }
     }
@@ -239,7 +239,7 @@ impl TuiApp {
             }
             (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Name(folder)) => {
                 let Ok(name) = SessionName::parse(&text.trim().to_lowercase()) else {
-                    editor.put_back(&text);
+                    editor.restore_text(&text);
                     let rule = "A name has 1 to 64 characters of a-z, 0-9, '.', '_' and '-'.";
                     return self.flash = Some((rule.to_owned(), WARN));
                 };

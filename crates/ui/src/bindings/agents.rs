@@ -88,8 +88,11 @@ pub(super) fn approval(
         approval.can_always.then_some(always),
         approval.can_deny.then_some(deny),
     ];
-    let pane =
-        if approval.label.is_none() { jump(overview, &approval.agent, around) } else { None };
+    let pane = if approval.label.is_none() {
+        tmux_pane_binding(overview, &approval.agent, around)
+    } else {
+        None
+    };
     answers.into_iter().flatten().chain(pane).collect()
 }
 
@@ -110,7 +113,7 @@ pub(super) fn agent(
             overview.entry(name).map(|entry| give_task(name.as_str(), entry.address.as_str())),
         );
     }
-    keys.extend(jump(overview, name, around));
+    keys.extend(tmux_pane_binding(overview, name, around));
     keys.extend(open_tasks(overview, name).next().map(|task| cancel(overview, task)));
     let folder = if is_worker { None } else { session.and_then(|agent| agent.folder.as_ref()) };
     keys.extend(around.spawn(folder.map(|folder| folder.as_untrusted())));
@@ -185,7 +188,7 @@ fn views(worker: &Worker) -> Vec<KeyBinding> {
     keys
 }
 
-fn jump(
+fn tmux_pane_binding(
     overview: &DeviceOverview,
     name: &SessionName,
     around: &TuiEnvironment,

@@ -35,23 +35,26 @@ pub type GeneratedVectorFile = (&'static str, String);
 /// Errors: a case did not have its expected outcome.
 pub fn all() -> Result<Vec<GeneratedVectorFile>, VectorWriteError> {
     [
-        ("binding.json", binding::book as fn() -> Result<VectorFileBuilder, VectorWriteError>),
-        ("cards.json", cards::book),
-        ("delegation.json", delegation::book),
-        ("directory.json", directory::book),
-        ("envelope.json", envelope::book),
-        ("extension-padding.json", padding::book),
-        ("extension-xwing.json", xwing::book),
-        ("grants.json", grants::book),
-        ("host.json", host::book),
-        ("jcs.json", jcs::book),
-        ("keys.json", keys::book),
-        ("negative.json", negative::book),
-        ("personview.json", personview::book),
-        ("rfc.json", rfc::book),
-        ("roster.json", roster::book),
-        ("signature.json", signature::book),
-        ("wire.json", wire::book),
+        (
+            "binding.json",
+            binding::vector_file as fn() -> Result<VectorFileBuilder, VectorWriteError>,
+        ),
+        ("cards.json", cards::vector_file),
+        ("delegation.json", delegation::vector_file),
+        ("directory.json", directory::vector_file),
+        ("envelope.json", envelope::vector_file),
+        ("extension-padding.json", padding::vector_file),
+        ("extension-xwing.json", xwing::vector_file),
+        ("grants.json", grants::vector_file),
+        ("host.json", host::vector_file),
+        ("jcs.json", jcs::vector_file),
+        ("keys.json", keys::vector_file),
+        ("negative.json", negative::vector_file),
+        ("personview.json", personview::vector_file),
+        ("rfc.json", rfc::vector_file),
+        ("roster.json", roster::vector_file),
+        ("signature.json", signature::vector_file),
+        ("wire.json", wire::vector_file),
     ]
     .into_iter()
     .map(|(name, book)| Ok((name, book()?.print())))

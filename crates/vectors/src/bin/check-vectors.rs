@@ -21,24 +21,28 @@ fn main() -> ExitCode {
     for argument in std::env::args_os().skip(1) {
         match argument.to_str() {
             Some("--allow-unknown") => unknown = UnknownCasePolicy::Skip,
-            Some("-h" | "--help") => return say(&mut std::io::stdout(), USAGE, 0),
-            Some(flag) if flag.starts_with('-') => return say(&mut std::io::stderr(), USAGE, 2),
+            Some("-h" | "--help") => return print_and_return(&mut std::io::stdout(), USAGE, 0),
+            Some(flag) if flag.starts_with('-') => {
+                return print_and_return(&mut std::io::stderr(), USAGE, 2);
+            }
             _ if folder.is_none() => folder = Some(PathBuf::from(argument)),
-            _ => return say(&mut std::io::stderr(), USAGE, 2),
+            _ => return print_and_return(&mut std::io::stderr(), USAGE, 2),
         }
     }
     let Some(folder) = folder else {
-        return say(&mut std::io::stderr(), USAGE, 2);
+        return print_and_return(&mut std::io::stderr(), USAGE, 2);
     };
     match check::folder(&folder, unknown, &mut std::io::stdout().lock()) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),
-        Err(fault) => say(&mut std::io::stderr(), &format!("check-vectors: {fault}\n"), 2),
+        Err(fault) => {
+            print_and_return(&mut std::io::stderr(), &format!("check-vectors: {fault}\n"), 2)
+        }
     }
 }
 
 /// Writes `text` and returns `status`, even if the write fails.
-fn say(to: &mut impl Write, text: &str, status: u8) -> ExitCode {
+fn print_and_return(to: &mut impl Write, text: &str, status: u8) -> ExitCode {
     match to.write_all(text.as_bytes()) {
         Ok(()) | Err(_) => ExitCode::from(status),
     }

@@ -72,7 +72,7 @@ fn jelly_token_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     Ok(token.raw_claims().clone())
 }
 
-fn told(link: &LinkRequest) -> Result<Map<String, Value>, VectorOpError> {
+fn link_summary(link: &LinkRequest) -> Result<Map<String, Value>, VectorOpError> {
     let mut told = Map::new();
     told.insert("sas".to_owned(), json!(link.sas()?));
     Ok(told)
@@ -80,7 +80,7 @@ fn told(link: &LinkRequest) -> Result<Map<String, Value>, VectorOpError> {
 
 fn link_decode(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let link = LinkRequest::decode(args.text("text")?)?;
-    let mut told = told(&link)?;
+    let mut told = link_summary(&link)?;
     told.insert("link".to_owned(), json!(link));
     Ok(Value::Object(told))
 }
@@ -89,7 +89,7 @@ fn link_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let realm = Hash::parse(args.text("realm")?).map_err(|_| VectorOpError::Case("realm"))?;
     let link = LinkRequest::read(args.value("link")?)?;
     link.verify(&realm, Ms(args.int("now")?))?;
-    let mut told = told(&link)?;
+    let mut told = link_summary(&link)?;
     told.insert("text".to_owned(), json!(link.encode()?));
     Ok(Value::Object(told))
 }

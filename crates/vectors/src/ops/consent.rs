@@ -35,7 +35,7 @@ pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
 }
 
 /// An argument that is not under test.
-fn given<T: DeserializeOwned>(
+fn trusted_argument<T: DeserializeOwned>(
     args: &VectorCaseArgs<'_>,
     name: &'static str,
 ) -> Result<T, VectorOpError> {
@@ -53,14 +53,14 @@ fn grant_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
 }
 
 fn grant_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
-    let realm: Hash = given(args, "realm")?;
-    let person: PersonId = given(args, "person")?;
+    let realm: Hash = trusted_argument(args, "realm")?;
+    let person: PersonId = trusted_argument(args, "person")?;
     let grant = verify_grant(args.value("grant")?.clone(), &realm, &person)?;
     Ok(grant.raw().clone())
 }
 
 fn grant_merge(args: &VectorCaseArgs<'_>) -> VectorOpResult {
-    let current: BTreeSet<MachineId> = given(args, "currentDevices")?;
+    let current: BTreeSet<MachineId> = trusted_argument(args, "currentDevices")?;
     let copies = args.list("copies")?.iter().map(|raw| VerifiedGrant::held(raw.clone()));
     let copies = copies.collect::<Result<Vec<_>, Failure>>()?;
     let counts = merge(&copies, |by| current.contains(by)).ok_or(VectorOpError::Case("copies"))?;
@@ -121,12 +121,12 @@ fn consent_effective(args: &VectorCaseArgs<'_>) -> VectorOpResult {
 
 fn consent_decide(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let policy = ConsentPolicyInputs::read(args)?;
-    let person: PersonId = given(args, "sender")?;
-    let receiver: PersonId = given(args, "receiver")?;
+    let person: PersonId = trusted_argument(args, "sender")?;
+    let receiver: PersonId = trusted_argument(args, "receiver")?;
     let what = args.object("what")?;
     let chain: Vec<PersonId> = match what.opt("chain") {
         None => Vec::new(),
-        Some(_) => given(&what, "chain")?,
+        Some(_) => trusted_argument(&what, "chain")?,
     };
     let chain: Vec<&str> = chain.iter().map(PersonId::as_str).collect();
     let what = match what.text("kind")? {
@@ -158,9 +158,9 @@ fn card_sign(args: &VectorCaseArgs<'_>) -> VectorOpResult {
 }
 
 fn card_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
-    let realm: Hash = given(args, "realm")?;
-    let from: PersonId = given(args, "sender")?;
-    let to: PersonId = given(args, "receiver")?;
+    let realm: Hash = trusted_argument(args, "realm")?;
+    let from: PersonId = trusted_argument(args, "sender")?;
+    let to: PersonId = trusted_argument(args, "receiver")?;
     let card = verify_card(args.value("card")?.clone(), &realm, &from, &to)?;
     Ok(card.raw().clone())
 }

@@ -34,7 +34,7 @@ pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
 }
 
 /// Converts a verifier's result to an outcome. Both false and malformed input become a refusal.
-pub(super) fn holds(answer: Result<bool, VectorOpError>) -> VectorOpResult {
+pub(super) fn verifier_outcome(answer: Result<bool, VectorOpError>) -> VectorOpResult {
     match answer {
         Ok(true) => Ok(json!(true)),
         Ok(false) | Err(VectorOpError::Code(_)) => Err(FALSE.into()),
@@ -89,7 +89,7 @@ fn inclusion(args: &VectorCaseArgs<'_>) -> VectorOpResult {
         let root = hash(args, "root")?;
         Ok(verify_inclusion(index, size, &leaf, &proof(args)?, &root))
     };
-    holds(answer())
+    verifier_outcome(answer())
 }
 
 fn consistency(args: &VectorCaseArgs<'_>) -> VectorOpResult {
@@ -100,7 +100,7 @@ fn consistency(args: &VectorCaseArgs<'_>) -> VectorOpResult {
         let new = hash(args, "root2")?;
         Ok(verify_consistency(first, second, &old, &new, &proof(args)?))
     };
-    holds(answer())
+    verifier_outcome(answer())
 }
 
 fn epoch_leaf_hash(args: &VectorCaseArgs<'_>) -> VectorOpResult {

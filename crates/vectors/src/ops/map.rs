@@ -82,7 +82,7 @@ fn verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
         let root = Hash::parse(args.text("root")?)?;
         Ok(verify_map_proof(&root, &person(args)?, leaf(args)?, &proof(args)?))
     };
-    super::epochs::holds(holds())
+    super::epochs::verifier_outcome(holds())
 }
 
 /// The code that represents a verifier's false result.

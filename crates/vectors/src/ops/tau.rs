@@ -35,7 +35,7 @@ impl From<TauFormatError> for VectorOpError {
 }
 
 /// Reads an argument that is not under test.
-fn given<'a, T: Deserialize<'a>>(
+fn trusted_argument<'a, T: Deserialize<'a>>(
     args: &VectorCaseArgs<'a>,
     name: &'static str,
 ) -> Result<T, VectorOpError> {
@@ -80,27 +80,27 @@ fn seal(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     );
     let plaintext = args.text("plaintext")?.as_bytes();
     let to = TauPublicKey(args.bytes("box_key")?);
-    let sealed = TauSealedBox::seal(plaintext, given(args, "header")?, &to, &mut rng);
+    let sealed = TauSealedBox::seal(plaintext, trusted_argument(args, "header")?, &to, &mut rng);
     Ok(json!(sealed.map_err(|_| VectorOpError::Named("unusable_key"))?))
 }
 
 fn open(args: &VectorCaseArgs<'_>) -> VectorOpResult {
-    let sealed: TauSealedBox = given(args, "box")?;
-    let binding: TauBoxAssociatedData<'_> = given(args, "header")?;
+    let sealed: TauSealedBox = trusted_argument(args, "box")?;
+    let binding: TauBoxAssociatedData<'_> = trusted_argument(args, "header")?;
     let content =
         sealed.open(binding, &TauIdentity::from_seeds(&[0; 32], &args.bytes("box_seed")?));
     Ok(json!(content.ok_or(VectorOpError::Named("unopenable"))?))
 }
 
 fn frame(args: &VectorCaseArgs<'_>) -> VectorOpResult {
-    let own_sub: Option<Sub> = given(args, "own_sub")?;
-    let peer_sub: Option<Sub> = given(args, "peer_sub")?;
+    let own_sub: Option<Sub> = trusted_argument(args, "own_sub")?;
+    let peer_sub: Option<Sub> = trusted_argument(args, "peer_sub")?;
     let frame = TauAutoReplyPrompt {
         name: args.text("name")?,
-        address: &given(args, "address")?,
+        address: &trusted_argument(args, "address")?,
         own_sub: own_sub.as_ref(),
         peer_sub: peer_sub.as_ref(),
-        history: &given::<Vec<_>>(args, "history")?,
+        history: &trusted_argument::<Vec<_>>(args, "history")?,
         text: args.text("text")?,
     };
     Ok(json!(frame.render()))

@@ -22,7 +22,7 @@ pub(super) fn lookup(kind: &str) -> Option<VectorOpFn> {
 }
 
 /// Parses a client's cached state: `{log, keys}`, both optional, or `{erased: true}`.
-fn held(
+fn cached_person_state(
     context: &DeviceLogRealmArg,
     held: &VectorCaseArgs<'_>,
 ) -> Result<PersonState, VectorOpError> {
@@ -39,7 +39,7 @@ fn held(
     Ok(PersonState::Live(Box::new(VerifiedPerson { log, keys })))
 }
 
-fn at(args: &VectorCaseArgs<'_>) -> Result<(TreeHead, EpochProof), VectorOpError> {
+fn read_tree_head(args: &VectorCaseArgs<'_>) -> Result<(TreeHead, EpochProof), VectorOpError> {
     let sth = TreeHead::read(args.value("sth")?).map_err(|_| VectorOpError::Case("sth"))?;
     Ok((sth, EpochProof::read(args.value("head")?)?))
 }
@@ -48,9 +48,9 @@ fn person_view_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let context = DeviceLogRealmArg::read(args)?;
     let held = match args.opt("held") {
         None => None,
-        Some(_) => Some(held(&context, &args.object("held")?)?),
+        Some(_) => Some(cached_person_state(&context, &args.object("held")?)?),
     };
-    let (sth, head) = at(args)?;
+    let (sth, head) = read_tree_head(args)?;
     let view = PersonView::read(args.value("view")?)?;
     let kept = KeptHeads::new();
     let at = At { sth: &sth, head: &head, kept: &kept };
@@ -67,7 +67,7 @@ fn person_view_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
 }
 
 fn person_head_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
-    let (sth, head) = at(args)?;
+    let (sth, head) = read_tree_head(args)?;
     let person = PersonHead::read(args.value("personHead")?)?;
     let kept = KeptHeads::new();
     verify_person_head(&person, At { sth: &sth, head: &head, kept: &kept })?;
@@ -79,8 +79,8 @@ fn person_head_verify(args: &VectorCaseArgs<'_>) -> VectorOpResult {
 
 fn person_succession(args: &VectorCaseArgs<'_>) -> VectorOpResult {
     let context = DeviceLogRealmArg::read(args)?;
-    let earlier = held(&context, &args.object("earlier")?)?;
-    let later = held(&context, &args.object("later")?)?;
+    let earlier = cached_person_state(&context, &args.object("earlier")?)?;
+    let later = cached_person_state(&context, &args.object("later")?)?;
     check_succession(&earlier, &later).map_err(|refused| VectorOpError::from(refused.failure))?;
     Ok(json!(true))
 }

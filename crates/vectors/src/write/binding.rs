@@ -13,9 +13,9 @@ use messaging_core::limits::{CLOCK_SKEW_MS, LINK_TTL_MS};
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error};
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Tokens that bind devices, link requests, a person's device log, and keys statements \
          (sections 15.2 to 15.4).",
@@ -51,12 +51,12 @@ pub(super) fn entries(
 ) -> Result<Vec<Value>, VectorWriteError> {
     let log = realm.state_of(account).log;
     let held = log.entries().iter().filter(|logged| logged.entry.seq() <= LogSeq(last));
-    held.map(|logged| made("an entry", logged.entry.to_value())).collect()
+    held.map(|logged| or_write_error("an entry", logged.entry.to_value())).collect()
 }
 
 fn links(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let realm = Realm::new();
-    let label = made("a label", Label::parse("phone"))?;
+    let label = or_write_error("a label", Label::parse("phone"))?;
     let draft = LinkDraft {
         realm: realm.id(),
         enc: EncKey::from_bytes(&[7; 32]),
@@ -65,27 +65,36 @@ fn links(book: &mut VectorFileBuilder) -> VectorWriteResult {
         nonce: [8; 16],
         ts: realm.clock,
     };
-    let link: LinkRequest = made("a request", draft.sign(&key(4)))?;
-    let text = made("a text", link.encode())?;
+    let link: LinkRequest = or_write_error("a request", draft.sign(&key(4)))?;
+    let text = or_write_error("a text", link.encode())?;
 
-    book.pins("a link request as a text", "link_decode", json!({"text": text}))?;
+    book.record_result("a link request as a text", "link_decode", json!({"text": text}))?;
     for (name, bad) in [
         ("no text", String::new()),
         ("another prefix", text.replace("messaging-link", "messaging-invite")),
         ("half a text", text.chars().take(100).collect()),
     ] {
         let name = format!("a link request: {name}");
-        book.refuses(name, "link_decode", json!({"text": bad}), InvalidRequest)?;
+        book.expect_refusal(name, "link_decode", json!({"text": bad}), InvalidRequest)?;
     }
 
     let at = |now| json!({"link": link, "realm": realm.id(), "now": now});
     let ts = realm.clock;
-    book.pins("a link request at its last moment", "link_verify", at(ts.plus(LINK_TTL_MS)))?;
-    book.pins("a link request from ahead", "link_verify", at(ts.minus(CLOCK_SKEW_MS)))?;
+    book.record_result(
+        "a link request at its last moment",
+        "link_verify",
+        at(ts.plus(LINK_TTL_MS)),
+    )?;
+    book.record_result("a link request from ahead", "link_verify", at(ts.minus(CLOCK_SKEW_MS)))?;
     for (name, now) in
         [("over", ts.plus(LINK_TTL_MS + 1)), ("too far ahead", ts.minus(CLOCK_SKEW_MS + 1))]
     {
-        book.refuses(format!("a link request that is {name}"), "link_verify", at(now), Expired)?;
+        book.expect_refusal(
+            format!("a link request that is {name}"),
+            "link_verify",
+            at(now),
+            Expired,
+        )?;
     }
 
     for (member, value) in [
@@ -96,9 +105,9 @@ fn links(book: &mut VectorFileBuilder) -> VectorWriteResult {
         let mut lie = at(ts);
         lie["link"][member] = value;
         let name = format!("a link request with another {member}");
-        book.refuses(name, "link_verify", lie, BindingInvalid)?;
+        book.expect_refusal(name, "link_verify", lie, BindingInvalid)?;
     }
-    book.pins("the fingerprint of a key", "key_fingerprint", json!({"key": device(4)}))
+    book.record_result("the fingerprint of a key", "key_fingerprint", json!({"key": device(4)}))
 }
 
 fn statements(book: &mut VectorFileBuilder) -> VectorWriteResult {
@@ -114,19 +123,24 @@ fn statements(book: &mut VectorFileBuilder) -> VectorWriteResult {
         seq: KeysSeq(4),
         ts: realm.clock,
     };
-    let good = made("a statement", draft.sign(&key(1)))?;
+    let good = or_write_error("a statement", draft.sign(&key(1)))?;
 
     let input = |statement: &Value| -> Result<Value, VectorWriteError> {
         let log = entries(&realm, "ada", u64::MAX)?;
         Ok(json!({"realm": context(&realm, "ada"), "log": log, "statement": statement}))
     };
-    book.pins("a keys statement", "keys_statement_verify", input(&json!(good))?)?;
+    book.record_result("a keys statement", "keys_statement_verify", input(&json!(good))?)?;
 
-    let removed = made("a statement", draft.sign(&key(2)))?;
-    let stranger = made("a statement", draft.sign(&key(3)))?;
+    let removed = or_write_error("a statement", draft.sign(&key(2)))?;
+    let stranger = or_write_error("a statement", draft.sign(&key(3)))?;
     for (name, statement) in [("a removed device", removed), ("a stranger", stranger)] {
         let name = format!("a keys statement of {name}");
-        book.refuses(name, "keys_statement_verify", input(&json!(statement))?, BindingInvalid)?;
+        book.expect_refusal(
+            name,
+            "keys_statement_verify",
+            input(&json!(statement))?,
+            BindingInvalid,
+        )?;
     }
     for (member, value, code) in [
         ("realm", json!(Hash::from_bytes(&[1; 32])), BindingInvalid),
@@ -138,17 +152,17 @@ fn statements(book: &mut VectorFileBuilder) -> VectorWriteResult {
         let mut lie = json!(good);
         lie[member] = value.clone();
         let name = format!("a keys statement with {member} {value:.8}");
-        book.refuses(name, "keys_statement_verify", input(&lie)?, code)?;
+        book.expect_refusal(name, "keys_statement_verify", input(&lie)?, code)?;
     }
 
     for (held, code) in [(3, None), (4, Some(InvalidRequest)), (9, Some(InvalidRequest))] {
         let draft = StatementDraft { seq: KeysSeq(held), ..draft.clone() };
         let mut ask = input(&json!(good))?;
-        ask["held"] = json!(made("a statement", draft.sign(&key(1)))?);
+        ask["held"] = json!(or_write_error("a statement", draft.sign(&key(1)))?);
         let name = format!("publish number 4 after {held}");
         match code {
-            None => book.pins(name, "keys_statement_publish", ask)?,
-            Some(code) => book.refuses(name, "keys_statement_publish", ask, code)?,
+            None => book.record_result(name, "keys_statement_publish", ask)?,
+            Some(code) => book.expect_refusal(name, "keys_statement_publish", ask, code)?,
         }
     }
     Ok(())

@@ -75,7 +75,7 @@ impl VectorFileBuilder {
     }
 
     /// Adds a case that must succeed, and records its actual result as the expected one.
-    pub(super) fn pins(
+    pub(super) fn record_result(
         &mut self,
         name: impl Into<String>,
         op: &str,
@@ -84,12 +84,12 @@ impl VectorFileBuilder {
         let name = name.into();
         match self.run(&name, op, &input)? {
             Ok(result) => self.add(name, op, input, json!({"ok": result})),
-            Err(refusal) => fault(name, format!("refused: {refusal:?}")),
+            Err(refusal) => write_error(name, format!("refused: {refusal:?}")),
         }
     }
 
     /// Adds a case that must return exactly this result.
-    pub(super) fn gives(
+    pub(super) fn expect_result(
         &mut self,
         name: impl Into<String>,
         op: &str,
@@ -101,12 +101,12 @@ impl VectorFileBuilder {
             Ok(result) if same_json(&result, &expected) => {
                 self.add(name, op, input, json!({"ok": expected}))
             }
-            other => fault(name, format!("gave {other:?}, not {expected}")),
+            other => write_error(name, format!("gave {other:?}, not {expected}")),
         }
     }
 
     /// Adds a case that must be refused with this code.
-    pub(super) fn refuses(
+    pub(super) fn expect_refusal(
         &mut self,
         name: impl Into<String>,
         op: &str,
@@ -118,25 +118,25 @@ impl VectorFileBuilder {
             Err(VectorOpError::Code(got)) if got == code => {
                 self.add(name, op, input, json!({"error": code.as_str()}))
             }
-            other => fault(name, format!("gave {other:?}, not {code}")),
+            other => write_error(name, format!("gave {other:?}, not {code}")),
         }
     }
 
     fn run(&self, name: &str, op: &str, input: &Value) -> Result<VectorOpResult, VectorWriteError> {
         let mut input = input.clone();
         if let Err(missing) = put_shared(&mut input, &self.shared) {
-            return fault(name, missing.to_string());
+            return write_error(name, missing.to_string());
         }
         match (ops::lookup(op), input.as_object()) {
             (Some(run), Some(input)) => Ok(run(&VectorCaseArgs::new(input))),
-            (None, _) => fault(name, format!("no kind {op}")),
-            (_, None) => fault(name, "the input is no object"),
+            (None, _) => write_error(name, format!("no kind {op}")),
+            (_, None) => write_error(name, "the input is no object"),
         }
     }
 
     fn add(&mut self, name: String, op: &str, input: Value, expect: Value) -> VectorWriteResult {
         if self.cases.iter().any(|case| case["name"] == name.as_str()) {
-            return fault(name, "this name is taken");
+            return write_error(name, "this name is taken");
         }
         let mut input = input;
         input["op"] = json!(op);
@@ -187,7 +187,10 @@ fn members<'a>(
     out.push_str("  },\n");
 }
 
-fn fault<T>(case: impl Into<String>, fault: impl Into<String>) -> Result<T, VectorWriteError> {
+fn write_error<T>(
+    case: impl Into<String>,
+    fault: impl Into<String>,
+) -> Result<T, VectorWriteError> {
     Err(VectorWriteError { case: case.into(), fault: fault.into() })
 }
 
@@ -197,11 +200,11 @@ pub(super) fn text(bytes: &[u8]) -> String {
 }
 
 /// Converts an error that the core crate returned while building a value to a `VectorWriteError`.
-pub(super) fn made<T, E: std::fmt::Display>(
+pub(super) fn or_write_error<T, E: std::fmt::Display>(
     what: &str,
     result: Result<T, E>,
 ) -> Result<T, VectorWriteError> {
-    result.or_else(|cause| fault(what, cause.to_string()))
+    result.or_else(|cause| write_error(what, cause.to_string()))
 }
 
 #[cfg(test)]
@@ -214,9 +217,14 @@ mod tests {
         let mut book = VectorFileBuilder::new("x");
         let _ = book.party("ada", 1);
         let hex = book.share("bytes", json!("00ff"));
-        book.pins("pinned", "base64url_encode", json!({"hex": hex})).unwrap();
-        book.refuses("refused", "base64url_decode", json!({"text": "="}), Code::InvalidRequest)
-            .unwrap();
+        book.record_result("pinned", "base64url_encode", json!({"hex": hex})).unwrap();
+        book.expect_refusal(
+            "refused",
+            "base64url_decode",
+            json!({"text": "="}),
+            Code::InvalidRequest,
+        )
+        .unwrap();
         let file = VectorFile::parse(book.print().as_bytes()).unwrap();
         assert_eq!(file.cases.len(), 2);
         assert_eq!(crate::check::run(&file).passed, 2);
@@ -226,12 +234,15 @@ mod tests {
     fn a_case_that_gives_anything_else_is_not_written() {
         let mut book = VectorFileBuilder::new("x");
         let good = json!({"hex": "00"});
-        assert!(book.gives("a", "base64url_encode", good.clone(), json!({"text": "AB"})).is_err());
-        assert!(book.refuses("b", "base64url_encode", good.clone(), Code::Expired).is_err());
-        assert!(book.pins("c", "base64url_decode", json!({"text": "="})).is_err());
-        assert!(book.pins("d", "base64url_decode", json!({})).is_err());
-        assert!(book.pins("e", "no_such_kind", json!({})).is_err());
-        book.pins("f", "base64url_encode", good.clone()).unwrap();
-        assert!(book.pins("f", "base64url_encode", good).is_err());
+        assert!(
+            book.expect_result("a", "base64url_encode", good.clone(), json!({"text": "AB"}))
+                .is_err()
+        );
+        assert!(book.expect_refusal("b", "base64url_encode", good.clone(), Code::Expired).is_err());
+        assert!(book.record_result("c", "base64url_decode", json!({"text": "="})).is_err());
+        assert!(book.record_result("d", "base64url_decode", json!({})).is_err());
+        assert!(book.record_result("e", "no_such_kind", json!({})).is_err());
+        book.record_result("f", "base64url_encode", good.clone()).unwrap();
+        assert!(book.record_result("f", "base64url_encode", good).is_err());
     }
 }

@@ -7,16 +7,18 @@ use messaging_core::jcs;
 use messaging_core::limits::CARD_BYTES;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use super::envelope_fixture::{HOSTED_ADA, HOSTED_BEN, NOW, edited};
 use super::grants::{GrantVectorFixture, signed};
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Contact cards: signing, verifying, and what a card says of a grant (section 6.9).",
     );
     let story = GrantVectorFixture::new(&mut book);
-    holds(&mut book, &story)?;
+    valid_cases(&mut book, &story)?;
     refused(&mut book, &story)?;
     can(&mut book, &story)?;
     Ok(book)
@@ -41,7 +43,7 @@ fn card(
     signed(edited(&fields(story), edits)?, &story.desk, Domain::Card)
 }
 
-fn holds(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
+fn valid_cases(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let trust =
         json!({"chat": true, "agentMail": true, "ask": "open", "trustedUntil": NOW.plus(1)});
     for (name, edits) in [
@@ -60,16 +62,16 @@ fn holds(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
     ] {
         let fields = edited(&fields(story), &edits)?;
         let sign = json!({"seed": text(&*story.desk.signing.seed()), "fields": fields});
-        book.pins(format!("signing {name}"), "card_sign", sign)?;
+        book.record_result(format!("signing {name}"), "card_sign", sign)?;
         let card = signed(fields, &story.desk, Domain::Card)?;
-        book.gives(format!("verifying {name}"), "card_verify", input(story, &card), card)?;
+        book.expect_result(format!("verifying {name}"), "card_verify", input(story, &card), card)?;
     }
     let hosted =
         card(story, &[("/from", Some(json!(HOSTED_BEN))), ("/to", Some(json!(HOSTED_ADA)))])?;
     let mut hosted_input = input(story, &hosted);
     hosted_input["sender"] = json!(HOSTED_BEN);
     hosted_input["receiver"] = json!(HOSTED_ADA);
-    book.pins("verifying a hosted person's card", "card_verify", hosted_input)
+    book.record_result("verifying a hosted person's card", "card_verify", hosted_input)
 }
 
 fn refused(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
@@ -89,9 +91,14 @@ fn refused(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWr
     ] {
         let pointer = format!("/{name}");
         let card = card(story, &[(pointer.as_str(), None)])?;
-        book.refuses(format!("refused: without {name}"), op, input(story, &card), InvalidRequest)?;
+        book.expect_refusal(
+            format!("refused: without {name}"),
+            op,
+            input(story, &card),
+            InvalidRequest,
+        )?;
     }
-    book.refuses("refused: without sig", op, input(story, &fields(story)), InvalidRequest)?;
+    book.expect_refusal("refused: without sig", op, input(story, &fields(story)), InvalidRequest)?;
     for (name, pointer, member) in [
         ("another protocol", "/v", json!("messaging/2")),
         ("a person with a capital", "/from", json!("Ben")),
@@ -105,12 +112,12 @@ fn refused(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWr
         ("a card for oneself", "/to", json!("ben")),
     ] {
         let card = card(story, &[(pointer, Some(member))])?;
-        book.refuses(format!("refused: {name}"), op, input(story, &card), InvalidRequest)?;
+        book.expect_refusal(format!("refused: {name}"), op, input(story, &card), InvalidRequest)?;
     }
     let good = card(story, &[("/later", Some(json!(1)))])?;
     // This value has no canonical form, so it cannot be signed.
     let past = edited(&good, &[("/seq", Some(json!(9_007_199_254_740_992_u64)))])?;
-    book.refuses("refused: a number past 2^53", op, input(story, &past), InvalidRequest)?;
+    book.expect_refusal("refused: a number past 2^53", op, input(story, &past), InvalidRequest)?;
     for (name, member, other) in [
         ("of another realm", "realm", json!(Hash::from_bytes(&[1; 32]))),
         ("of another person", "sender", json!("dan")),
@@ -118,7 +125,7 @@ fn refused(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWr
     ] {
         let mut input = input(story, &good);
         input[member] = other;
-        book.refuses(format!("refused: a card {name}"), op, input, InvalidRequest)?;
+        book.expect_refusal(format!("refused: a card {name}"), op, input, InvalidRequest)?;
     }
     for (name, pointer, member) in [
         ("another signer", "/by", Some(json!(story.phone.machine()))),
@@ -128,29 +135,39 @@ fn refused(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWr
         ("a member of a later version gone", "/later", None),
     ] {
         let changed = edited(&good, &[(pointer, member)])?;
-        book.refuses(format!("signature: {name}"), op, input(story, &changed), BadSignature)?;
+        book.expect_refusal(
+            format!("signature: {name}"),
+            op,
+            input(story, &changed),
+            BadSignature,
+        )?;
     }
     let as_grant = signed(good, &story.desk, Domain::Grant)?;
-    book.refuses("signature: made for a grant", op, input(story, &as_grant), BadSignature)?;
+    book.expect_refusal("signature: made for a grant", op, input(story, &as_grant), BadSignature)?;
 
     let padded = |length: usize| card(story, &[("/later", Some(json!("x".repeat(length))))]);
-    let room = CARD_BYTES - made("size", jcs::canonical(&padded(0)?))?.len();
-    book.pins("size: 2 KiB", op, input(story, &padded(room)?))?;
+    let room = CARD_BYTES - or_write_error("size", jcs::canonical(&padded(0)?))?.len();
+    book.record_result("size: 2 KiB", op, input(story, &padded(room)?))?;
     let large = padded(room + 1)?;
-    book.refuses("size: 2 KiB and one", op, input(story, &large), TooLarge)?;
+    book.expect_refusal("size: 2 KiB and one", op, input(story, &large), TooLarge)?;
     let sign = |fields: Value| json!({"seed": text(&*story.desk.signing.seed()), "fields": fields});
-    book.refuses(
+    book.expect_refusal(
         "size: signing 2 KiB and one",
         "card_sign",
         sign(edited(&large, &[("/sig", None)])?),
         TooLarge,
     )?;
     let elsewhere = edited(&large, &[("/realm", Some(json!(Hash::from_bytes(&[1; 32]))))])?;
-    book.refuses("order: the size before the realm", op, input(story, &elsewhere), TooLarge)?;
+    book.expect_refusal(
+        "order: the size before the realm",
+        op,
+        input(story, &elsewhere),
+        TooLarge,
+    )?;
     let for_self = edited(&fields(story), &[("/to", Some(json!("ben")))])?;
-    book.refuses("signing a card for oneself", "card_sign", sign(for_self), InvalidRequest)?;
+    book.expect_refusal("signing a card for oneself", "card_sign", sign(for_self), InvalidRequest)?;
     let other = edited(&fields(story), &[("/by", Some(json!(story.phone.machine())))])?;
-    book.refuses("signing for another device", "card_sign", sign(other), InvalidRequest)
+    book.expect_refusal("signing for another device", "card_sign", sign(other), InvalidRequest)
 }
 
 fn can(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
@@ -198,7 +215,7 @@ fn can(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteR
         if let Some(said) = said {
             input["grant"] = story.grant(&story.desk, &said)?;
         }
-        book.gives(format!("a card says: {name}"), "card_can", input, expected)?;
+        book.expect_result(format!("a card says: {name}"), "card_can", input, expected)?;
     }
     Ok(())
 }

@@ -9,7 +9,9 @@ use messaging_core::limits::{CLOCK_SKEW_MS, DELEGATION_BYTES, TTL_MS};
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use super::envelope_fixture::{EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, NOW, edited};
 use crate::args::VectorCaseArgs;
 use crate::ops;
@@ -19,7 +21,7 @@ mod refused;
 /// The expiry time of root grants in these files.
 const END: Ms = NOW.plus(7_200_000);
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Delegation: grants and their hashes, chains of one to four grants with what is kept of \
          them, and chains that are refused (section 6.7).",
@@ -27,7 +29,7 @@ pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut cast = EnvelopeVectorFixture::new(&mut book)?;
     let story = DelegationVectorFixture::new(&mut cast)?;
     create(&mut book, &story)?;
-    holds(&mut book, &story)?;
+    valid_cases(&mut book, &story)?;
     directory(&mut book, &story)?;
     refused::write(&mut book, &story)?;
     Ok(book)
@@ -103,11 +105,12 @@ impl<'a> DelegationVectorFixture<'a> {
         parent: Option<&Value>,
     ) -> Result<Value, VectorWriteError> {
         let input = self.create_input(hop, &self.fields(hop, more), parent);
-        let arguments = made("input", input.as_object().ok_or("no object"))?;
-        let create = made("kind", ops::lookup("delegation_create").ok_or("no such kind"))?;
+        let arguments = or_write_error("input", input.as_object().ok_or("no object"))?;
+        let create =
+            or_write_error("kind", ops::lookup("delegation_create").ok_or("no such kind"))?;
         let result =
             create(&VectorCaseArgs::new(arguments)).map_err(|refusal| format!("{refusal:?}"));
-        Ok(made("grant", result)?["grant"].clone())
+        Ok(or_write_error("grant", result)?["grant"].clone())
     }
 
     /// Builds a chain with one grant per element of `hops`, which gives the grant's extra members.
@@ -141,7 +144,7 @@ impl<'a> DelegationVectorFixture<'a> {
 
 /// Signs `grant` as `who`, replacing any existing signature.
 fn signed(mut grant: Value, who: &Identity) -> Result<Value, VectorWriteError> {
-    let text = made("grant", jcs::canonical_without(&grant, "sig"))?;
+    let text = or_write_error("grant", jcs::canonical_without(&grant, "sig"))?;
     grant["sig"] = json!(who.signing.sign(Domain::Delegation, &text));
     Ok(grant)
 }
@@ -152,7 +155,7 @@ fn create(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> 
     if let Some(fields) = plain.as_object_mut() {
         fields.remove("exp");
     }
-    book.pins("making a root", op, story.create_input(0, &plain, None))?;
+    book.record_result("making a root", op, story.create_input(0, &plain, None))?;
     for (name, more) in [
         ("that lives as long as may be", json!({"exp": NOW.plus(TTL_MS)})),
         ("for one hop", json!({"maxDepth": 1})),
@@ -161,7 +164,7 @@ fn create(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> 
         ("with a label twice", json!({"scope": ["review", "review"]})),
     ] {
         let input = story.create_input(0, &story.fields(0, &more), None);
-        book.pins(format!("making a root {name}"), op, input)?;
+        book.record_result(format!("making a root {name}"), op, input)?;
     }
     for (name, more) in [
         ("for no hop", json!({"maxDepth": 0})),
@@ -172,7 +175,7 @@ fn create(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> 
         ("from a session on no machine", json!({"from": "ada/lead"})),
     ] {
         let input = story.create_input(0, &story.fields(0, &more), None);
-        book.refuses(format!("making a root {name}"), op, input, InvalidRequest)?;
+        book.expect_refusal(format!("making a root {name}"), op, input, InvalidRequest)?;
     }
 
     let root = json!({"maxDepth": 3, "scope": ["review", "test"]});
@@ -185,7 +188,7 @@ fn create(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> 
         ("for a shorter time", json!({"exp": NOW.plus(60_000)})),
     ] {
         let input = story.create_input(1, &story.fields(1, &more), Some(&root));
-        book.pins(format!("passing on {name}"), op, input)?;
+        book.record_result(format!("passing on {name}"), op, input)?;
     }
     for (name, more, code) in [
         ("for more", json!({"scope": ["review", "deploy"]}), Forbidden),
@@ -195,15 +198,18 @@ fn create(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> 
         ("into another realm", json!({"realm": Hash::from_bytes(&[9; 32])}), InvalidRequest),
     ] {
         let input = story.create_input(1, &story.fields(1, &more), Some(&root));
-        book.refuses(format!("passing on {name}"), op, input, code)?;
+        book.expect_refusal(format!("passing on {name}"), op, input, code)?;
     }
     let mut late = story.create_input(1, &story.fields(1, &json!({"ts": END})), Some(&root));
     late["now"] = json!(END);
-    book.refuses("passing on what has ended", op, late, Expired)
+    book.expect_refusal("passing on what has ended", op, late, Expired)
 }
 
 /// Adds valid chains and the data retained from them.
-fn holds(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
+fn valid_cases(
+    book: &mut VectorFileBuilder,
+    story: &DelegationVectorFixture<'_>,
+) -> VectorWriteResult {
     let op = "delegation_verify";
     let none = json!({});
     for hops in 1..=4 {
@@ -212,7 +218,12 @@ fn holds(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> V
             "addresses": story.sessions.iter().take(hops + 1).collect::<Vec<_>>(),
             "depth": hops, "maxDepth": 4, "exp": END
         });
-        book.gives(format!("grants: {hops}"), op, story.verify_input(&chain, hops - 1), kept)?;
+        book.expect_result(
+            format!("grants: {hops}"),
+            op,
+            story.verify_input(&chain, hops - 1),
+            kept,
+        )?;
     }
 
     for (name, hops) in [
@@ -238,7 +249,11 @@ fn holds(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> V
         ),
     ] {
         let chain = json!(story.chain(&hops)?);
-        book.pins(format!("narrowing: {name}"), op, story.verify_input(&chain, hops.len() - 1))?;
+        book.record_result(
+            format!("narrowing: {name}"),
+            op,
+            story.verify_input(&chain, hops.len() - 1),
+        )?;
     }
 
     let root = story.grant(0, &none, None)?;
@@ -255,28 +270,28 @@ fn holds(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> V
         ("a member of a later version", vec![("/later", Some(json!({"a": [null, 0.5]})))]),
     ] {
         let chain = json!([story.forged(0, &root, &edits)?]);
-        book.pins(format!("a root: {name}"), op, story.verify_input(&chain, 0))?;
+        book.record_result(format!("a root: {name}"), op, story.verify_input(&chain, 0))?;
     }
 
     let mut last = story.verify_input(&json!([root]), 0);
     last["now"] = json!(END.minus(1));
-    book.pins("a root: its last millisecond", op, last)?;
+    book.record_result("a root: its last millisecond", op, last)?;
 
     let later = story.forged(0, &root, &[("/later", Some(json!("kept")))])?;
     let next = story.grant(1, &none, Some(&later))?;
     let input = story.verify_input(&json!([later, next]), 1);
-    book.pins("a hash covers members of a later version", op, input)?;
+    book.record_result("a hash covers members of a later version", op, input)?;
 
     let padded = story.forged(0, &root, &[("/later", Some(json!("")))])?;
-    let room = DELEGATION_BYTES - made("size", jcs::canonical(&json!([padded])))?.len();
+    let room = DELEGATION_BYTES - or_write_error("size", jcs::canonical(&json!([padded])))?.len();
     for (name, length, code) in [("8 KiB", room, None), ("8 KiB and one", room + 1, Some(TooLarge))]
     {
         let pad = json!("x".repeat(length));
         let chain = json!([story.forged(0, &root, &[("/later", Some(pad))])?]);
         let input = story.verify_input(&chain, 0);
         match code {
-            None => book.pins(format!("size: {name}"), op, input)?,
-            Some(code) => book.refuses(format!("size: {name}"), op, input, code)?,
+            None => book.record_result(format!("size: {name}"), op, input)?,
+            Some(code) => book.expect_refusal(format!("size: {name}"), op, input, code)?,
         }
     }
     Ok(())
@@ -295,11 +310,11 @@ fn directory(
     let root = story.grant(0, &more, None)?;
     let hop = json!({"device": cast.ada.machine(), "from": from, "to": to, "task": story.task(0)});
     let input = |chain: Value, hop: &Value| json!({"chain": chain, "view": cast.directory, "now": NOW, "hop": hop});
-    book.pins("in a directory realm", op, input(json!([root]), &hop))?;
+    book.record_result("in a directory realm", op, input(json!([root]), &hop))?;
     // An unknown signer gives `not_member` in a directory realm too, although an unknown sender of
     // an envelope does not.
     let other = story.forged(0, &root, &[("/by", Some(json!(cast.phone.machine())))])?;
     let other = signed(other, &cast.phone)?;
     let name = "in a directory realm: a device that it does not list";
-    book.refuses(name, op, input(json!([other]), &hop), NotMember)
+    book.expect_refusal(name, op, input(json!([other]), &hop), NotMember)
 }

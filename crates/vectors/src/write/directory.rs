@@ -7,7 +7,7 @@ mod persons;
 
 use super::builder::{VectorFileBuilder, VectorWriteError};
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Persons and realms of a key directory, the map of persons, the epoch log at odd sizes, \
          tree heads, and chains of rotations (section 15).",

@@ -6,7 +6,7 @@ mod kinds;
 use super::builder::{VectorFileBuilder, VectorWriteError};
 use super::envelope_fixture::EnvelopeVectorFixture;
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Envelopes of every kind: sealed with fixed randomness, received, opened with a replaced \
          key, and the heads they commit to (section 5).",

@@ -13,7 +13,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, made, text};
+use super::builder::{VectorFileBuilder, VectorWriteError, or_write_error, text};
 use crate::args::VectorCaseArgs;
 use crate::ops;
 
@@ -60,9 +60,9 @@ impl EnvelopeVectorFixture {
         let mut entries = Vec::new();
         let mut older = Value::Null;
         let founder = member(&ada, "ada", "laptop", Role::Admin)?;
-        let name = made("name", "Envelopes".parse())?;
+        let name = or_write_error("name", "Envelopes".parse())?;
         let genesis = sign_genesis(&name, &founder, Ms(1_790_000_000_000), &ada.signing);
-        let mut next = made("genesis", genesis)?;
+        let mut next = or_write_error("genesis", genesis)?;
         let ops = [
             Op::MemberAdd { member: member(&ben, "ben", "desk", Role::Member)? },
             Op::MemberAdd { member: member(&dan, "dan", "box", Role::Member)? },
@@ -70,14 +70,15 @@ impl EnvelopeVectorFixture {
             Op::MemberAdd { member: member(&phone, "ben", "phone", Role::Member)? },
         ];
         for op in &ops {
-            made("entry", roster.apply(&next, None))?;
+            or_write_error("entry", roster.apply(&next, None))?;
             entries.push(next);
             if older.is_null() {
                 older = anchor(&roster);
             }
-            next = made("entry", roster.sign_next(op, Ms(1_790_000_060_000), &ada.signing))?;
+            next =
+                or_write_error("entry", roster.sign_next(op, Ms(1_790_000_060_000), &ada.signing))?;
         }
-        made("entry", roster.apply(&next, None))?;
+        or_write_error("entry", roster.apply(&next, None))?;
         entries.push(next);
         let team = book.share("team", json!({"kind": "roster", "entries": entries}));
 
@@ -90,7 +91,7 @@ impl EnvelopeVectorFixture {
         let view = json!({"kind": "directory", "realm": directory_realm, "devices": devices, "anchor": epoch});
         let directory = book.share("directory", view);
         Ok(Self {
-            realm: *made("team", roster.team_id().ok_or("no team"))?,
+            realm: *or_write_error("team", roster.team_id().ok_or("no team"))?,
             anchor: anchor(&roster),
             ada,
             ben,
@@ -147,9 +148,9 @@ impl EnvelopeVectorFixture {
 
     /// Seals an envelope with the operation `op`.
     pub(super) fn sealed_by(op: &str, input: &Value) -> Result<Value, VectorWriteError> {
-        let arguments = made("input", input.as_object().ok_or("no object"))?;
-        let seal = made("kind", ops::lookup(op).ok_or("no such kind"))?;
-        let result = made(
+        let arguments = or_write_error("input", input.as_object().ok_or("no object"))?;
+        let seal = or_write_error("kind", ops::lookup(op).ok_or("no such kind"))?;
+        let result = or_write_error(
             "seal",
             seal(&VectorCaseArgs::new(arguments)).map_err(|refusal| format!("{refusal:?}")),
         )?;
@@ -173,12 +174,14 @@ impl EnvelopeVectorFixture {
         let mut header = fields;
         header["v"] = json!("messaging/1");
         header["enc"] = json!("x25519-aes256gcm");
-        let Value::Object(header) = header else { return made("header", Err("no object")) };
+        let Value::Object(header) = header else {
+            return or_write_error("header", Err("no object"));
+        };
         let ephemeral = random::bytes(&mut self.rng);
         let nonce = random::bytes(&mut self.rng);
         let recipient = *self.ada.enc.public();
         let sealed = seal_bytes(header, plaintext, &recipient, &self.ben.signing, ephemeral, nonce);
-        Ok(made("forged", sealed)?.envelope)
+        Ok(or_write_error("forged", sealed)?.envelope)
     }
 
     /// Returns the arguments for Ada verifying an envelope now.
@@ -211,7 +214,7 @@ impl EnvelopeVectorFixture {
 
 /// Signs `envelope` as `who`, replacing any existing signature.
 pub(super) fn signed(mut envelope: Value, who: &Identity) -> Result<Value, VectorWriteError> {
-    let text = made("envelope", jcs::canonical_without(&envelope, "sig"))?;
+    let text = or_write_error("envelope", jcs::canonical_without(&envelope, "sig"))?;
     envelope["sig"] = json!(who.signing.sign(Domain::Envelope, &text));
     Ok(envelope)
 }
@@ -228,7 +231,7 @@ pub(super) fn edited(
     for (pointer, to) in edits {
         let (parent, name) = pointer.rsplit_once('/').unwrap_or(("", pointer));
         let parent = value.pointer_mut(parent).and_then(Value::as_object_mut);
-        let parent = made(pointer, parent.ok_or("no such object"))?;
+        let parent = or_write_error(pointer, parent.ok_or("no such object"))?;
         match to {
             Some(to) => parent.insert(name.to_owned(), to.clone()),
             None => parent.remove(name),
@@ -270,9 +273,9 @@ fn member(
     Ok(Member {
         machine: *who.machine(),
         enc: *who.enc.public(),
-        person: made(person, person.parse())?,
+        person: or_write_error(person, person.parse())?,
         role,
-        label: made(label, label.parse())?,
+        label: or_write_error(label, label.parse())?,
     })
 }
 

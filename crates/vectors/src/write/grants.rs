@@ -10,7 +10,9 @@ use messaging_core::keys::Identity;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use super::envelope_fixture::{NOW, edited};
 
 /// The parties: Ben's desk and lost phone, and the other persons Ada and Dan.
@@ -69,12 +71,12 @@ pub(super) fn signed(
     who: &Identity,
     domain: Domain,
 ) -> Result<Value, VectorWriteError> {
-    let text = made("value", jcs::canonical_without(&value, "sig"))?;
+    let text = or_write_error("value", jcs::canonical_without(&value, "sig"))?;
     value["sig"] = json!(who.signing.sign(domain, &text));
     Ok(value)
 }
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Consent grants: signing, verifying, merging, signing anew, the policy they make and what \
          it decides (section 6.9).",
@@ -132,7 +134,12 @@ fn merging(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWr
     ] {
         for (order, copies) in [("", [wins, loses]), (", the other way round", [loses, wins])] {
             let input = json!({"copies": copies, "currentDevices": current});
-            book.gives(format!("merging: {name}{order}"), "grant_merge", input, wins.clone())?;
+            book.expect_result(
+                format!("merging: {name}{order}"),
+                "grant_merge",
+                input,
+                wins.clone(),
+            )?;
         }
     }
 
@@ -142,7 +149,12 @@ fn merging(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWr
         (", turned again", [&large, &small, &later]),
     ] {
         let input = json!({"copies": copies, "currentDevices": all});
-        book.gives(format!("merging: three copies{order}"), "grant_merge", input, later.clone())?;
+        book.expect_result(
+            format!("merging: three copies{order}"),
+            "grant_merge",
+            input,
+            later.clone(),
+        )?;
     }
     Ok(())
 }
@@ -193,7 +205,7 @@ fn resigning(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> Vector
                 signed(fields, &story.desk, Domain::Grant)?
             }
         };
-        book.gives(
+        book.expect_result(
             format!("signing anew: {name}"),
             "grant_resign",
             input(&grant, false),
@@ -201,7 +213,11 @@ fn resigning(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> Vector
         )?;
         if !expected.is_null() {
             let input = story.verify_input(&expected);
-            book.pins(format!("signing anew: {name}: it verifies"), "grant_verify", input)?;
+            book.record_result(
+                format!("signing anew: {name}: it verifies"),
+                "grant_verify",
+                input,
+            )?;
         }
     }
 
@@ -210,7 +226,7 @@ fn resigning(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> Vector
     let mut fields = story.fields(&story.desk, &json!({"person": "ada"}), &full);
     fields["resignedAt"] = json!(when);
     let all = signed(fields, &story.desk, Domain::Grant)?;
-    book.gives(
+    book.expect_result(
         "signing anew: a replaced device keeps everything",
         "grant_resign",
         input(&grant, true),
@@ -225,9 +241,9 @@ fn resigning(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> Vector
         signed(fields, &story.desk, Domain::Grant)?
     };
     let name = "signing anew: a member of a later version goes";
-    book.gives(name, "grant_resign", input(&later, false), expected)?;
+    book.expect_result(name, "grant_resign", input(&later, false), expected)?;
 
     let again =
         story.grant(&story.phone, &json!({"chat": "blocked", "resignedAt": NOW.plus(1)}))?;
-    book.pins("signing anew: what was signed anew", "grant_resign", input(&again, false))
+    book.record_result("signing anew: what was signed anew", "grant_resign", input(&again, false))
 }

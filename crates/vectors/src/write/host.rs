@@ -8,7 +8,9 @@ use messaging_core::host_grant::params_digest;
 use messaging_core::keys::SigningKey;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 
 const NOW: u64 = 1_790_000_000;
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
@@ -33,7 +35,7 @@ impl VectorHostSigner {
     }
 }
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "What a supervising host signs: grants for one call, grants of host scope, session \
          tickets, and the key they are signed with (section 8.11).",
@@ -49,7 +51,12 @@ pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
 
 fn key_files(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWriteResult {
     let file = json!({"kty": "OKP", "crv": "Ed25519", "x": host.0.machine(), "kid": "h"});
-    book.gives("a key file", "action_key", json!({"text": file.to_string()}), file.clone())?;
+    book.expect_result(
+        "a key file",
+        "action_key",
+        json!({"text": file.to_string()}),
+        file.clone(),
+    )?;
     for (name, member, value) in [
         ("a private half", "d", json!(host.0.machine())),
         ("another curve", "crv", json!("X25519")),
@@ -59,7 +66,7 @@ fn key_files(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWri
         let mut bad = file.clone();
         bad[member] = value;
         let name = format!("a key file with {name}");
-        book.refuses(name, "action_key", json!({"text": bad.to_string()}), InvalidRequest)?;
+        book.expect_refusal(name, "action_key", json!({"text": bad.to_string()}), InvalidRequest)?;
     }
     Ok(())
 }
@@ -73,11 +80,11 @@ fn classes(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("no.such.method", "local"),
     ] {
         let input = json!({"method": method});
-        book.gives(format!("the class of {method}"), "action_class", input, json!(class))?;
+        book.expect_result(format!("the class of {method}"), "action_class", input, json!(class))?;
     }
     let params = json!({"b": [1.0, "é"], "a": {}});
-    book.pins("the digest of params", "params_digest", json!({"params": params}))?;
-    book.pins("the digest of no params", "params_digest", json!({}))
+    book.record_result("the digest of params", "params_digest", json!({"params": params}))?;
+    book.record_result("the digest of no params", "params_digest", json!({}))
 }
 
 fn ask(host: &VectorHostSigner, calls: &Value) -> Value {
@@ -88,17 +95,27 @@ const VERIFY: &str = "action_grant_verify";
 
 fn method_grants(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWriteResult {
     let params = json!({"conversation": "dm:ada", "text": "hi"});
-    let digest = made("a digest", params_digest(Some(&params)))?;
+    let digest = or_write_error("a digest", params_digest(Some(&params)))?;
     let claims = json!({"aud": AUDIENCE, "act": "person.send", "cls": "chat", "in": digest,
         "iat": NOW, "exp": NOW + 60, "jti": "1", "dev": "d", "later": [1]});
     let call = |grant: &str, method: &str, params: &Value, at: u64| json!({"method": method, "params": params, "grant": grant, "now": at * 1_000});
 
     let grant = host.grant(&claims);
     let good = call(&grant, "person.send", &params, NOW);
-    book.pins("one call", VERIFY, ask(host, &json!([good])))?;
-    book.refuses("the same call again", VERIFY, ask(host, &json!([good, good])), GrantInvalid)?;
+    book.record_result("one call", VERIFY, ask(host, &json!([good])))?;
+    book.expect_refusal(
+        "the same call again",
+        VERIFY,
+        ask(host, &json!([good, good])),
+        GrantInvalid,
+    )?;
     let bare = json!({"method": "person.send", "params": params, "now": NOW * 1_000});
-    book.refuses("a call without a grant", VERIFY, ask(host, &json!([bare])), GrantRequired)?;
+    book.expect_refusal(
+        "a call without a grant",
+        VERIFY,
+        ask(host, &json!([bare])),
+        GrantRequired,
+    )?;
 
     for (name, call) in [
         ("another method", call(&grant, "channel.leave", &params, NOW)),
@@ -107,7 +124,7 @@ fn method_grants(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> Vecto
         ("early by six seconds", call(&grant, "person.send", &params, NOW - 6)),
     ] {
         let name = format!("a grant for {name}");
-        book.refuses(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
+        book.expect_refusal(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
     }
 
     for (member, value) in [
@@ -125,7 +142,7 @@ fn method_grants(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> Vecto
         spoilt[member] = value.clone();
         let call = call(&host.grant(&spoilt), "person.send", &params, NOW);
         let name = format!("a grant with {member} {value:.12}");
-        book.refuses(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
+        book.expect_refusal(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
     }
 
     for header in [
@@ -136,7 +153,7 @@ fn method_grants(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> Vecto
     ] {
         let call = call(&host.sign(&header, &claims), "person.send", &params, NOW);
         let name = format!("a grant under {header}");
-        book.refuses(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
+        book.expect_refusal(name, VERIFY, ask(host, &json!([call])), GrantInvalid)?;
     }
     Ok(())
 }
@@ -195,7 +212,7 @@ fn tickets(book: &mut VectorFileBuilder, host: &VectorHostSigner) -> VectorWrite
         let mut spoilt = claims.clone();
         spoilt[member] = value.clone();
         let ask = asked(Some(&host.ticket(&spoilt)), None, NOW);
-        book.refuses(format!("a ticket with {member} {value}"), kind, ask, TicketInvalid)?;
+        book.expect_refusal(format!("a ticket with {member} {value}"), kind, ask, TicketInvalid)?;
     }
     Ok(())
 }
@@ -208,7 +225,7 @@ fn refused_or(
     code: Option<Code>,
 ) -> VectorWriteResult {
     match code {
-        None => book.pins(name, kind, ask),
-        Some(code) => book.refuses(name, kind, ask, code),
+        None => book.record_result(name, kind, ask),
+        Some(code) => book.expect_refusal(name, kind, ask, code),
     }
 }

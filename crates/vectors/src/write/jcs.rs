@@ -9,7 +9,7 @@ use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
 
 const KIND: &str = "canonicalize_text";
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Canonical forms (RFC 8785) of JSON texts, under the I-JSON and depth rules of section 2.",
     );
@@ -41,14 +41,14 @@ fn structure(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("names that are one after normalization stay two", "{\"o\\u0308\":0,\"\u{f6}\":0}"),
         ("names that a prototype has", "{\"toString\":0,\"__proto__\":0,\"hasOwnProperty\":0}"),
     ] {
-        book.pins(name, KIND, json!({"text": text}))?;
+        book.record_result(name, KIND, json!({"text": text}))?;
     }
     for (name, text) in [
         ("a name twice", "{\"x\":0,\"x\":0}"),
         ("a name twice, once escaped", "{\"x\":0,\"\\u0078\":0}"),
         ("a name twice, far within", "[{\"a\":{\"b\":1,\"c\":2,\"b\":3}}]"),
     ] {
-        book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"text": text}), InvalidRequest)?;
     }
     Ok(())
 }
@@ -63,7 +63,7 @@ fn strings(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("a pair of escapes becomes one character", "\"\\ud83d\\udC10 \\uFFFF\"".to_owned()),
         ("an escaped name", "{\"\\u0061\\n\":\"\\u0041\"}".to_owned()),
     ] {
-        book.pins(name, KIND, json!({"text": text}))?;
+        book.record_result(name, KIND, json!({"text": text}))?;
     }
     for (name, text) in [
         ("half a pair, the first", "\"\\ud83d\""),
@@ -72,7 +72,7 @@ fn strings(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("half a pair before another escape", "\"\\ud83d\\n\""),
         ("half a pair in a name", "{\"\\ud83d\":0}"),
     ] {
-        book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"text": text}), InvalidRequest)?;
     }
     Ok(())
 }
@@ -108,7 +108,7 @@ fn numbers(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ] {
         let canonical = format!("[{expected}]");
         let value = made_hash(&canonical);
-        book.gives(
+        book.expect_result(
             format!("the number {text}"),
             KIND,
             json!({"text": format!("[{text}]")}),
@@ -130,7 +130,12 @@ fn numbers(book: &mut VectorFileBuilder) -> VectorWriteResult {
         "-1e309",
     ] {
         let name = format!("the number {text} is out of range");
-        book.refuses(name, KIND, json!({"text": format!("{{\"n\":{text}}}")}), InvalidRequest)?;
+        book.expect_refusal(
+            name,
+            KIND,
+            json!({"text": format!("{{\"n\":{text}}}")}),
+            InvalidRequest,
+        )?;
     }
 
     // Doubles of every size, written with more digits than they need.
@@ -144,7 +149,7 @@ fn numbers(book: &mut VectorFileBuilder) -> VectorWriteResult {
             }
         }
         let text = format!("[{}]", texts.join(","));
-        book.pins(format!("doubles, part {part}"), KIND, json!({"text": text}))?;
+        book.record_result(format!("doubles, part {part}"), KIND, json!({"text": text}))?;
     }
     Ok(())
 }
@@ -168,7 +173,7 @@ fn depth(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("16 objects in 16 arrays", mixed(16)),
         ("many side by side are not deep", format!("[{}0]", "[[[0]]],".repeat(40))),
     ] {
-        book.pins(name, KIND, json!({"text": text}))?;
+        book.record_result(name, KIND, json!({"text": text}))?;
     }
     for (name, text) in [
         ("33 arrays", arrays(33, "")),
@@ -177,7 +182,7 @@ fn depth(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("33 arrays in the last member", format!("{{\"a\":0,\"b\":{}}}", arrays(32, ""))),
         ("2,000 arrays", arrays(2_000, "")),
     ] {
-        book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"text": text}), InvalidRequest)?;
     }
     Ok(())
 }

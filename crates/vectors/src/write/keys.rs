@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Keys: from seed to public key, which public keys are usable, key exchange, and \
          identities (section 3).",
@@ -24,13 +24,13 @@ fn derivation(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWrite
     for (number, party) in parties.iter().enumerate() {
         let seed = text(&*party.signing.seed());
         let private = text(&*party.enc.to_bytes());
-        book.pins(format!("signing key {number}"), "signing_key", json!({"seed": seed}))?;
-        book.pins(
+        book.record_result(format!("signing key {number}"), "signing_key", json!({"seed": seed}))?;
+        book.record_result(
             format!("signing key {number} is usable"),
             "usable_key",
             json!({"key": party.machine()}),
         )?;
-        book.pins(
+        book.record_result(
             format!("encryption key {number}"),
             "encryption_key",
             json!({"private": private}),
@@ -43,7 +43,12 @@ fn derivation(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWrite
         ("04", [0x04; 32], "ypOsFwUYcHHWe4PH_w7-gQjo7EUwV113JoeTM9vavnw"),
     ] {
         let input = json!({"seed": text(&seed)});
-        book.gives(format!("a seed of {name}"), "signing_key", input, json!({"public": machine}))?;
+        book.expect_result(
+            format!("a seed of {name}"),
+            "signing_key",
+            input,
+            json!({"public": machine}),
+        )?;
     }
     for (name, private, public) in [
         ("11", [0x11; 32], "e06Qm75__kTEZaIgA31gjuNYl9Me-XLwf3SJLLD3PxM"),
@@ -52,7 +57,7 @@ fn derivation(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWrite
     ] {
         let input = json!({"private": text(&private)});
         let name = format!("a private key of {name}");
-        book.gives(name, "encryption_key", input, json!({"public": public}))?;
+        book.expect_result(name, "encryption_key", input, json!({"public": public}))?;
     }
     Ok(())
 }
@@ -85,7 +90,7 @@ fn usable(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (name, bytes) in small {
         for (sign, bytes) in [("", bytes), (", sign bit set", with_sign(bytes))] {
             let name = format!("small order, y = {name}{sign}");
-            book.refuses(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
+            book.expect_refusal(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
         }
     }
     // y = p to 2^255 - 1: each is a non-canonical encoding of a y below 19.
@@ -93,27 +98,27 @@ fn usable(book: &mut VectorFileBuilder) -> VectorWriteResult {
         for (sign, top) in [("", 0x7f), (", sign bit set", 0xff)] {
             let bytes = with(0xff, 0xed + above, top);
             let name = format!("not canonical, y = p + {above}{sign}");
-            book.refuses(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
+            book.expect_refusal(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
         }
     }
 
     for y in [2, 7, 8, 11] {
         let bytes = with(0x00, y, 0x00);
         let name = format!("no point has y = {y}");
-        book.refuses(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"key": text(&bytes)}), InvalidRequest)?;
     }
     for y in [3, 4, 5, 18] {
         for (sign, top) in [("", 0x00), (", sign bit set", 0x80)] {
             let bytes = with(0x00, y, top);
             let name = format!("a point has y = {y}{sign}");
-            book.pins(name, KIND, json!({"key": text(&bytes)}))?;
+            book.record_result(name, KIND, json!({"key": text(&bytes)}))?;
         }
     }
 
     let mut base = [0x66; 32];
     base[0] = 0x58;
-    book.pins("the base point", KIND, json!({"key": text(&base)}))?;
-    book.pins("the base point, negated", KIND, json!({"key": text(&with_sign(base))}))?;
+    book.record_result("the base point", KIND, json!({"key": text(&base)}))?;
+    book.record_result("the base point, negated", KIND, json!({"key": text(&with_sign(base))}))?;
 
     for (name, key) in [
         ("31 bytes", text(&[3; 31])),
@@ -122,7 +127,7 @@ fn usable(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("a padded key", format!("{}=", text(&base))),
         ("a key in hexadecimal", "66".repeat(32)),
     ] {
-        book.refuses(name, KIND, json!({"key": key}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"key": key}), InvalidRequest)?;
     }
     Ok(())
 }
@@ -145,7 +150,7 @@ fn exchange(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteRe
         for (b, theirs) in parties.iter().enumerate() {
             let private = text(&*ours.enc.to_bytes());
             let input = json!({"private": private, "public": theirs.enc.public()});
-            book.pins(format!("exchange of {a} with {b}"), "key_exchange", input)?;
+            book.record_result(format!("exchange of {a} with {b}"), "key_exchange", input)?;
         }
     }
     let private = text(&*EncSecret::from_bytes([0x11; 32]).to_bytes());
@@ -153,7 +158,7 @@ fn exchange(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteRe
     {
         let input = json!({"private": private, "public": text(&public)});
         let name = format!("exchange with the low-order point {name}");
-        book.refuses(name, "key_exchange", input, InvalidRequest)?;
+        book.expect_refusal(name, "key_exchange", input, InvalidRequest)?;
     }
     Ok(())
 }
@@ -170,7 +175,7 @@ fn import(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResu
             "encKey": text(&*ada.enc.to_bytes()),
         })
     };
-    book.gives(
+    book.expect_result(
         "an identity",
         KIND,
         json!({"identity": file(ada, ada)}),
@@ -180,13 +185,13 @@ fn import(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResu
         ("an identity with another machine", file(ben, ada)),
         ("an identity with another enc", file(ada, ben)),
     ] {
-        book.refuses(name, KIND, json!({"identity": file}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"identity": file}), InvalidRequest)?;
     }
     for (name, member) in [("signing", "signingKey"), ("encryption", "encKey")] {
         let mut file = file(ada, ada);
         file[member] = json!(text(&[1; 31]));
         let name = format!("an identity with a {name} key of 31 bytes");
-        book.refuses(name, KIND, json!({"identity": file}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"identity": file}), InvalidRequest)?;
     }
     Ok(())
 }

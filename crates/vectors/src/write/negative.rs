@@ -11,7 +11,7 @@ use serde_json::json;
 use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult};
 use super::envelope_fixture::EnvelopeVectorFixture;
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Texts, envelopes and payloads that must be refused, with the code of the first check \
          that fails (sections 2 and 5).",
@@ -39,7 +39,7 @@ fn texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("an integer past 2^53 - 1", r#"{"t":9007199254740992}"#),
         ("an infinite number", r#"{"t":1e400}"#),
     ] {
-        book.refuses(
+        book.expect_refusal(
             format!("text: {name}"),
             "parse_wire_text",
             json!({"text": text}),
@@ -47,7 +47,7 @@ fn texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
         )?;
     }
     let deep = format!("{}{}", "[".repeat(33), "]".repeat(33));
-    book.refuses(
+    book.expect_refusal(
         "text: 33 arrays in one another",
         "parse_wire_text",
         json!({"text": deep}),

@@ -21,13 +21,13 @@ const SIZES: [(u32, u32); 12] = [
     (524_288, 524_288),
 ];
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Extension: padded sizes, and padded envelopes (section 5, Padding).",
     );
     let mut cast = EnvelopeVectorFixture::new(&mut book)?;
     for (length, size) in SIZES {
-        book.gives(
+        book.expect_result(
             format!("size: {length}"),
             "padded_length",
             json!({"length": length}),
@@ -48,8 +48,8 @@ pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
         let fields = cast.fields(kind, None, None);
         let input = cast.seal_input(fields, payload.clone(), &cast.ada.clone());
         let envelope = EnvelopeVectorFixture::sealed_by("padded_seal", &input)?;
-        book.pins(format!("seal: {name}"), "padded_seal", input)?;
-        book.gives(
+        book.record_result(format!("seal: {name}"), "padded_seal", input)?;
+        book.expect_result(
             format!("receive: {name}"),
             "envelope_receive",
             cast.receive_input(&envelope),
@@ -61,8 +61,13 @@ pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     fields["class"] = json!("contact");
     let odd = cast.forged(fields.clone(), format!("{short}   ").into_bytes())?;
     let zeros = cast.forged(fields, format!("{short}\0\0\0").into_bytes())?;
-    book.gives("open: any number of spaces", "envelope_open", cast.open_input(&odd), short)?;
-    book.refuses(
+    book.expect_result(
+        "open: any number of spaces",
+        "envelope_open",
+        cast.open_input(&odd),
+        short,
+    )?;
+    book.expect_refusal(
         "open: zeros instead of spaces",
         "envelope_open",
         cast.open_input(&zeros),

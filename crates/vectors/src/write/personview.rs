@@ -7,11 +7,11 @@ use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
 use super::binding::{context, entries};
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error};
 
 /// Builds the example directory. Ada's three tokens were witnessed in three epochs, Ben was erased,
 /// and Cyn is unknown.
-fn story() -> Realm {
+fn example_directory() -> Realm {
     let mut realm = Realm::new();
     realm.epoch();
     realm.bind("ada", 1);
@@ -30,19 +30,19 @@ fn story() -> Realm {
     realm
 }
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Person views with witnesses of three epochs, person heads and successions, and what is \
          no view of the person at that tree head (section 15.7).",
     );
-    let realm = story();
+    let realm = example_directory();
     let at = PersonViewEpochFixture {
         sth: book.share("tree head", json!(realm.sth())),
         head: book.share("head leaf", json!(realm.head())),
         context: book.share("ada's context", context(&realm, "ada")),
     };
     views(&mut book, &realm, &at)?;
-    lies(&mut book, &realm, &at)?;
+    dishonest_views(&mut book, &realm, &at)?;
     heads(&mut book, &realm, &at)?;
     successions(&mut book, &realm, &at)?;
     Ok(book)
@@ -62,7 +62,7 @@ impl PersonViewEpochFixture {
 
 /// Returns an account's view for a client that already has the first `known` log entries.
 fn view(realm: &Realm, account: &str, known: u64) -> Result<Value, VectorWriteError> {
-    made("a view", realm.view(account, known.checked_sub(1).map(LogSeq)).to_value())
+    or_write_error("a view", realm.view(account, known.checked_sub(1).map(LogSeq)).to_value())
 }
 
 const KIND: &str = "person_view_verify";
@@ -77,16 +77,16 @@ fn views(
         if let Some(last) = known.checked_sub(1) {
             ask["held"] = json!({"log": entries(realm, "ada", last)?, "keys": []});
         }
-        book.pins(format!("ada to a client that holds {known} entries"), KIND, ask)?;
+        book.record_result(format!("ada to a client that holds {known} entries"), KIND, ask)?;
     }
     for account in ["ben", "cyn"] {
         let ask = at.ask(&context(realm, account), &view(realm, account, 0)?);
-        book.pins(account, KIND, ask)?;
+        book.record_result(account, KIND, ask)?;
     }
     Ok(())
 }
 
-fn lies(
+fn dishonest_views(
     book: &mut VectorFileBuilder,
     realm: &Realm,
     at: &PersonViewEpochFixture,
@@ -157,7 +157,7 @@ fn lies(
     });
 
     for (name, view, code) in lies {
-        book.refuses(format!("ada {name}"), KIND, at.ask(&at.context, &view), code)?;
+        book.expect_refusal(format!("ada {name}"), KIND, at.ask(&at.context, &view), code)?;
     }
     forks(book, realm, at)
 }
@@ -180,11 +180,16 @@ fn forks(
         ask["sth"] = json!(other.sth());
         ask["head"] = json!(other.head());
         ask["held"] = json!({"log": entries(realm, "ada", 1)?, "keys": []});
-        book.refuses(format!("a fork after {known} entries"), KIND, ask, DirectoryInconsistent)?;
+        book.expect_refusal(
+            format!("a fork after {known} entries"),
+            KIND,
+            ask,
+            DirectoryInconsistent,
+        )?;
     }
     let mut stale = at.ask(&at.context, &view(realm, "ada", 0)?);
     stale["head"] = json!(realm.proof(3));
-    book.refuses("ada at the epoch before", KIND, stale, DirectoryInconsistent)
+    book.expect_refusal("ada at the epoch before", KIND, stale, DirectoryInconsistent)
 }
 
 fn heads(
@@ -195,7 +200,7 @@ fn heads(
     for account in ["ada", "ben", "cyn"] {
         let mut ask =
             json!({"sth": at.sth, "head": at.head, "personHead": realm.person_head(account)});
-        book.pins(format!("the head of {account}"), "person_head_verify", ask.clone())?;
+        book.record_result(format!("the head of {account}"), "person_head_verify", ask.clone())?;
         let said = &mut ask["personHead"];
         if account == "ben" {
             said.as_object_mut().map(|said| said.remove("tombstone"));
@@ -204,7 +209,7 @@ fn heads(
         }
         let code = if account == "ada" { InvalidRequest } else { DirectoryInconsistent };
         let name = format!("the head of {account}, told otherwise");
-        book.refuses(name, "person_head_verify", ask, code)?;
+        book.expect_refusal(name, "person_head_verify", ask, code)?;
     }
     Ok(())
 }
@@ -224,9 +229,9 @@ fn successions(
     let mut told = |name: &str, earlier: &Value, later: &Value, good: bool| {
         let ask = json!({"realm": at.context, "earlier": earlier, "later": later});
         if good {
-            book.pins(name, "person_succession", ask)
+            book.record_result(name, "person_succession", ask)
         } else {
-            book.refuses(name, "person_succession", ask, DirectoryInconsistent)
+            book.expect_refusal(name, "person_succession", ask, DirectoryInconsistent)
         }
     };
     told("later: more", &short, &whole, true)?;

@@ -8,7 +8,7 @@ use sha2::Digest as _;
 use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 use crate::args::hex_decode;
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Examples that RFC 8032 (Ed25519), RFC 7748 (X25519), RFC 5869 (HKDF) and RFC 8785 (JCS) \
          print.",
@@ -58,14 +58,14 @@ fn ed25519(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ] {
         let name = format!("RFC 8032 section 7.1 {name}");
         let input = json!({"seed": b64u(seed), "message": message});
-        book.gives(
+        book.expect_result(
             &name,
             "ed25519_sign",
             input,
             json!({"public": b64u(public), "sig": b64u(sig)}),
         )?;
         let input = json!({"key": b64u(public), "message": message, "sig": b64u(sig)});
-        book.gives(format!("{name}, verified"), "ed25519_verify", input, json!(true))?;
+        book.expect_result(format!("{name}, verified"), "ed25519_verify", input, json!(true))?;
     }
     Ok(())
 }
@@ -82,7 +82,7 @@ fn x25519(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (name, (private, public)) in [("Alice", alice), ("Bob", bob)] {
         let name = format!("RFC 7748 section 6.1 {name}'s key");
         let input = json!({"private": b64u(private)});
-        book.gives(name, "encryption_key", input, json!({"public": b64u(public)}))?;
+        book.expect_result(name, "encryption_key", input, json!({"public": b64u(public)}))?;
     }
     let shared = "4a5d9d5ba4ce2de1728e3bf480350f25e07e21c947d19e3376f09b3c1e161742";
     for (name, private, public, shared) in [
@@ -103,7 +103,7 @@ fn x25519(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ] {
         let name = format!("RFC 7748 section {name}");
         let input = json!({"private": b64u(private), "public": b64u(public)});
-        book.gives(name, "key_exchange", input, json!({"shared": b64u(shared)}))?;
+        book.expect_result(name, "key_exchange", input, json!({"shared": b64u(shared)}))?;
     }
     Ok(())
 }
@@ -137,7 +137,7 @@ fn hkdf(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ] {
         let name = format!("RFC 5869 appendix {name}");
         let input = json!({"ikm": ikm, "salt": salt, "info": info, "size": okm.len() / 2});
-        book.gives(name, "hkdf_sha256", input, json!({"okm": okm}))?;
+        book.expect_result(name, "hkdf_sha256", input, json!({"okm": okm}))?;
     }
     Ok(())
 }
@@ -153,11 +153,11 @@ fn jcs(book: &mut VectorFileBuilder) -> VectorWriteResult {
 
     let text = sample("333333333.33333329, 1E30, 4.50, 2e-3, 0.000000000000000000000000001");
     let name = "RFC 8785 section 3.2.2: 1E30 is out of the protocol's range";
-    book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
+    book.expect_refusal(name, KIND, json!({"text": text}), InvalidRequest)?;
     let text = sample("333333333.33333329, 4.50, 2e-3, 0.000000000000000000000000001");
     let canonical = "{\"literals\":[null,true,false],\"numbers\":[333333333.3333333,4.5,0.002,1e-27],\
                      \"string\":\"\u{20ac}$\\u000f\\nA'B\\\"\\\\\\\\\\\"/\"}";
-    book.gives(
+    book.expect_result(
         "RFC 8785 section 3.2.2 without 1E30",
         KIND,
         json!({"text": text}),
@@ -170,7 +170,7 @@ fn jcs(book: &mut VectorFileBuilder) -> VectorWriteResult {
     let canonical = "{\"\\r\":\"Carriage Return\",\"1\":\"One\",\"\u{80}\":\"Control\",\"\u{f6}\":\"Latin \
                      Small Letter O With Diaeresis\",\"\u{20ac}\":\"Euro Sign\",\"\u{1f600}\":\"Emoji: \
                      Grinning Face\",\"\u{fb33}\":\"Hebrew Letter Dalet With Dagesh\"}";
-    book.gives("RFC 8785 section 3.2.3", KIND, json!({"text": text}), hashed(canonical))?;
+    book.expect_result("RFC 8785 section 3.2.3", KIND, json!({"text": text}), hashed(canonical))?;
 
     // Appendix B lists doubles and their text. The protocol excludes those beyond 2^53.
     for (bits, expected) in [
@@ -190,7 +190,7 @@ fn jcs(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ] {
         let text = format!("{:e}", f64::from_bits(bits));
         let name = format!("RFC 8785 appendix B {bits:016x}");
-        book.gives(name, KIND, json!({"text": text}), hashed(expected))?;
+        book.expect_result(name, KIND, json!({"text": text}), hashed(expected))?;
     }
 
     for bits in [
@@ -208,7 +208,7 @@ fn jcs(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ] {
         let text = format!("{:e}", f64::from_bits(bits));
         let name = format!("RFC 8785 appendix B {bits:016x} is out of range");
-        book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"text": text}), InvalidRequest)?;
     }
     Ok(())
 }

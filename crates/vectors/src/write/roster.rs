@@ -21,17 +21,17 @@ use messaging_core::time::Ms;
 use messaging_core::version::Version;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error};
 
 /// The creation time of this file's team.
 const START: Ms = Ms(1_790_000_000_000);
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "A team's roster: entries that apply and entries that do not, replay, forks, invites and \
          their proofs, tickets, and the proofs of a connection (sections 4 and 7).",
     );
-    let mut story = RosterVectorFixture::tell(&mut book)?;
+    let mut story = RosterVectorFixture::build(&mut book)?;
     story.chain(&mut book)?;
     position::write(&mut book, &story)?;
     shape::write(&mut book, &story)?;
@@ -61,14 +61,15 @@ struct RosterVectorFixture {
 }
 
 impl RosterVectorFixture {
-    fn tell(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
+    fn build(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
         let [ada, ben, cyn, dan, eve] =
             [("ada", 11), ("ben", 12), ("cyn", 13), ("dan", 14), ("eve", 15)]
                 .map(|(name, number)| book.party(name, number));
         let founder = Member { role: Role::Admin, ..member(&ada, "ada", "laptop")? };
-        let name = made("name", "The \u{c4}lchemists".parse())?;
-        let genesis = made("genesis", sign_genesis(&name, &founder, START, &ada.signing))?;
-        let founded = made("genesis", Roster::from_entries([&genesis]))?;
+        let name = or_write_error("name", "The \u{c4}lchemists".parse())?;
+        let genesis =
+            or_write_error("genesis", sign_genesis(&name, &founder, START, &ada.signing))?;
+        let founded = or_write_error("genesis", Roster::from_entries([&genesis]))?;
         let mut rng = SeededRandom::new(16);
         let mut story = RosterVectorFixture {
             ada: ada.clone(),
@@ -78,52 +79,57 @@ impl RosterVectorFixture {
             eve,
             roster: Roster::new(),
             entries: Vec::new(),
-            ticket: ticket(&founded, "ben", Self::at(1), &mut rng)?,
+            ticket: ticket(&founded, "ben", Self::time_of_entry(1), &mut rng)?,
             rng,
         };
-        story.take(book, genesis)?;
+        story.append_entry(book, genesis)?;
 
-        story.put(book, &ada, &create(&story.ticket))?;
-        let label = made("label", "desk".parse())?;
+        story.sign_and_append(book, &ada, &create(&story.ticket))?;
+        let label = or_write_error("label", "desk".parse())?;
         let redeem = story.ticket.redeem(&story.ticket.team, &ben, &label);
-        story.put(book, &ben, &made("redeem", redeem)?)?;
+        story.sign_and_append(book, &ben, &or_write_error("redeem", redeem)?)?;
 
-        story.put(book, &ada, &add(&member(&cyn, "cyn", "mini")?))?;
-        story.put(book, &ada, &add(&member(&dan, "dan", "box")?))?;
-        story.put(book, &ada, &role(cyn.machine(), Role::Admin))?;
-        story.put(book, &cyn, &remove(dan.machine()))?;
-        story.put(book, &ben, &rekey(ben.machine(), 0x41))?;
-        story.put(book, &ada, &rekey(ben.machine(), 0x42))?;
+        story.sign_and_append(book, &ada, &add(&member(&cyn, "cyn", "mini")?))?;
+        story.sign_and_append(book, &ada, &add(&member(&dan, "dan", "box")?))?;
+        story.sign_and_append(book, &ada, &role(cyn.machine(), Role::Admin))?;
+        story.sign_and_append(book, &cyn, &remove(dan.machine()))?;
+        story.sign_and_append(book, &ben, &rekey(ben.machine(), 0x41))?;
+        story.sign_and_append(book, &ada, &rekey(ben.machine(), 0x42))?;
 
         let second = story.invite("dan")?;
-        story.put(book, &ada, &create(&second))?;
-        story.put(book, &cyn, &Op::InviteRevoke { invite_id: second.invite_id })?;
+        story.sign_and_append(book, &ada, &create(&second))?;
+        story.sign_and_append(book, &cyn, &Op::InviteRevoke { invite_id: second.invite_id })?;
         Ok(story)
     }
 
     /// The time of the entry at this number.
-    fn at(seq: usize) -> Ms {
+    fn time_of_entry(seq: usize) -> Ms {
         let minutes = u64::try_from(seq).unwrap_or(u64::MAX);
         START.plus(minutes.saturating_mul(60_000))
     }
 
     /// The time of the next entry.
     fn now(&self) -> Ms {
-        Self::at(self.entries.len())
+        Self::time_of_entry(self.entries.len())
     }
 
     /// Builds the next entry of the example roster, signed by `who`.
     fn next(&self, who: &Identity, op: &Op) -> Result<Value, VectorWriteError> {
-        made("entry", self.roster.sign_next(op, self.now(), &who.signing))
+        or_write_error("entry", self.roster.sign_next(op, self.now(), &who.signing))
     }
 
-    fn put(&mut self, book: &mut VectorFileBuilder, who: &Identity, op: &Op) -> VectorWriteResult {
+    fn sign_and_append(
+        &mut self,
+        book: &mut VectorFileBuilder,
+        who: &Identity,
+        op: &Op,
+    ) -> VectorWriteResult {
         let entry = self.next(who, op)?;
-        self.take(book, entry)
+        self.append_entry(book, entry)
     }
 
-    fn take(&mut self, book: &mut VectorFileBuilder, entry: Value) -> VectorWriteResult {
-        made("entry", self.roster.apply(&entry, None))?;
+    fn append_entry(&mut self, book: &mut VectorFileBuilder, entry: Value) -> VectorWriteResult {
+        or_write_error("entry", self.roster.apply(&entry, None))?;
         let name = format!("entry {}", self.entries.len());
         self.entries.push(book.share(name, entry));
         Ok(())
@@ -137,7 +143,7 @@ impl RosterVectorFixture {
 
     /// Returns a ticket that is valid for a minute, with an ID that the example roster never used.
     fn unused(&self) -> Result<InviteTicket, VectorWriteError> {
-        let invite_id = made("id", "01KZZZZZZZZZZZZZZZZZZZZZZZ".parse())?;
+        let invite_id = or_write_error("id", "01KZZZZZZZZZZZZZZZZZZZZZZZ".parse())?;
         let expires = self.now().plus(60_000);
         Ok(InviteTicket { invite_id, expires, ..self.ticket.clone() })
     }
@@ -156,14 +162,14 @@ impl RosterVectorFixture {
                 None => "?",
             };
             let name = format!("the story: {kind}, entry {seq}");
-            book.pins(name, "roster_apply", self.on(seq, entry))?;
+            book.record_result(name, "roster_apply", self.on(seq, entry))?;
         }
-        book.pins("the whole story", "roster_replay", json!({"entries": self.entries}))?;
+        book.record_result("the whole story", "roster_replay", json!({"entries": self.entries}))?;
         let mut fields = self.next(&self.ada, &rekey(self.ada.machine(), 0x43))?;
         drop_member(&mut fields, "sig");
         let input =
             json!({"seed": super::builder::text(&*self.ada.signing.seed()), "fields": fields});
-        book.pins("signing an entry", "roster_sign", input)
+        book.record_result("signing an entry", "roster_sign", input)
     }
 
     /// Adds a case for an entry that can be appended to the complete example roster.
@@ -175,7 +181,7 @@ impl RosterVectorFixture {
         op: &Op,
     ) -> VectorWriteResult {
         let entry = self.next(who, op)?;
-        book.pins(name, "roster_apply", self.on(self.entries.len(), &entry))
+        book.record_result(name, "roster_apply", self.on(self.entries.len(), &entry))
     }
 
     /// Adds a case for an entry that is refused when appended to the complete example roster.
@@ -198,7 +204,7 @@ impl RosterVectorFixture {
         entry: &Value,
         code: Code,
     ) -> VectorWriteResult {
-        book.refuses(name, "roster_apply", self.on(self.entries.len(), entry), code)
+        book.expect_refusal(name, "roster_apply", self.on(self.entries.len(), entry), code)
     }
 }
 
@@ -211,11 +217,11 @@ fn ticket(
 ) -> Result<InviteTicket, VectorWriteError> {
     Ok(InviteTicket {
         v: Version,
-        relay: made("relay", "wss://relay.example/v1/connect".parse())?,
-        team: *made("team", roster.team_id().ok_or("no team"))?,
+        relay: or_write_error("relay", "wss://relay.example/v1/connect".parse())?,
+        team: *or_write_error("team", roster.team_id().ok_or("no team"))?,
         invite_id: random::ulid(now, rng),
         secret: Secret32Text::from_bytes(&random::bytes(rng)),
-        person: made("person", person.parse())?,
+        person: or_write_error("person", person.parse())?,
         expires: now.plus(TTL_MS),
         name: roster.name().cloned(),
     })
@@ -225,9 +231,9 @@ fn member(who: &Identity, person: &str, label: &str) -> Result<Member, VectorWri
     Ok(Member {
         machine: *who.machine(),
         enc: *who.enc.public(),
-        person: made("person", person.parse())?,
+        person: or_write_error("person", person.parse())?,
         role: Role::Member,
-        label: made("label", label.parse())?,
+        label: or_write_error("label", label.parse())?,
     })
 }
 
@@ -265,7 +271,7 @@ fn drop_member(value: &mut Value, name: &str) {
 /// Re-signs an entry as `who`, without validating it.
 fn sign_again(mut entry: Value, who: &Identity) -> Result<Value, VectorWriteError> {
     drop_member(&mut entry, "sig");
-    let sig = made("entry", who.signing.sign_value(Domain::Roster, &entry))?;
+    let sig = or_write_error("entry", who.signing.sign_value(Domain::Roster, &entry))?;
     entry["sig"] = json!(sig);
     Ok(entry)
 }

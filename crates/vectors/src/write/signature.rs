@@ -6,7 +6,9 @@ use messaging_core::ids::{MachineId, Sig};
 use messaging_core::keys::SigningKey;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 
 /// The order of the group of the base point, little-endian.
 const GROUP_ORDER: [u8; 32] = [
@@ -14,7 +16,7 @@ const GROUP_ORDER: [u8; 32] = [
     0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10,
 ];
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Signatures over a prefix and a canonical text: made, verified, and refused (sections 2 \
          and 3).",
@@ -48,7 +50,7 @@ fn signing(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResult 
     ] {
         let prefix = Domain::Grant.prefix();
         let input = json!({"seed": seed, "prefix": prefix, "value": value});
-        book.pins(format!("signing {name}"), "sign_value", input)?;
+        book.record_result(format!("signing {name}"), "sign_value", input)?;
     }
     Ok(())
 }
@@ -61,17 +63,17 @@ fn domains(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResult 
     for domain in Domain::ALL {
         let prefix = domain.prefix();
         let name = prefix.trim_end().trim_start_matches("messaging/1/");
-        let sig = made(name, key.sign_value(*domain, &value()))?;
+        let sig = or_write_error(name, key.sign_value(*domain, &value()))?;
         let input = json!({"seed": text(&*key.seed()), "prefix": prefix, "value": value()});
-        book.pins(format!("signed for {name}"), "sign_value", input)?;
+        book.record_result(format!("signed for {name}"), "sign_value", input)?;
         for other in Domain::ALL {
             let input = verify(key.machine(), other.prefix(), &value(), sig.as_str());
             if other == domain {
-                book.pins(format!("{name} verifies"), "verify_value", input)?;
+                book.record_result(format!("{name} verifies"), "verify_value", input)?;
             } else {
                 let other = other.prefix().trim_end().trim_start_matches("messaging/1/");
                 let name = format!("{name} is not {other}");
-                book.refuses(name, "verify_value", input, BadSignature)?;
+                book.expect_refusal(name, "verify_value", input, BadSignature)?;
             }
         }
     }
@@ -84,9 +86,9 @@ fn tampering(
     other: &SigningKey,
 ) -> VectorWriteResult {
     let prefix = Domain::Roster.prefix();
-    let sig = made("sig", key.sign_value(Domain::Roster, &value()))?;
+    let sig = or_write_error("sig", key.sign_value(Domain::Roster, &value()))?;
     let refuse = |book: &mut VectorFileBuilder, name: &str, input| {
-        book.refuses(name, "verify_value", input, BadSignature)
+        book.expect_refusal(name, "verify_value", input, BadSignature)
     };
 
     refuse(book, "another key", verify(other.machine(), prefix, &value(), sig.as_str()))?;
@@ -165,9 +167,9 @@ fn unused_bits(sig: &Sig) -> String {
 /// the seed of `key` and the signed text of [`value`] with the roster's domain prefix.
 fn forgeries(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResult {
     let prefix = Domain::Roster.prefix();
-    let sig = made("sig", key.sign_value(Domain::Roster, &value()))?;
+    let sig = or_write_error("sig", key.sign_value(Domain::Roster, &value()))?;
     let refuse = |book: &mut VectorFileBuilder, name: &str, key: &MachineId, sig: &str| {
-        book.refuses(name, "verify_value", verify(key, prefix, &value(), sig), BadSignature)
+        book.expect_refusal(name, "verify_value", verify(key, prefix, &value(), sig), BadSignature)
     };
 
     let beyond = text(&plus_order(&sig.to_bytes()));
@@ -191,7 +193,8 @@ fn forgeries(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResul
         "zbwWG-ZMQwL1ZEP_KczzaiB1vhofpn_xJrVjFfVoHDgXimr7TpzueRHKy3Zl_aQ5RiG6Nok7_3qEFdqrz-bHCQ",
     )?;
 
-    let identity = made("key", MachineId::parse("AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"))?;
+    let identity =
+        or_write_error("key", MachineId::parse("AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"))?;
     refuse(
         book,
         "under the identity every text is signed",
@@ -201,9 +204,14 @@ fn forgeries(book: &mut VectorFileBuilder, key: &SigningKey) -> VectorWriteResul
 
     // A key with an order-8 component is usable. Its signatures are verified without the cofactor,
     // so only some are valid.
-    let mixed = made("key", MachineId::parse("t-HuaI6SKEV1AvYju8DO5qrwhKybGtc77NfI-2YtLNc"))?;
-    book.pins("a key with a part of order 8 is usable", "usable_key", json!({"key": mixed}))?;
-    book.pins(
+    let mixed =
+        or_write_error("key", MachineId::parse("t-HuaI6SKEV1AvYju8DO5qrwhKybGtc77NfI-2YtLNc"))?;
+    book.record_result(
+        "a key with a part of order 8 is usable",
+        "usable_key",
+        json!({"key": mixed}),
+    )?;
+    book.record_result(
         "under a key with a part of order 8, a signature that holds",
         "verify_value",
         verify(

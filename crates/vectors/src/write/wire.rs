@@ -8,7 +8,7 @@ use serde_json::json;
 use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, text};
 use crate::args::hex_encode;
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Texts that the strict JSON reader takes or refuses, and the forms of bytes, ids and \
          addresses (sections 2 and 3).",
@@ -31,7 +31,7 @@ fn json_texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("one name in several objects", "{\"a\":{\"a\":{\"a\":[{\"a\":1},{\"a\":2}]}}}"),
         ("DEL in a string", "\"\u{7f}\""),
     ] {
-        book.pins(name, KIND, json!({"text": text}))?;
+        book.record_result(name, KIND, json!({"text": text}))?;
     }
 
     for (name, text) in [
@@ -97,7 +97,7 @@ fn json_texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("two first halves", "[\"\\ud83d\\ud83d\"]"),
         ("half a pair in a member that nobody reads", "{\"t\":\"ping\",\"x\":\"\\udc10\"}"),
     ] {
-        book.refuses(name, KIND, json!({"text": text}), InvalidRequest)?;
+        book.expect_refusal(name, KIND, json!({"text": text}), InvalidRequest)?;
     }
 
     for (depth, fits) in [(32, true), (33, false)] {
@@ -105,13 +105,13 @@ fn json_texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
         let name = format!("depth {depth}");
         let input = json!({"text": text});
         if fits {
-            book.pins(name, KIND, input)?;
+            book.record_result(name, KIND, input)?;
         } else {
-            book.refuses(name, KIND, input, InvalidRequest)?;
+            book.expect_refusal(name, KIND, input, InvalidRequest)?;
         }
     }
     let endless = json!({"text": "[".repeat(20_000)});
-    book.refuses("20,000 levels that never end", KIND, endless, InvalidRequest)?;
+    book.expect_refusal("20,000 levels that never end", KIND, endless, InvalidRequest)?;
 
     for (name, text, max, fits) in [
         ("as long as its channel allows", "{\"a\":1}", 7, true),
@@ -123,9 +123,9 @@ fn json_texts(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ] {
         let input = json!({"text": text, "maxBytes": max});
         if fits {
-            book.pins(name, KIND, input)?;
+            book.record_result(name, KIND, input)?;
         } else {
-            book.refuses(name, KIND, input, InvalidRequest)?;
+            book.expect_refusal(name, KIND, input, InvalidRequest)?;
         }
     }
     Ok(())
@@ -146,7 +146,7 @@ fn json_bytes(book: &mut VectorFileBuilder) -> VectorWriteResult {
     ];
     for (name, bytes) in cases {
         let input = json!({"bytes": text(bytes)});
-        book.refuses(name, "parse_wire_text", input, InvalidRequest)?;
+        book.expect_refusal(name, "parse_wire_text", input, InvalidRequest)?;
     }
     Ok(())
 }
@@ -157,13 +157,13 @@ fn base64url(book: &mut VectorFileBuilder) -> VectorWriteResult {
         let bytes: Vec<u8> = random::bytes::<100>(&mut rng).into_iter().take(size).collect();
         let hex = hex_encode(&bytes);
         let text = text(&bytes);
-        book.gives(
+        book.expect_result(
             format!("{size} bytes to text"),
             "base64url_encode",
             json!({"hex": hex}),
             json!({"text": text}),
         )?;
-        book.gives(
+        book.expect_result(
             format!("{size} bytes from text"),
             "base64url_decode",
             json!({"text": text, "size": size}),
@@ -188,14 +188,14 @@ fn base64url(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("a full stop", "_."),
     ] {
         let name = format!("base64url with {name}");
-        book.refuses(name, "base64url_decode", json!({"text": text}), InvalidRequest)?;
+        book.expect_refusal(name, "base64url_decode", json!({"text": text}), InvalidRequest)?;
     }
 
     for (size, wanted) in [(31, 32), (33, 32), (0, 32), (32, 64)] {
         let text = text(&vec![7; size]);
         let name = format!("{size} bytes where {wanted} are due");
         let input = json!({"text": text, "size": wanted});
-        book.refuses(name, "base64url_decode", input, InvalidRequest)?;
+        book.expect_refusal(name, "base64url_decode", input, InvalidRequest)?;
     }
     Ok(())
 }
@@ -209,13 +209,18 @@ fn ulids(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("the first random bit", 0, "80000000000000000000", "0000000000G000000000000000"),
     ] {
         let input = json!({"ms": ms, "random": random});
-        book.gives(format!("a ULID of {name}"), "ulid_make", input, json!({"ulid": expected}))?;
+        book.expect_result(
+            format!("a ULID of {name}"),
+            "ulid_make",
+            input,
+            json!({"ulid": expected}),
+        )?;
     }
 
     let at = json!({"ms": 1_790_000_000_000_u64, "random": "0123456789abcdef0123"});
-    book.pins("a ULID of a day in 2026", "ulid_make", at)?;
+    book.record_result("a ULID of a day in 2026", "ulid_make", at)?;
     let late = json!({"ms": 1_u64 << 48, "random": "00000000000000000000"});
-    book.refuses("a ULID past 48 bits of time", "ulid_make", late, InvalidRequest)?;
+    book.expect_refusal("a ULID past 48 bits of time", "ulid_make", late, InvalidRequest)?;
 
     for (text, ms) in [
         ("00000000000000000000000000", 0_u64),
@@ -223,7 +228,7 @@ fn ulids(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("01HF7YAT00ZZZZZZZZZZZZZZZZ", 1_700_000_000_000),
     ] {
         let name = format!("the time of {text}");
-        book.gives(name, "ulid_time", json!({"ulid": text}), json!({"ms": ms}))?;
+        book.expect_result(name, "ulid_time", json!({"ulid": text}), json!({"ms": ms}))?;
     }
     for (name, text) in [
         ("25 characters", "01HF7YAT00ZZZZZZZZZZZZZZZ"),
@@ -239,7 +244,7 @@ fn ulids(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("a character of two bytes", "01HF7YAT00ZZZZZZZZZZZZZZ\u{c9}"),
     ] {
         let name = format!("a ULID of {name}");
-        book.refuses(name, "ulid_time", json!({"ulid": text}), InvalidRequest)?;
+        book.expect_refusal(name, "ulid_time", json!({"ulid": text}), InvalidRequest)?;
     }
     Ok(())
 }
@@ -265,7 +270,7 @@ fn addresses(book: &mut VectorFileBuilder) -> VectorWriteResult {
             text = format!("{text}@{label}");
             parts["label"] = json!(label);
         }
-        book.gives(format!("the address {text}"), KIND, json!({"text": text}), parts)?;
+        book.expect_result(format!("the address {text}"), KIND, json!({"text": text}), parts)?;
     }
 
     for text in [
@@ -308,7 +313,12 @@ fn addresses(book: &mut VectorFileBuilder) -> VectorWriteResult {
         "p_elmokocvhtjapy3fc3soeimut1/api".to_owned(),
         "P_elmokocvhtjapy3fc3soeimutu/api".to_owned(),
     ] {
-        book.refuses(format!("no address: {text:?}"), KIND, json!({"text": text}), InvalidRequest)?;
+        book.expect_refusal(
+            format!("no address: {text:?}"),
+            KIND,
+            json!({"text": text}),
+            InvalidRequest,
+        )?;
     }
     Ok(())
 }

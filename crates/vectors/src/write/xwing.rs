@@ -5,7 +5,9 @@ use messaging_core::code::Code::{BadSignature, InvalidRequest};
 use messaging_core::xwing::XWingSecret;
 use serde_json::{Value, json};
 
-use super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use super::envelope_fixture::{EnvelopeVectorFixture, edited, mail, signed};
 
 const SEED: [u8; 32] = [0x11; 32];
@@ -13,13 +15,17 @@ const OTHER_SEED: [u8; 32] = [0x12; 32];
 /// The key for `SEED` and randomness of 0x13, as an implementation in Python derived it.
 const KEY: &str = "Xiq_643A92LwgXcEl57sltTmtjxMROlqqaHzDxIQ5TI";
 
-pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
+pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
         "Extension: X-Wing envelopes, and the key that a roster selects (section 5, Post-quantum sealing).",
     );
     let mut cast = EnvelopeVectorFixture::new(&mut book)?;
     let public = XWingSecret::from_seed(SEED).public().encode();
-    book.pins("the public key of a seed", "xwing_public", json!({"xwingKey": text(&SEED)}))?;
+    book.record_result(
+        "the public key of a seed",
+        "xwing_public",
+        json!({"xwingKey": text(&SEED)}),
+    )?;
 
     let fields = cast.fields("message", Some("builder"), Some("reviewer"));
     let classical = cast.seal_input(fields, payload(), &cast.ada.clone());
@@ -27,14 +33,19 @@ pub(super) fn book() -> Result<VectorFileBuilder, VectorWriteError> {
     input["recipientXwing"] = json!(public);
     input["randomness"] = json!(text(&[0x13; 64]));
     let envelope = EnvelopeVectorFixture::sealed_by("xwing_seal", &input)?;
-    book.gives(
+    book.expect_result(
         "seal: mail",
         "xwing_seal",
         input.clone(),
         json!({"key": KEY, "envelope": envelope}),
     )?;
     input["recipientXwing"] = json!(text(&[0xff; 1_216]));
-    book.refuses("seal: a key that fails the modulus check", "xwing_seal", input, InvalidRequest)?;
+    book.expect_refusal(
+        "seal: a key that fails the modulus check",
+        "xwing_seal",
+        input,
+        InvalidRequest,
+    )?;
 
     opening(&mut book, &mut cast, &envelope)?;
     altered(&mut book, &cast, &envelope)?;
@@ -65,7 +76,7 @@ fn opening(
         ("open: with a retained seed", open_input(cast, &hybrid, &[OTHER_SEED, SEED])),
         ("open: a classical envelope", open_input(cast, &classical, &[SEED])),
     ] {
-        book.gives(name, "xwing_open", input, payload())?;
+        book.expect_result(name, "xwing_open", input, payload())?;
     }
 
     let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
@@ -77,11 +88,15 @@ fn opening(
         ("open: with no seed", open_input(cast, &hybrid, &[])),
         ("open: a classical envelope that has xwing", open_input(cast, &disguised, &[SEED])),
     ] {
-        book.refuses(name, "xwing_open", input, BadSignature)?;
+        book.expect_refusal(name, "xwing_open", input, BadSignature)?;
     }
 
-    book.pins("verify: without the extension", "envelope_verify", cast.verify_input(&hybrid))?;
-    book.refuses(
+    book.record_result(
+        "verify: without the extension",
+        "envelope_verify",
+        cast.verify_input(&hybrid),
+    )?;
+    book.expect_refusal(
         "open: without the extension",
         "envelope_open",
         cast.open_input(&hybrid),
@@ -94,8 +109,9 @@ fn altered(
     cast: &EnvelopeVectorFixture,
     good: &Value,
 ) -> VectorWriteResult {
-    let ciphertext = made("xwing", b64::decode(good["xwing"].as_str().unwrap_or_default()))?;
-    let (last, rest) = made("xwing", ciphertext.split_last().ok_or("empty"))?;
+    let ciphertext =
+        or_write_error("xwing", b64::decode(good["xwing"].as_str().unwrap_or_default()))?;
+    let (last, rest) = or_write_error("xwing", ciphertext.split_last().ok_or("empty"))?;
     let ending = |end: &[u8]| Some(json!(text(&[rest, end].concat())));
     for (name, pointer, value) in [
         ("a changed bit in xwing", "/xwing", ending(&[last ^ 1])),
@@ -110,7 +126,7 @@ fn altered(
         ("another agent in the header", "/from/agent", Some(json!("tester"))),
     ] {
         let envelope = signed(edited(good, &[(pointer, value)])?, &cast.ben)?;
-        book.refuses(
+        book.expect_refusal(
             format!("open: {name}"),
             "xwing_open",
             open_input(cast, &envelope, &[SEED]),
@@ -119,7 +135,7 @@ fn altered(
     }
 
     let stripped = edited(good, &[("/xwing", None)])?;
-    book.refuses(
+    book.expect_refusal(
         "verify: xwing removed by the relay",
         "envelope_verify",
         cast.verify_input(&stripped),

@@ -6,7 +6,9 @@ use messaging_core::directory::{Authority, DeviceKind, LogOp, UnbindReason};
 use messaging_core::ids::Hash;
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error,
+};
 use super::{context, entries};
 
 const KIND: &str = "device_log_append";
@@ -17,7 +19,7 @@ fn unbind(reason: UnbindReason) -> LogOp {
 
 /// Builds the example log. Ada binds a laptop, approves a phone and renames it, then binds a server
 /// and makes it the laptop's replacement. The phone removes itself, and the account is deleted.
-fn story() -> Realm {
+fn example_log() -> Realm {
     let mut realm = Realm::new();
     realm.bind("ada", 1);
     realm.link("ada", 2, 1);
@@ -32,19 +34,19 @@ fn story() -> Realm {
 }
 
 pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
-    let realm = story();
+    let realm = example_log();
     let context_of = book.share("ada's context", context(&realm, "ada"));
     let all = entries(&realm, "ada", u64::MAX)?;
     for (number, entry) in all.iter().enumerate() {
         let before: Vec<&Value> = all.iter().take(number).collect();
         let op = entry["op"].as_str().unwrap_or_default();
         let mut ask = json!({"realm": context_of, "log": before, "entry": entry});
-        book.pins(format!("entry {number}, {op}"), KIND, ask.clone())?;
+        book.record_result(format!("entry {number}, {op}"), KIND, ask.clone())?;
         ask["now"] = entry["ts"].clone();
-        book.pins(format!("entry {number}, {op}, live"), KIND, ask.clone())?;
+        book.record_result(format!("entry {number}, {op}, live"), KIND, ask.clone())?;
         ask["now"] = json!(entry["ts"].as_u64().unwrap_or_default() + 300_001);
         let name = format!("entry {number}, {op}, live and late");
-        book.refuses(name, KIND, ask, Code::Expired)?;
+        book.expect_refusal(name, KIND, ask, Code::Expired)?;
     }
     changed(book, &context_of, &all)?;
     forbidden(book, &context_of)
@@ -69,7 +71,7 @@ fn changed(book: &mut VectorFileBuilder, context_of: &Value, all: &[Value]) -> V
             lie[member] = value.clone();
             let name = format!("entry {number} with {member} {value:.8}");
             let ask = json!({"realm": context_of, "log": before, "entry": lie});
-            book.refuses(name, KIND, ask, code)?;
+            book.expect_refusal(name, KIND, ask, code)?;
         }
     }
     Ok(())
@@ -82,15 +84,18 @@ fn forbidden(book: &mut VectorFileBuilder, context_of: &Value) -> VectorWriteRes
     realm.bind("ada", 1);
     realm.link("ada", 2, 1);
     realm.bind("ada", 3);
-    let label = made("a label", "desk".parse())?;
+    let label = or_write_error("a label", "desk".parse())?;
     let bind = LogOp::Bind { label, kind: DeviceKind::Laptop };
     let attest = LogOp::Attest { label: None, kind: None };
     let log = entries(&realm, "ada", u64::MAX)?;
     let mut refuse =
         |name: &str, op: &LogOp, about: u8, by: u8, authority| -> Result<(), VectorWriteError> {
-            let entry = made("an entry", realm.entry("ada", op, about, authority, by).to_value())?;
+            let entry = or_write_error(
+                "an entry",
+                realm.entry("ada", op, about, authority, by).to_value(),
+            )?;
             let ask = json!({"realm": context_of, "log": log, "entry": entry});
-            book.refuses(name, KIND, ask, BindingInvalid)
+            book.expect_refusal(name, KIND, ask, BindingInvalid)
         };
     let token = |device| realm.token("ada", device);
     let lost = unbind(UnbindReason::Lost);

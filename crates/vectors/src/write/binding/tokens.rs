@@ -19,8 +19,12 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
 
     let kind = "jelly_token_verify";
     let claims = host_claims("ada", &device(1), at);
-    book.pins("a host's token", kind, ask(issuer.sign(&claims)))?;
-    book.pins("a sign-in's token", kind, ask(issuer.sign_in_token("ada", &device(1), at, "j")))?;
+    book.record_result("a host's token", kind, ask(issuer.sign(&claims)))?;
+    book.record_result(
+        "a sign-in's token",
+        kind,
+        ask(issuer.sign_in_token("ada", &device(1), at, "j")),
+    )?;
 
     for (now, good) in [
         (at, true),
@@ -33,9 +37,9 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
         live["now"] = json!(now);
         let name = format!("a host's token at {now}");
         if good {
-            book.pins(name, kind, live)?;
+            book.record_result(name, kind, live)?;
         } else {
-            book.refuses(name, kind, live, BindingInvalid)?;
+            book.expect_refusal(name, kind, live, BindingInvalid)?;
         }
     }
 
@@ -67,7 +71,7 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
         let mut spoilt = claims.clone();
         spoilt[member] = value.clone();
         let name = format!("a token with {member} {value}");
-        book.refuses(name, kind, ask(issuer.sign(&spoilt)), BindingInvalid)?;
+        book.expect_refusal(name, kind, ask(issuer.sign(&spoilt)), BindingInvalid)?;
     }
     for member in ["aud", "iss", "sub", "iat", "exp", "jti", "hst", "cnf", "email"] {
         let mut spoilt = claims.clone();
@@ -75,7 +79,7 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
             claims.remove(member);
         }
         let name = format!("a token without {member}");
-        book.refuses(name, kind, ask(issuer.sign(&spoilt)), BindingInvalid)?;
+        book.expect_refusal(name, kind, ask(issuer.sign(&spoilt)), BindingInvalid)?;
     }
 
     for header in [
@@ -86,7 +90,7 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
         json!({"alg": "EdDSA", "typ": "jelly-resource+jwt"}),
     ] {
         let name = format!("a token under the header {header}");
-        book.refuses(name, kind, ask(issuer.sign_with(&header, &claims)), BindingInvalid)?;
+        book.expect_refusal(name, kind, ask(issuer.sign_with(&header, &claims)), BindingInvalid)?;
     }
 
     for (name, window, good) in [
@@ -104,9 +108,9 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
         asked["jellyKeys"] = json!([key]);
         let name = format!("a token issued {name}");
         if good {
-            book.pins(name, kind, asked)?;
+            book.record_result(name, kind, asked)?;
         } else {
-            book.refuses(name, kind, asked, BindingInvalid)?;
+            book.expect_refusal(name, kind, asked, BindingInvalid)?;
         }
     }
     Ok(())

@@ -9,7 +9,7 @@ use messaging_core::jcs;
 use messaging_core::limits::{CLOCK_SKEW_MS, DELEGATION_BYTES, TTL_MS};
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, or_write_error, text};
 use super::super::envelope_fixture::{NOW, edited};
 use super::{DelegationVectorFixture, END, signed};
 
@@ -20,7 +20,7 @@ pub(super) fn write(
     shape(book, story)?;
     grants(book, story)?;
     places(book, story)?;
-    whole(book, story)?;
+    whole_chain_cases(book, story)?;
     order(book, story)
 }
 
@@ -33,7 +33,7 @@ fn refuse(
     hop: usize,
     code: Code,
 ) -> VectorWriteResult {
-    book.refuses(name, "delegation_verify", story.verify_input(chain, hop), code)
+    book.expect_refusal(name, "delegation_verify", story.verify_input(chain, hop), code)
 }
 
 fn shape(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
@@ -167,7 +167,7 @@ fn grants(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> 
         refuse(book, story, &name, &chain, 1, BadSignature)?;
 
         // The same key and text, signed under another domain.
-        let text = made("text", jcs::canonical_without(grant, "sig"))?;
+        let text = or_write_error("text", jcs::canonical_without(grant, "sig"))?;
         let sig = story.signer(at).signing.sign(Domain::Grant, &text);
         let chain = put(edited(grant, &[("/sig", Some(json!(sig)))])?);
         refuse(book, story, &format!("{which}: signed as consent"), &chain, 1, BadSignature)?;
@@ -223,7 +223,10 @@ fn places(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> 
 }
 
 /// Adds cases for faults that show only in the whole chain.
-fn whole(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> VectorWriteResult {
+fn whole_chain_cases(
+    book: &mut VectorFileBuilder,
+    story: &DelegationVectorFixture<'_>,
+) -> VectorWriteResult {
     let none = json!({});
     for (name, hops, hop) in [
         ("a root for one hop", vec![json!({"maxDepth": 1}), none.clone()], 1),
@@ -252,7 +255,7 @@ fn whole(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> V
         chain.push(story.grant(hop, &more, chain.last())?);
         let mut input = story.verify_input(&json!(chain), hop);
         input["hop"]["to"] = json!(story.session(to));
-        book.refuses(format!("cycle: to {name}"), "delegation_verify", input, Forbidden)?;
+        book.expect_refusal(format!("cycle: to {name}"), "delegation_verify", input, Forbidden)?;
     }
 
     let chain = json!(chain);
@@ -264,7 +267,7 @@ fn whole(book: &mut VectorFileBuilder, story: &DelegationVectorFixture<'_>) -> V
     ] {
         let mut input = story.verify_input(&chain, 2);
         input["hop"][member] = value;
-        book.refuses(format!("hop: {name}"), "delegation_verify", input, Forbidden)?;
+        book.expect_refusal(format!("hop: {name}"), "delegation_verify", input, Forbidden)?;
     }
 
     refuse(book, story, "hop: the one before", &chain, 1, Forbidden)?;

@@ -7,7 +7,9 @@ use messaging_core::ids::Hash;
 use messaging_core::keys::{Identity, SigningKey};
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 
 /// Twelve epochs of a directory whose key changed at epochs 4, 5 and 9.
 struct TreeHeadVectorFixture {
@@ -19,7 +21,7 @@ struct TreeHeadVectorFixture {
 const FROM: [u64; 3] = [4, 5, 9];
 
 impl TreeHeadVectorFixture {
-    fn tell(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
+    fn build(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
         let mut realm = Realm::new();
         for _ in 0..12 {
             realm.epoch();
@@ -34,7 +36,7 @@ impl TreeHeadVectorFixture {
         for (pair, from) in keys.windows(2).zip(FROM) {
             if let [old, new] = pair {
                 let made_of = KeyRotation::sign(&realm.id(), from, &old.signing, &new.signing);
-                rotations.push(made("a rotation", made_of)?);
+                rotations.push(or_write_error("a rotation", made_of)?);
             }
         }
         Ok(Self { realm, keys, rotations })
@@ -42,13 +44,13 @@ impl TreeHeadVectorFixture {
 
     fn head(&self, size: u64, key: &SigningKey) -> Result<TreeHead, VectorWriteError> {
         let sth = self.realm.sth_at(size);
-        made("a head", TreeHead::sign(&sth.realm, sth.size, &sth.root, sth.ts, key))
+        or_write_error("a head", TreeHead::sign(&sth.realm, sth.size, &sth.root, sth.ts, key))
     }
 
     /// Returns the tree head of this size, signed by the key valid at that size.
     fn good(&self, size: u64) -> Result<TreeHead, VectorWriteError> {
         let changed = FROM.iter().filter(|from| **from <= size).count();
-        let key = made("a key", self.keys.get(changed).ok_or("none"))?;
+        let key = or_write_error("a key", self.keys.get(changed).ok_or("none"))?;
         self.head(size, &key.signing)
     }
 
@@ -57,7 +59,7 @@ impl TreeHeadVectorFixture {
     fn ask(&self, held: Option<u64>, size: u64) -> Result<Value, VectorWriteError> {
         let applied = FROM.iter().filter(|from| held.is_some_and(|held| **from <= held)).count();
         let known = FROM.iter().filter(|from| **from <= size).count();
-        let trusted = made("a key", self.keys.get(applied).ok_or("none"))?;
+        let trusted = or_write_error("a key", self.keys.get(applied).ok_or("none"))?;
         let rotations: Vec<&KeyRotation> = self.rotations.iter().take(known).collect();
         let mut ask = json!({"realm": self.realm.id(), "trustedKey": trusted.machine(),
             "sth": self.good(size)?, "rotations": rotations});
@@ -70,7 +72,7 @@ impl TreeHeadVectorFixture {
 }
 
 pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
-    let story = TreeHeadVectorFixture::tell(book)?;
+    let story = TreeHeadVectorFixture::build(book)?;
     let adopt = "adopt_sth";
     for (held, size) in [
         (None, 1),
@@ -88,7 +90,7 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
         (Some(12), 12),
     ] {
         let name = format!("adopt {size} after {held:?}");
-        book.pins(name, adopt, story.ask(held, size)?)?;
+        book.record_result(name, adopt, story.ask(held, size)?)?;
     }
 
     let good = story.ask(Some(3), 12)?;
@@ -139,7 +141,7 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     lie("with a null signature", InvalidRequest, &|ask| ask["sth"]["sig"] = json!(null));
 
     for (name, ask, code) in lies {
-        book.refuses(format!("do not adopt a head {name}"), adopt, ask, code)?;
+        book.expect_refusal(format!("do not adopt a head {name}"), adopt, ask, code)?;
     }
     signed(book, &story)
 }
@@ -150,22 +152,26 @@ fn signed(book: &mut VectorFileBuilder, story: &TreeHeadVectorFixture) -> Vector
     let seed = text(&*first.signing.seed());
     let input =
         json!({"seed": seed, "realm": sth.realm, "size": sth.size, "root": sth.root, "ts": sth.ts});
-    book.gives("sign a head", "sth_sign", input, json!(sth))?;
-    book.pins("a head verifies", "sth_verify", json!({"sth": sth, "key": first.machine()}))?;
+    book.expect_result("sign a head", "sth_sign", input, json!(sth))?;
+    book.record_result(
+        "a head verifies",
+        "sth_verify",
+        json!({"sth": sth, "key": first.machine()}),
+    )?;
     for index in [0, 5, 10, 11] {
         let proof = realm.proof(index);
-        book.pins(
+        book.record_result(
             format!("the leaf of epoch {index}"),
             "epoch_leaf_hash",
             json!({"leaf": proof.leaf}),
         )?;
         let claim = json!({"sth": sth, "proof": proof});
-        book.pins(format!("epoch {index} of 12"), "epoch_proof_verify", claim.clone())?;
+        book.record_result(format!("epoch {index} of 12"), "epoch_proof_verify", claim.clone())?;
         for member in ["ts", "epoch"] {
             let mut lie = claim.clone();
             lie["proof"]["leaf"][member] = json!(99);
             let name = format!("epoch {index} of 12 with another {member}");
-            book.refuses(name, "epoch_proof_verify", lie, DirectoryInconsistent)?;
+            book.expect_refusal(name, "epoch_proof_verify", lie, DirectoryInconsistent)?;
         }
     }
     Ok(())

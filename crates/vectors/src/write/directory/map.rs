@@ -5,7 +5,7 @@ use messaging_core::directory::testing::person;
 use messaging_core::ids::Hash;
 use serde_json::{Map, Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, or_write_error};
 use crate::args::VectorCaseArgs;
 use crate::ops;
 
@@ -26,7 +26,7 @@ fn values() -> Map<String, Value> {
 
 fn run(op: &str, input: &Value) -> Result<Value, super::super::builder::VectorWriteError> {
     let run = ops::lookup(op).zip(input.as_object());
-    made(
+    or_write_error(
         op,
         run.map_or(Err("no kind"), |(op, input)| {
             op(&VectorCaseArgs::new(input)).map_err(|_| "refused")
@@ -37,13 +37,13 @@ fn run(op: &str, input: &Value) -> Result<Value, super::super::builder::VectorWr
 pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for height in [0, 1, 8, 255, 256] {
         let name = format!("a subtree of height {height} without a leaf");
-        book.pins(name, "empty_subtree", json!({"height": height}))?;
+        book.record_result(name, "empty_subtree", json!({"height": height}))?;
     }
 
     let values = values();
     let root = run("map_root", &json!({"values": values}))?;
-    book.pins("the root of nobody", "map_root", json!({"values": {}}))?;
-    book.gives("the root of nine", "map_root", json!({"values": values}), root.clone())?;
+    book.record_result("the root of nobody", "map_root", json!({"values": {}}))?;
+    book.expect_result("the root of nine", "map_root", json!({"values": values}), root.clone())?;
 
     let shared = book.share("nine persons", json!(values));
     let absent = person("nobody");
@@ -51,14 +51,14 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
     for (number, (person, value)) in everybody.chain([(absent.as_str(), None)]).enumerate() {
         let proof = run("map_prove", &json!({"values": values, "person": person}))?;
         let input = json!({"values": shared, "person": person});
-        book.gives(format!("proof {number}"), "map_prove", input, proof.clone())?;
+        book.expect_result(format!("proof {number}"), "map_prove", input, proof.clone())?;
 
         let mut claim = json!({"root": root, "person": person, "proof": proof});
         if let Some(value) = value {
             claim["value"] = value.clone();
         }
-        book.pins(format!("proof {number} verifies"), "map_verify", claim.clone())?;
-        book.gives(
+        book.record_result(format!("proof {number} verifies"), "map_verify", claim.clone())?;
+        book.expect_result(
             format!("proof {number} leads to the root"),
             "map_root_from_proof",
             claim.clone(),
@@ -70,21 +70,21 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
             Some(Value::String(_)) => json!({"log": {"seq": 0, "hash": root}, "keys": []}),
             _ => json!("tombstone"),
         };
-        book.refuses(
+        book.expect_refusal(
             format!("proof {number} of another value"),
             "map_verify",
             lie,
             DirectoryInconsistent,
         )?;
         if number == 0 {
-            spoilt(book, &claim)?;
+            malformed_proofs(book, &claim)?;
         }
     }
     Ok(())
 }
 
 /// Adds malformed proofs.
-fn spoilt(book: &mut VectorFileBuilder, claim: &Value) -> VectorWriteResult {
+fn malformed_proofs(book: &mut VectorFileBuilder, claim: &Value) -> VectorWriteResult {
     let bitmap = |byte: u8| json!(Hash::from_bytes(&[byte; 32]));
     for (name, member, value) in [
         ("no siblings", "siblings", json!([])),
@@ -97,8 +97,13 @@ fn spoilt(book: &mut VectorFileBuilder, claim: &Value) -> VectorWriteResult {
         let mut bad = claim.clone();
         bad["proof"][member] = value;
         let said = format!("a proof with {name}");
-        book.refuses(said.clone(), "map_root_from_proof", bad.clone(), InvalidRequest)?;
-        book.refuses(format!("{said} verifies nothing"), "map_verify", bad, DirectoryInconsistent)?;
+        book.expect_refusal(said.clone(), "map_root_from_proof", bad.clone(), InvalidRequest)?;
+        book.expect_refusal(
+            format!("{said} verifies nothing"),
+            "map_verify",
+            bad,
+            DirectoryInconsistent,
+        )?;
     }
     Ok(())
 }

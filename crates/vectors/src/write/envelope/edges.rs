@@ -28,11 +28,16 @@ fn verifying(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> 
         input
     };
     let without_self = edited(&cast.verify_input(&mail), &[("/self", None)])?;
-    book.gives("verifying without an addressee", "envelope_verify", without_self, mail.clone())?;
+    book.expect_result(
+        "verifying without an addressee",
+        "envelope_verify",
+        without_self,
+        mail.clone(),
+    )?;
     let last = with("now", json!(NOW.plus(TTL_MS - 1)));
-    book.gives("verifying in the last millisecond", "envelope_verify", last, mail.clone())?;
+    book.expect_result("verifying in the last millisecond", "envelope_verify", last, mail.clone())?;
     let first = with("now", json!(NOW.minus(CLOCK_SKEW_MS)));
-    book.gives(
+    book.expect_result(
         "verifying before it was sent, by the skew",
         "envelope_verify",
         first,
@@ -47,7 +52,7 @@ fn verifying(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> 
     ] {
         let envelope = signed(edited(&mail, &[(pointer, Some(member))])?, &cast.ben)?;
         let input = cast.verify_input(&envelope);
-        book.gives(format!("verifying {name}"), "envelope_verify", input, envelope)?;
+        book.expect_result(format!("verifying {name}"), "envelope_verify", input, envelope)?;
     }
     Ok(())
 }
@@ -62,7 +67,7 @@ fn opening(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Ve
         ("with the current key before a replaced one", json!([own, other])),
     ] {
         let input = json!({"envelope": envelope, "keys": keys});
-        book.gives(
+        book.expect_result(
             format!("opening {name}"),
             "envelope_open",
             input,
@@ -74,7 +79,7 @@ fn opening(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Ve
     let spaced = format!(" {}\n", mail(json!([{"text": "\u{e9}"}])));
     let envelope = cast.forged(fields, spaced.into_bytes())?;
     let input = cast.open_input(&envelope);
-    book.gives(
+    book.expect_result(
         "opening a payload that is not canonical",
         "envelope_open",
         input,
@@ -95,10 +100,10 @@ fn directory(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> 
         let ada = cast.ada.clone();
         let input = cast.seal_input(fields, payload.clone(), &ada);
         let envelope = cast.sealed(&input)?;
-        book.pins(format!("sealing {name} in a directory realm"), "envelope_seal", input)?;
+        book.record_result(format!("sealing {name} in a directory realm"), "envelope_seal", input)?;
         let mut receive = cast.receive_input(&envelope);
         receive["view"] = cast.directory.clone();
-        book.gives(
+        book.expect_result(
             format!("receiving {name} in a directory realm"),
             "envelope_receive",
             receive,
@@ -134,7 +139,7 @@ fn heads(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Vect
         ("null", Value::Null, json!(realm), Value::Null),
     ] {
         let input = json!({"envelope": envelope, "realm": realm});
-        book.gives(format!("the signed head of {name}"), "signed_head", input, expected)?;
+        book.expect_result(format!("the signed head of {name}"), "signed_head", input, expected)?;
     }
     Ok(())
 }

@@ -8,7 +8,9 @@ use messaging_core::keys::Identity;
 use messaging_core::limits::TTL_MS;
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use super::super::envelope_fixture::{EnvelopeVectorFixture, NOW, conv, edited, end, mail};
 
 const TASK: &str = "01KQ00000000000000000000T1";
@@ -48,11 +50,11 @@ fn both_to(
 ) -> VectorWriteResult {
     let input = cast.seal_input(fields, payload.clone(), to);
     let envelope = cast.sealed(&input)?;
-    book.pins(format!("sealing {name}"), "envelope_seal", input)?;
+    book.record_result(format!("sealing {name}"), "envelope_seal", input)?;
     let mut receive = cast.verify_input(&envelope);
     receive["self"] = json!(to.machine());
     receive["keys"] = json!([text(&*to.enc.to_bytes())]);
-    book.gives(format!("receiving {name}"), "envelope_receive", receive, payload)
+    book.expect_result(format!("receiving {name}"), "envelope_receive", receive, payload)
 }
 
 fn messages(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
@@ -109,7 +111,7 @@ fn task(cast: &EnvelopeVectorFixture) -> Result<Value, VectorWriteError> {
         "by": cast.ben.machine(), "ts": NOW, "exp": NOW.plus(TTL_MS), "maxDepth": 4, "scope": ["read", "repo:x/y"]
     });
     let sig = cast.ben.signing.sign_value(Domain::Delegation, &grant);
-    grant["sig"] = json!(made("delegation", sig)?);
+    grant["sig"] = json!(or_write_error("delegation", sig)?);
     let mut payload = mail(json!([{"text": "review this"}]));
     payload["kind"] = json!("task");
     payload["delegation"] = json!([grant]);
@@ -175,7 +177,7 @@ fn card(cast: &EnvelopeVectorFixture) -> Result<Value, VectorWriteError> {
         "v": "messaging/1", "realm": cast.realm, "from": "ben", "to": "ada", "by": cast.ben.machine(), "seq": 3,
         "ts": NOW, "can": {"chat": true, "agentMail": false, "ask": "open", "trustedUntil": NOW.plus(1_000)}
     });
-    card["sig"] = json!(made("card", cast.ben.signing.sign_value(Domain::Card, &card))?);
+    card["sig"] = json!(or_write_error("card", cast.ben.signing.sign_value(Domain::Card, &card))?);
     Ok(card)
 }
 
@@ -214,9 +216,10 @@ fn grant(cast: &EnvelopeVectorFixture) -> Result<Value, VectorWriteError> {
         "v": "messaging/1", "realm": cast.realm, "id": EARLIER, "person": "ben", "by": cast.ben.machine(), "ts": NOW,
         "subject": {"person": "ada"}, "chat": "open", "ask": "open", "trustedUntil": NOW.plus(1_000)
     });
-    grant["sig"] = json!(made("grant", cast.ben.signing.sign_value(Domain::Grant, &grant))?);
-    let read = made("grant", ConsentGrant::read(&grant))?;
-    made(
+    grant["sig"] =
+        json!(or_write_error("grant", cast.ben.signing.sign_value(Domain::Grant, &grant))?);
+    let read = or_write_error("grant", ConsentGrant::read(&grant))?;
+    or_write_error(
         "grant",
         if read.ask == Some(AskLevel::Open) { Ok(grant) } else { Err("not what was written") },
     )
@@ -283,7 +286,8 @@ fn presence(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> V
         &[("/later", Some(json!({"x": 1}))), ("/features", Some(json!(["later"])))],
     )?;
     let full = body(json!([live, kept]));
-    let frame = made("presence", jcs::canonical(&body(json!([]))))?.len() + ",\"z\":\"\"".len();
+    let frame =
+        or_write_error("presence", jcs::canonical(&body(json!([]))))?.len() + ",\"z\":\"\"".len();
     let largest = "z".repeat(messaging_core::limits::PRESENCE_BYTES - frame);
     let largest = edited(&body(json!([])), &[("/z", Some(json!(largest)))])?;
     for (name, body) in [
@@ -294,7 +298,7 @@ fn presence(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> V
         ("presence of 64 KiB", largest),
     ] {
         let envelope = cast.presence(body.clone())?;
-        book.gives(
+        book.expect_result(
             format!("receiving {name}"),
             "envelope_receive",
             cast.receive_input(&envelope),

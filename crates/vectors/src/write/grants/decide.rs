@@ -33,13 +33,13 @@ fn policies(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorW
         ("stranger", "request_required", "blocked", "no"),
     ] {
         let expected = json!({"chat": chat, "agentMail": mail, "ask": ask, "trusted": false});
-        book.gives(
+        book.expect_result(
             format!("{relation}: the defaults"),
             op,
             input(relation, None, &[]),
             expected.clone(),
         )?;
-        book.gives(
+        book.expect_result(
             format!("{relation}: a clear"),
             op,
             input(relation, Some(&clear), &[]),
@@ -99,7 +99,7 @@ fn policies(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorW
     ] {
         let said = said.map(grant).transpose()?;
         let channels = channels.into_iter().map(channel).collect::<Result<Vec<_>, _>>()?;
-        book.gives(
+        book.expect_result(
             format!("policy: {name}"),
             op,
             input(relation, said.as_ref(), &channels),
@@ -179,7 +179,7 @@ fn table(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
         let grant = said.map(|said| story.grant(&story.desk, &said)).transpose()?;
         for ((name, what), expected) in kinds().into_iter().zip(outcomes) {
             let input = decide_input(relation, grant.as_ref(), &what);
-            book.gives(
+            book.expect_result(
                 format!("{relation}, {told}: {name}"),
                 "consent_decide",
                 input,
@@ -189,7 +189,12 @@ fn table(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
     }
     for (name, what) in kinds() {
         let input = decide_input("self", None, &what);
-        book.gives(format!("self: {name}"), "consent_decide", input, json!({"deliver": "self"}))?;
+        book.expect_result(
+            format!("self: {name}"),
+            "consent_decide",
+            input,
+            json!({"deliver": "self"}),
+        )?;
     }
     Ok(())
 }
@@ -204,7 +209,7 @@ fn trust(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
     ] {
         for kind in ["ask", "answer"] {
             let input = decide_input("org", Some(&said), &json!({"kind": kind, "chain": chain}));
-            book.gives(
+            book.expect_result(
                 format!("trust, {kind}: {name}"),
                 "consent_decide",
                 input,
@@ -214,5 +219,10 @@ fn trust(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
     }
     let mut input = decide_input("org", Some(&said), &json!({"kind": "ask", "chain": ["ada"]}));
     input["now"] = json!(NOW.plus(1));
-    book.gives("trust, ask: at its end", "consent_decide", input, json!({"deliver": "guarded"}))
+    book.expect_result(
+        "trust, ask: at its end",
+        "consent_decide",
+        input,
+        json!({"deliver": "guarded"}),
+    )
 }

@@ -7,21 +7,21 @@ use messaging_core::jcs;
 use messaging_core::limits::{GRANT_BYTES, TRUST_MAX_MS};
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, or_write_error, text};
 use super::super::envelope_fixture::{HOSTED_BEN, NOW, edited};
 use super::{GrantVectorFixture, signed};
 
 const OP: &str = "grant_verify";
 
 pub(super) fn write(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
-    holds(book, story)?;
+    valid_cases(book, story)?;
     shape(book, story)?;
     rules(book, story)?;
     size(book, story)?;
     signature(book, story)
 }
 
-fn holds(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
+fn valid_cases(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
     let ada = json!({"person": "ada"});
     let ben = json!({"person": "ben"});
     let channel = json!({"channel": story.channel});
@@ -46,9 +46,9 @@ fn holds(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
     ] {
         let fields = story.fields(&story.desk, subject, &levels);
         let input = json!({"seed": text(&*story.desk.signing.seed()), "fields": fields});
-        book.pins(format!("signing {name}"), "grant_sign", input)?;
+        book.record_result(format!("signing {name}"), "grant_sign", input)?;
         let grant = signed(fields, &story.desk, Domain::Grant)?;
-        book.gives(format!("verifying {name}"), OP, story.verify_input(&grant), grant)?;
+        book.expect_result(format!("verifying {name}"), OP, story.verify_input(&grant), grant)?;
     }
     Ok(())
 }
@@ -63,7 +63,7 @@ fn refuse(
 ) -> VectorWriteResult {
     let grant = edited(&story.grant(&story.desk, &json!({"chat": "open"}))?, edits)?;
     let grant = signed(grant, &story.desk, Domain::Grant)?;
-    book.refuses(format!("refused: {name}"), OP, story.verify_input(&grant), code)
+    book.expect_refusal(format!("refused: {name}"), OP, story.verify_input(&grant), code)
 }
 
 fn shape(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
@@ -79,7 +79,7 @@ fn shape(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
     }
     let whole = story.grant(&story.desk, &json!({"chat": "open"}))?;
     let unsigned = story.verify_input(&edited(&whole, &[("/sig", None)])?);
-    book.refuses("refused: without sig", OP, unsigned, InvalidRequest)?;
+    book.expect_refusal("refused: without sig", OP, unsigned, InvalidRequest)?;
     for (name, pointer, member) in [
         ("another protocol", "/v", json!("messaging/2")),
         ("a short realm", "/realm", json!("AAAA")),
@@ -103,7 +103,7 @@ fn shape(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrit
     // This value has no canonical form, so it cannot be signed.
     let past = edited(&whole, &[("/later", Some(json!(9_007_199_254_740_992_u64)))])?;
     let input = story.verify_input(&past);
-    book.refuses("refused: a whole number past 2^53", OP, input, InvalidRequest)
+    book.expect_refusal("refused: a whole number past 2^53", OP, input, InvalidRequest)
 }
 
 fn rules(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
@@ -154,25 +154,30 @@ fn size(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWrite
     let padded = |length: usize| {
         story.grant(&story.desk, &json!({"chat": "open", "later": "x".repeat(length)}))
     };
-    let room = GRANT_BYTES - made("size", jcs::canonical(&padded(0)?))?.len();
-    book.pins("size: 2 KiB", OP, story.verify_input(&padded(room)?))?;
+    let room = GRANT_BYTES - or_write_error("size", jcs::canonical(&padded(0)?))?.len();
+    book.record_result("size: 2 KiB", OP, story.verify_input(&padded(room)?))?;
     let large = padded(room + 1)?;
-    book.refuses("size: 2 KiB and one", OP, story.verify_input(&large), TooLarge)?;
+    book.expect_refusal("size: 2 KiB and one", OP, story.verify_input(&large), TooLarge)?;
     let mut fields = large.clone();
     if let Some(fields) = fields.as_object_mut() {
         fields.remove("sig");
     }
     let input = json!({"seed": text(&*story.desk.signing.seed()), "fields": fields});
-    book.refuses("size: signing 2 KiB and one", "grant_sign", input, TooLarge)?;
+    book.expect_refusal("size: signing 2 KiB and one", "grant_sign", input, TooLarge)?;
     let broken = edited(&large, &[("/chat", Some(json!("quiet")))])?;
-    book.refuses(
+    book.expect_refusal(
         "order: the rules before the size",
         OP,
         story.verify_input(&broken),
         InvalidRequest,
     )?;
     let elsewhere = edited(&large, &[("/realm", Some(json!(Hash::from_bytes(&[1; 32]))))])?;
-    book.refuses("order: the size before the realm", OP, story.verify_input(&elsewhere), TooLarge)
+    book.expect_refusal(
+        "order: the size before the realm",
+        OP,
+        story.verify_input(&elsewhere),
+        TooLarge,
+    )
 }
 
 fn signature(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> VectorWriteResult {
@@ -183,7 +188,12 @@ fn signature(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> Vector
     ] {
         // The signature is also invalid, but this check comes first.
         let changed = edited(&grant, &[(pointer, Some(member))])?;
-        book.refuses(format!("refused: {name}"), OP, story.verify_input(&changed), InvalidRequest)?;
+        book.expect_refusal(
+            format!("refused: {name}"),
+            OP,
+            story.verify_input(&changed),
+            InvalidRequest,
+        )?;
     }
     for (name, pointer, member) in [
         ("another signer", "/by", Some(json!(story.phone.machine()))),
@@ -198,13 +208,28 @@ fn signature(book: &mut VectorFileBuilder, story: &GrantVectorFixture) -> Vector
         ("a member of a later version gone", "/later", None),
     ] {
         let changed = edited(&grant, &[(pointer, member)])?;
-        book.refuses(format!("signature: {name}"), OP, story.verify_input(&changed), BadSignature)?;
+        book.expect_refusal(
+            format!("signature: {name}"),
+            OP,
+            story.verify_input(&changed),
+            BadSignature,
+        )?;
     }
     let as_card = signed(grant.clone(), &story.desk, Domain::Card)?;
-    book.refuses("signature: made for a card", OP, story.verify_input(&as_card), BadSignature)?;
+    book.expect_refusal(
+        "signature: made for a card",
+        OP,
+        story.verify_input(&as_card),
+        BadSignature,
+    )?;
     let stolen = signed(grant, &story.ada, Domain::Grant)?;
-    book.refuses("signature: by somebody else", OP, story.verify_input(&stolen), BadSignature)?;
+    book.expect_refusal(
+        "signature: by somebody else",
+        OP,
+        story.verify_input(&stolen),
+        BadSignature,
+    )?;
     let fields = story.fields(&story.phone, &json!({"person": "ada"}), &json!({}));
     let input = json!({"seed": text(&*story.desk.signing.seed()), "fields": fields});
-    book.refuses("signing for another device", "grant_sign", input, InvalidRequest)
+    book.expect_refusal("signing for another device", "grant_sign", input, InvalidRequest)
 }

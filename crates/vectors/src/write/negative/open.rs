@@ -73,7 +73,7 @@ fn seals(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Vect
     ];
     for (name, edits) in rows {
         let envelope = signed(edited(&good, &edits)?, &cast.ben)?;
-        book.refuses(
+        book.expect_refusal(
             format!("open: {name}"),
             "envelope_open",
             cast.open_input(&envelope),
@@ -83,7 +83,7 @@ fn seals(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Vect
 
     let eve = edited(&good, &[("/from", Some(end("eve", cast.eve.machine(), Some("builder"))))])?;
     let taken_over = signed(eve, &cast.eve)?;
-    book.refuses(
+    book.expect_refusal(
         "open: signed again by another",
         "envelope_open",
         cast.open_input(&taken_over),
@@ -92,12 +92,22 @@ fn seals(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Vect
 
     let other = json!([text(&*cast.ben.enc.to_bytes()), text(&*cast.phone.enc.to_bytes())]);
     for (name, keys) in [("open: with other keys", other), ("open: with no key", json!([]))] {
-        book.refuses(name, "envelope_open", json!({"envelope": good, "keys": keys}), BadSignature)?;
+        book.expect_refusal(
+            name,
+            "envelope_open",
+            json!({"envelope": good, "keys": keys}),
+            BadSignature,
+        )?;
     }
 
     let presence =
         cast.presence(json!({"seq": 1, "label": "desk", "sessions": [], "features": []}))?;
-    book.refuses("open: presence", "envelope_open", cast.open_input(&presence), InvalidRequest)
+    book.expect_refusal(
+        "open: presence",
+        "envelope_open",
+        cast.open_input(&presence),
+        InvalidRequest,
+    )
 }
 
 /// Returns 32 bytes that are zero except for the first.
@@ -130,7 +140,7 @@ fn texts(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Vect
     ];
     for (name, plaintext) in rows {
         let envelope = forged(cast, plaintext)?;
-        book.refuses(
+        book.expect_refusal(
             format!("open: {name}"),
             "envelope_open",
             cast.open_input(&envelope),

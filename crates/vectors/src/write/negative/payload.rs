@@ -62,7 +62,7 @@ fn refuse_sealed(
     payload: &Value,
 ) -> VectorWriteResult {
     let envelope = cast.forged(fields, payload.to_string().into_bytes())?;
-    book.refuses(
+    book.expect_refusal(
         format!("open: {name}"),
         "envelope_open",
         cast.open_input(&envelope),

@@ -80,7 +80,7 @@ pub(super) fn write(
 
     for (name, edits) in rows {
         let input = edited(&good, &edits)?;
-        book.refuses(format!("seal: {name}"), "envelope_seal", input, InvalidRequest)?;
+        book.expect_refusal(format!("seal: {name}"), "envelope_seal", input, InvalidRequest)?;
     }
     Ok(())
 }

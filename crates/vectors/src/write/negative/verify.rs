@@ -8,7 +8,7 @@ use messaging_core::ids::Hash;
 use messaging_core::limits::{CLOCK_SKEW_MS, PRESENCE_BYTES, TTL_MS};
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, or_write_error, text};
 use super::super::envelope_fixture::{
     EnvelopeVectorFixture, HOSTED_ADA, HOSTED_BEN, JsonPointerEdit, NOW, edited, end, signed,
 };
@@ -34,7 +34,12 @@ fn refuse(
     envelope: &Value,
     code: Code,
 ) -> VectorWriteResult {
-    book.refuses(format!("verify: {name}"), "envelope_verify", cast.verify_input(envelope), code)
+    book.expect_refusal(
+        format!("verify: {name}"),
+        "envelope_verify",
+        cast.verify_input(envelope),
+        code,
+    )
 }
 
 /// Adds cases with each member missing or malformed. A value that cannot be signed keeps the old
@@ -236,7 +241,7 @@ fn presence(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> V
 
     let body = json!({"seq": 7, "label": "desk", "sessions": [], "features": [], "z": "z".repeat(PRESENCE_BYTES)});
     let large = cast.presence(body)?;
-    book.refuses(
+    book.expect_refusal(
         "receive: presence over 64 KiB",
         "envelope_receive",
         cast.receive_input(&large),
@@ -299,7 +304,7 @@ fn steps(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> Vect
 
     let mut input = cast.verify_input(&mail);
     input["now"] = json!(1.5);
-    book.refuses("verify: a clock with a fraction", "envelope_verify", input, InvalidRequest)
+    book.expect_refusal("verify: a clock with a fraction", "envelope_verify", input, InvalidRequest)
 }
 
 fn other_device(cast: &EnvelopeVectorFixture) -> Value {
@@ -329,7 +334,7 @@ fn signatures(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) ->
     refuse(book, cast, "signed by another key", &by_eve, BadSignature)?;
     let unsigned = edited(&mail, &[("/sig", None)])?;
     for domain in [Domain::Roster, Domain::Delegation, Domain::RelayAuth] {
-        let sig = made("sig", cast.ben.signing.sign_value(domain, &unsigned))?;
+        let sig = or_write_error("sig", cast.ben.signing.sign_value(domain, &unsigned))?;
         let envelope = edited(&mail, &[("/sig", Some(json!(sig)))])?;
         let name = format!("signed as {}", domain.prefix().trim_end());
         refuse(book, cast, &name, &envelope, BadSignature)?;
@@ -358,7 +363,7 @@ fn directory(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> 
         let envelope = signed(edited(&own, &[edit])?, &cast.phone)?;
         let mut input = cast.verify_input(&envelope);
         input["view"] = cast.directory.clone();
-        book.refuses(
+        book.expect_refusal(
             format!("verify: in a directory realm, {name}"),
             "envelope_verify",
             input,
@@ -370,7 +375,7 @@ fn directory(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> 
     let envelope = signed(edited(&own, &[person, class])?, &cast.ben)?;
     let mut input = cast.verify_input(&envelope);
     input["view"] = cast.directory.clone();
-    book.refuses(
+    book.expect_refusal(
         "verify: in a directory realm, a device as another's",
         "envelope_verify",
         input,

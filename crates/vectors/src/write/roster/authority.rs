@@ -4,7 +4,7 @@ use messaging_core::code::Code::{BadSignature, Forbidden, InviteInvalid};
 use messaging_core::roster::{Member, Op, Role, sign_genesis};
 use serde_json::json;
 
-use super::super::builder::{VectorFileBuilder, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, or_write_error};
 use super::{RosterVectorFixture, START, add, changed, create, member, rekey, remove, role};
 
 pub(super) fn write(
@@ -93,10 +93,10 @@ fn last_admin(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> Vect
     let early = |op: &Op| {
         let (Some(team), Some(last)) = (story.roster.team_id(), story.roster.entries().get(4))
         else {
-            return made("entry", Err("no story"));
+            return or_write_error("entry", Err("no story"));
         };
-        let ts = RosterVectorFixture::at(5);
-        made(
+        let ts = RosterVectorFixture::time_of_entry(5);
+        or_write_error(
             "entry",
             messaging_core::roster::sign_entry(team, &last.head(), op, ts, &story.ada.signing)
                 .map_err(|failure| failure.at),
@@ -107,31 +107,31 @@ fn last_admin(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> Vect
         ("steps down", role(story.ada.machine(), Role::Member)),
     ] {
         let input = story.on(5, &early(&op)?);
-        book.refuses(format!("the last admin {name}"), "roster_apply", input, Forbidden)?;
+        book.expect_refusal(format!("the last admin {name}"), "roster_apply", input, Forbidden)?;
     }
     let same = story.on(5, &early(&role(story.ada.machine(), Role::Admin))?);
-    book.pins("the last admin is made an admin", "roster_apply", same)
+    book.record_result("the last admin is made an admin", "roster_apply", same)
 }
 
 fn founders(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
-    let name = made("name", "The Others".parse())?;
+    let name = or_write_error("name", "The Others".parse())?;
     let plain = member(&story.ada, "ada", "laptop")?;
     let admin = Member { role: Role::Admin, ..plain.clone() };
     for (what, founder, who) in [
         ("signed by another machine", &admin, &story.ben),
         ("whose founder is no admin", &plain, &story.ada),
     ] {
-        let entry = made("genesis", sign_genesis(&name, founder, START, &who.signing))?;
+        let entry = or_write_error("genesis", sign_genesis(&name, founder, START, &who.signing))?;
         let input = json!({"entries": [], "entry": entry});
-        book.refuses(format!("genesis: {what}"), "roster_apply", input, Forbidden)?;
+        book.expect_refusal(format!("genesis: {what}"), "roster_apply", input, Forbidden)?;
     }
-    let entry = made("genesis", sign_genesis(&name, &admin, START, &story.ada.signing))?;
+    let entry = or_write_error("genesis", sign_genesis(&name, &admin, START, &story.ada.signing))?;
     let mut forged = entry.clone();
     forged["founder"]["label"] = json!("other");
     let input = json!({"entries": [], "entry": forged});
-    book.refuses("genesis: changed after signing", "roster_apply", input, BadSignature)?;
+    book.expect_refusal("genesis: changed after signing", "roster_apply", input, BadSignature)?;
     let input = json!({"entries": [], "entry": entry});
-    book.pins("genesis: another team", "roster_apply", input)
+    book.record_result("genesis: another team", "roster_apply", input)
 }
 
 fn order(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {

@@ -9,7 +9,9 @@ use messaging_core::relay_auth::{Challenge, DirReadProof, HostedHello, RosterHel
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use super::{RosterVectorFixture, START, drop_member};
 
 const NOW: Ms = START;
@@ -42,11 +44,16 @@ fn urls(book: &mut VectorFileBuilder) -> VectorWriteResult {
         ("wss://b\u{fc}cher.example/", "wss://xn--bcher-kva.example"),
         ("  wss://relay.example  ", "wss://relay.example"),
     ] {
-        book.gives(format!("origin of {url:?}"), "url_origin", json!({"url": url}), json!(origin))?;
+        book.expect_result(
+            format!("origin of {url:?}"),
+            "url_origin",
+            json!({"url": url}),
+            json!(origin),
+        )?;
     }
     for url in ["", "relay.example", "/v1/connect", "wss://", "data:,x"] {
         let name = format!("no origin: {url:?}");
-        book.refuses(name, "url_origin", json!({"url": url}), InvalidRequest)?;
+        book.expect_refusal(name, "url_origin", json!({"url": url}), InvalidRequest)?;
     }
 
     for url in [
@@ -60,7 +67,7 @@ fn urls(book: &mut VectorFileBuilder) -> VectorWriteResult {
         "ws://0x7f000001/",
         "ws://[::1]/",
     ] {
-        book.pins(format!("may dial {url}"), "relay_url_allowed", json!({"url": url}))?;
+        book.record_result(format!("may dial {url}"), "relay_url_allowed", json!({"url": url}))?;
     }
 
     for url in [
@@ -83,7 +90,7 @@ fn urls(book: &mut VectorFileBuilder) -> VectorWriteResult {
         "ftp://127.0.0.1/",
     ] {
         let name = format!("may not dial {url:?}");
-        book.refuses(name, "relay_url_allowed", json!({"url": url}), InvalidRequest)?;
+        book.expect_refusal(name, "relay_url_allowed", json!({"url": url}), InvalidRequest)?;
     }
     Ok(())
 }
@@ -97,13 +104,15 @@ fn join(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWrit
     });
     let mut input = asked.clone();
     input["seed"] = json!(text(&*secret.seed()));
-    book.pins("join: the proof", "join_proof", input)?;
-    let proof =
-        made("proof", join_proof(&secret, &relay, &ticket.team, &ticket.invite_id, &nonce))?;
+    book.record_result("join: the proof", "join_proof", input)?;
+    let proof = or_write_error(
+        "proof",
+        join_proof(&secret, &relay, &ticket.team, &ticket.invite_id, &nonce),
+    )?;
     let mut good = asked;
     good["invitePub"] = json!(secret.machine());
     good["proof"] = json!(proof);
-    book.pins("join: the proof verifies", "join_proof_verify", good.clone())?;
+    book.record_result("join: the proof verifies", "join_proof_verify", good.clone())?;
     for (name, member, value) in [
         ("another relay", "relay", json!("wss://other.example")),
         ("the relay's URL for its origin", "relay", json!("wss://relay.example/v1/connect")),
@@ -117,7 +126,7 @@ fn join(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWrit
     ] {
         let mut input = good.clone();
         input[member] = value;
-        book.refuses(format!("join: {name}"), "join_proof_verify", input, InviteInvalid)?;
+        book.expect_refusal(format!("join: {name}"), "join_proof_verify", input, InviteInvalid)?;
     }
     Ok(())
 }
@@ -125,25 +134,26 @@ fn join(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWrit
 fn hellos(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let challenge = challenge();
     let key = &story.ben.signing;
-    let person: HostedPerson = made("person", PERSON.parse())?;
+    let person: HostedPerson = or_write_error("person", PERSON.parse())?;
     let team = story.ticket.team;
     let realm = Hash::from_bytes(&[0x65; 32]);
     let Challenge { relay, nonce } = &challenge;
     let seed = text(&*key.seed());
 
-    book.pins(
+    book.record_result(
         "team hello: signed",
         "roster_hello_sign",
         json!({"seed": seed, "relay": relay, "team": team, "nonce": nonce, "ts": NOW}),
     )?;
-    book.pins(
+    book.record_result(
         "hosted hello: signed",
         "hosted_hello_sign",
         json!({"seed": seed, "relay": relay, "realm": realm, "person": person, "nonce": nonce, "ts": NOW}),
     )?;
 
-    let of_team = json!(made("hello", RosterHello::sign(&challenge, &team, NOW, key))?);
-    let hosted = json!(made("hello", HostedHello::sign(&challenge, &realm, &person, NOW, key))?);
+    let of_team = json!(or_write_error("hello", RosterHello::sign(&challenge, &team, NOW, key))?);
+    let hosted =
+        json!(or_write_error("hello", HostedHello::sign(&challenge, &realm, &person, NOW, key))?);
     let other = Hash::from_bytes(&[0x66; 32]);
     let changes = [
         ("another team", "team", json!(other)),
@@ -163,13 +173,18 @@ fn hellos(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWr
         let mut frame = hosted.clone();
         frame["person"] = json!(person);
         let name = format!("hosted hello: person {person:?}");
-        book.refuses(name, "hosted_hello_verify", answered(&frame, NOW), InvalidRequest)?;
+        book.expect_refusal(
+            name,
+            "hosted_hello_verify",
+            hello_verify_input(&frame, NOW),
+            InvalidRequest,
+        )?;
     }
     Ok(())
 }
 
 /// Returns the arguments for verifying a hello against the challenge.
-fn answered(hello: &Value, now: Ms) -> Value {
+fn hello_verify_input(hello: &Value, now: Ms) -> Value {
     let Challenge { relay, nonce } = challenge();
     json!({"hello": hello, "relay": relay, "nonce": nonce, "now": now})
 }
@@ -190,7 +205,7 @@ fn hello(
         ("late by the skew", NOW.plus(skew)),
         ("ahead by the skew", NOW.minus(skew)),
     ] {
-        book.pins(format!("{title}: {name}"), kind, answered(frame, now))?;
+        book.record_result(format!("{title}: {name}"), kind, hello_verify_input(frame, now))?;
     }
 
     let with = |name: &str, value: Value| {
@@ -202,17 +217,26 @@ fn hello(
         ("as a frame", "t", json!("hello")),
         ("with a member of a later version", "later", json!([1])),
     ] {
-        book.pins(format!("{title}: {name}"), kind, answered(&with(member, value), NOW))?;
+        book.record_result(
+            format!("{title}: {name}"),
+            kind,
+            hello_verify_input(&with(member, value), NOW),
+        )?;
     }
 
     for (name, now) in
         [("late by more", NOW.plus(skew + 1)), ("ahead by more", NOW.minus(skew + 1))]
     {
-        book.refuses(format!("{title}: {name}"), kind, answered(frame, now), Expired)?;
+        book.expect_refusal(
+            format!("{title}: {name}"),
+            kind,
+            hello_verify_input(frame, now),
+            Expired,
+        )?;
     }
     let unsigned = with("sig", json!(text(&[0; 64])));
-    let late = answered(&unsigned, NOW.plus(skew + 1));
-    book.refuses(format!("{title}: the clock before the signature"), kind, late, Expired)?;
+    let late = hello_verify_input(&unsigned, NOW.plus(skew + 1));
+    book.expect_refusal(format!("{title}: the clock before the signature"), kind, late, Expired)?;
 
     let borrowed = with("sig", other_form["sig"].clone());
     let more = [
@@ -222,7 +246,12 @@ fn hello(
     ];
     let changes = changes.iter().map(|(name, member, value)| (*name, with(member, value.clone())));
     for (name, frame) in changes.chain(more) {
-        book.refuses(format!("{title}: {name}"), kind, answered(&frame, NOW), BadSignature)?;
+        book.expect_refusal(
+            format!("{title}: {name}"),
+            kind,
+            hello_verify_input(&frame, NOW),
+            BadSignature,
+        )?;
     }
 
     for (name, member, value) in [
@@ -230,9 +259,9 @@ fn hello(
         ("the relay with a slash", "relay", json!("wss://relay.example/")),
         ("another challenge", "nonce", json!(Nonce32::from_bytes(&[1; 32]))),
     ] {
-        let mut input = answered(frame, NOW);
+        let mut input = hello_verify_input(frame, NOW);
         input[member] = value;
-        book.refuses(format!("{title}: {name}"), kind, input, BadSignature)?;
+        book.expect_refusal(format!("{title}: {name}"), kind, input, BadSignature)?;
     }
     shape(book, title, kind, frame, other_form)
 }
@@ -245,11 +274,16 @@ fn shape(
     other_form: &Value,
 ) -> VectorWriteResult {
     let mut refuse = |name: String, frame: &Value| {
-        book.refuses(format!("{title}: {name}"), kind, answered(frame, NOW), InvalidRequest)
+        book.expect_refusal(
+            format!("{title}: {name}"),
+            kind,
+            hello_verify_input(frame, NOW),
+            InvalidRequest,
+        )
     };
     let members = |value: &Value| -> Result<Vec<String>, VectorWriteError> {
         let members = value.as_object().ok_or("no object");
-        Ok(made("hello", members)?.keys().cloned().collect())
+        Ok(or_write_error("hello", members)?.keys().cloned().collect())
     };
     for name in members(frame)? {
         let mut less = frame.clone();
@@ -278,16 +312,16 @@ fn dir_read(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> Vector
     let key = &story.ben.signing;
     let realm = Hash::from_bytes(&[0x65; 32]);
     let Challenge { relay, nonce } = &challenge;
-    book.pins(
+    book.record_result(
         "directory read: signed",
         "dir_read_sign",
         json!({"seed": text(&*key.seed()), "relay": relay, "realm": realm, "nonce": nonce}),
     )?;
-    let proof = made("proof", DirReadProof::sign(&challenge, &realm, key))?;
+    let proof = or_write_error("proof", DirReadProof::sign(&challenge, &realm, key))?;
     let good = json!({"proof": proof, "relay": relay, "realm": realm, "nonce": nonce});
-    book.pins("directory read: verifies", "dir_read_verify", good.clone())?;
-    let person: HostedPerson = made("person", PERSON.parse())?;
-    let hello = made("hello", HostedHello::sign(&challenge, &realm, &person, NOW, key))?;
+    book.record_result("directory read: verifies", "dir_read_verify", good.clone())?;
+    let person: HostedPerson = or_write_error("person", PERSON.parse())?;
+    let hello = or_write_error("hello", HostedHello::sign(&challenge, &realm, &person, NOW, key))?;
     for (name, member, value) in [
         ("another relay", "relay", json!("wss://other.example")),
         ("another realm", "realm", json!(Hash::from_bytes(&[1; 32]))),
@@ -297,7 +331,12 @@ fn dir_read(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> Vector
     ] {
         let mut input = good.clone();
         input[member] = value;
-        book.refuses(format!("directory read: {name}"), "dir_read_verify", input, BadSignature)?;
+        book.expect_refusal(
+            format!("directory read: {name}"),
+            "dir_read_verify",
+            input,
+            BadSignature,
+        )?;
     }
     for (name, proof) in [
         ("no device", json!({"sig": proof.sig})),
@@ -306,7 +345,12 @@ fn dir_read(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> Vector
     ] {
         let mut input = good.clone();
         input["proof"] = proof;
-        book.refuses(format!("directory read: {name}"), "dir_read_verify", input, InvalidRequest)?;
+        book.expect_refusal(
+            format!("directory read: {name}"),
+            "dir_read_verify",
+            input,
+            InvalidRequest,
+        )?;
     }
     Ok(())
 }

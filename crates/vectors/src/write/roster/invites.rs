@@ -11,25 +11,28 @@ use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use super::super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use super::{RosterVectorFixture, changed, create, member};
 
 pub(super) fn write(
     book: &mut VectorFileBuilder,
     story: &mut RosterVectorFixture,
 ) -> VectorWriteResult {
-    life(book, story)?;
+    lifetime_cases(book, story)?;
     // From here on an invite for Eve is open.
     let open = story.invite("eve")?;
-    story.put(book, &story.ada.clone(), &create(&open))?;
+    story.sign_and_append(book, &story.ada.clone(), &create(&open))?;
     redeems(book, story, &open)?;
     proofs(book, story, &open)
 }
 
-fn life(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
+fn lifetime_cases(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let unused = story.unused()?;
     let lasting = |ms: i64| -> Result<Op, VectorWriteError> {
-        let expires = made("time", story.now().0.checked_add_signed(ms).ok_or("no such time"))?;
+        let expires =
+            or_write_error("time", story.now().0.checked_add_signed(ms).ok_or("no such time"))?;
         Ok(create(&InviteTicket { expires: Ms(expires), ..unused.clone() }))
     };
     let week = i64::try_from(TTL_MS).unwrap_or(i64::MAX);
@@ -63,8 +66,10 @@ fn life(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWrit
 /// Builds the operation that redeems `ticket` as `member`, with a proof over exactly that member.
 fn redeem(ticket: &InviteTicket, member: Member) -> Result<Op, VectorWriteError> {
     let secret = SigningKey::from_seed(&ticket.secret.to_bytes());
-    let proof =
-        made("proof", redeem_proof(&secret, &ticket.team, &ticket.invite_id, &json!(member)))?;
+    let proof = or_write_error(
+        "proof",
+        redeem_proof(&secret, &ticket.team, &ticket.invite_id, &json!(member)),
+    )?;
     Ok(Op::InviteRedeem { invite_id: ticket.invite_id, proof, member })
 }
 
@@ -108,13 +113,13 @@ fn redeems(
     let dated = |ts: Ms| changed(&story.next(eve, &good)?, "ts", json!(ts), eve);
     let last = dated(open.expires.minus(1))?;
     let on = |entry: &Value| story.on(story.entries.len(), entry);
-    book.pins("redeem: in the last millisecond", "roster_apply", on(&last))?;
+    book.record_result("redeem: in the last millisecond", "roster_apply", on(&last))?;
     let late = dated(open.expires)?;
     story.fails_raw(book, "redeem: when the invite has ended", &late, InviteInvalid)?;
 
     let mut backdated = on(&last);
     backdated["now"] = json!(open.expires.plus(CLOCK_SKEW_MS));
-    book.refuses("redeem: backdated, live", "roster_apply", backdated, Expired)
+    book.expect_refusal("redeem: backdated, live", "roster_apply", backdated, Expired)
 }
 
 fn proofs(
@@ -128,7 +133,7 @@ fn proofs(
     let input = json!({
         "seed": text(&*secret.seed()), "team": open.team, "inviteId": open.invite_id, "member": whole,
     });
-    book.pins("proof: over a member with more to it", "redeem_proof", input)?;
+    book.record_result("proof: over a member with more to it", "redeem_proof", input)?;
 
     let entry = |proof: Sig, who: &Identity| {
         let op = Op::InviteRedeem {
@@ -139,18 +144,18 @@ fn proofs(
         changed(&story.next(who, &op)?, "member", whole.clone(), who)
     };
     let proof = |secret: &SigningKey, team: &Hash, id, member: &Value| {
-        made("proof", redeem_proof(secret, team, id, member))
+        or_write_error("proof", redeem_proof(secret, team, id, member))
     };
     let right = proof(&secret, &open.team, &open.invite_id, &whole)?;
     let on = story.on(story.entries.len(), &entry(right, &story.eve)?);
-    book.pins("proof: it covers the member as it is", "roster_apply", on)?;
+    book.record_result("proof: it covers the member as it is", "roster_apply", on)?;
 
     let with = |name: &str, value: Value| {
         let mut member = whole.clone();
         member[name] = value;
         member
     };
-    let text = made("proof", redeem_text(&open.team, &open.invite_id, &whole))?;
+    let text = or_write_error("proof", redeem_text(&open.team, &open.invite_id, &whole))?;
     let plain = json!(member(&story.eve, "eve", "pad")?);
     let other_team = Hash::from_bytes(&[0x64; 32]);
     let other_id = story.ticket.invite_id;

@@ -9,7 +9,9 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::roster::sign_entry;
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made};
+use super::super::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error,
+};
 use super::{RosterVectorFixture, changed, drop_member, rekey, sign_again};
 
 pub(super) fn write(
@@ -17,7 +19,7 @@ pub(super) fn write(
     story: &RosterVectorFixture,
 ) -> VectorWriteResult {
     let entry = story.next(&story.ada, &rekey(story.ada.machine(), 0x51))?;
-    place(book, story, &entry)?;
+    position_cases(book, story, &entry)?;
     time(book, story, &entry)?;
     signature(book, story, &entry)?;
     replay(book, story)?;
@@ -25,7 +27,7 @@ pub(super) fn write(
     heads(book, story)
 }
 
-fn place(
+fn position_cases(
     book: &mut VectorFileBuilder,
     story: &RosterVectorFixture,
     entry: &Value,
@@ -46,7 +48,7 @@ fn place(
     };
     story.fails_raw(book, "place: the head once more", last, RosterConflict)?;
     story.fails_raw(book, "place: the genesis once more", genesis, RosterConflict)?;
-    book.refuses(
+    book.expect_refusal(
         "place: a later entry on no team",
         "roster_apply",
         json!({"entries": [], "entry": entry}),
@@ -66,15 +68,15 @@ fn time(
     story: &RosterVectorFixture,
     entry: &Value,
 ) -> VectorWriteResult {
-    let previous = RosterVectorFixture::at(story.entries.len() - 1);
+    let previous = RosterVectorFixture::time_of_entry(story.entries.len() - 1);
     let dated = |ts: messaging_core::time::Ms| changed(entry, "ts", json!(ts), &story.ada);
     let on = |entry: &Value| story.on(story.entries.len(), entry);
     let edge = dated(previous.minus(CLOCK_SKEW_MS))?;
-    book.pins("time: back by the skew", "roster_apply", on(&edge))?;
+    book.record_result("time: back by the skew", "roster_apply", on(&edge))?;
     let early = dated(previous.minus(CLOCK_SKEW_MS + 1))?;
     story.fails_raw(book, "time: back by more than the skew", &early, InvalidRequest)?;
     let ahead = dated(previous.plus(1 << 41))?;
-    book.pins("time: years ahead, but not live", "roster_apply", on(&ahead))?;
+    book.record_result("time: years ahead, but not live", "roster_apply", on(&ahead))?;
 
     let now = story.now();
     let live = |now: messaging_core::time::Ms, skew: Option<u64>| {
@@ -92,7 +94,7 @@ fn time(
         ("late by twice the skew, as a broadcast", now.plus(2 * skew), Some(2 * skew)),
         ("on the millisecond", now, Some(0)),
     ] {
-        book.pins(format!("live: {name}"), "roster_apply", live(at, within))?;
+        book.record_result(format!("live: {name}"), "roster_apply", live(at, within))?;
     }
     for (name, at, within) in [
         ("late by more than the skew", now.plus(skew + 1), None),
@@ -100,7 +102,7 @@ fn time(
         ("late by more than twice the skew", now.plus(2 * skew + 1), Some(2 * skew)),
         ("a millisecond off where none is allowed", now.plus(1), Some(0)),
     ] {
-        book.refuses(format!("live: {name}"), "roster_apply", live(at, within), Expired)?;
+        book.expect_refusal(format!("live: {name}"), "roster_apply", live(at, within), Expired)?;
     }
     for (name, now, skew) in [
         ("a clock with a fraction", json!(1.5), json!(0)),
@@ -111,11 +113,11 @@ fn time(
         let mut input = on(entry);
         input["now"] = now;
         input["skewMs"] = skew;
-        book.refuses(format!("live: {name}"), "roster_apply", input, InvalidRequest)?;
+        book.expect_refusal(format!("live: {name}"), "roster_apply", input, InvalidRequest)?;
     }
     let mut unsigned = live(now.plus(skew + 1), None);
     unsigned["entry"]["enc"] = json!(Hash::from_bytes(&[1; 32]));
-    book.refuses("order: the clock before the signature", "roster_apply", unsigned, Expired)
+    book.expect_refusal("order: the clock before the signature", "roster_apply", unsigned, Expired)
 }
 
 fn signature(
@@ -133,7 +135,7 @@ fn signature(
     fails(book, "a member of a later version, added afterwards", &later)?;
     let signed = sign_again(later, &story.ada)?;
     let on = story.on(story.entries.len(), &signed);
-    book.pins("signature: a member of a later version, signed", "roster_apply", on)?;
+    book.record_result("signature: a member of a later version, signed", "roster_apply", on)?;
     let mut less = signed.clone();
     drop_member(&mut less, "later");
     fails(book, "a member of a later version, taken out", &less)?;
@@ -142,7 +144,7 @@ fn signature(
     fails(book, "a member changed", &other)?;
     let mut envelope = entry.clone();
     drop_member(&mut envelope, "sig");
-    let sig = made("sig", story.ada.signing.sign_value(Domain::Envelope, &envelope))?;
+    let sig = or_write_error("sig", story.ada.signing.sign_value(Domain::Envelope, &envelope))?;
     envelope["sig"] = json!(sig);
     fails(book, "for another purpose", &envelope)?;
     let weak = changed(entry, "by", json!(MachineId::from_bytes(&[0; 32])), &story.ada)?;
@@ -168,22 +170,22 @@ fn replay(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWr
         ("an entry twice", replay(&[&[first, second, second], &rest]), RosterConflict),
         ("the genesis twice", replay(&[&[first, first, second], &rest]), RosterConflict),
     ] {
-        book.refuses(format!("replay: {name}"), "roster_replay", input, code)?;
+        book.expect_refusal(format!("replay: {name}"), "roster_replay", input, code)?;
     }
-    book.pins("replay: only the genesis", "roster_replay", replay(&[&[first]]))?;
+    book.record_result("replay: only the genesis", "roster_replay", replay(&[&[first]]))?;
     let mut forged = raw(story, 0)?;
     forged["name"] = json!("The Others");
     let broken = replay(&[&[&forged, second, third], &rest]);
-    book.refuses("replay: a changed genesis", "roster_replay", broken, BadSignature)?;
+    book.expect_refusal("replay: a changed genesis", "roster_replay", broken, BadSignature)?;
     let other = sign_again(forged, &story.ada)?;
     let other = replay(&[&[&other, second, third], &rest]);
-    book.refuses("replay: another genesis", "roster_replay", other, RosterConflict)
+    book.expect_refusal("replay: another genesis", "roster_replay", other, RosterConflict)
 }
 
 /// Returns the exact JSON value of an entry of the example roster.
 fn raw(story: &RosterVectorFixture, seq: usize) -> Result<Value, VectorWriteError> {
     let text = story.roster.entries().get(seq).map_or("", |entry| entry.canonical().as_str());
-    made("entry", serde_json::from_str(text))
+    or_write_error("entry", serde_json::from_str(text))
 }
 
 fn forks(
@@ -197,19 +199,22 @@ fn forks(
         [("the genesis", 0), ("a held entry", 4), ("the head", story.entries.len() - 1)]
     {
         let entry = story.entries.get(seq).cloned().unwrap_or_default();
-        book.pins(format!("check: {name}"), KIND, check(&entry))?;
+        book.record_result(format!("check: {name}"), KIND, check(&entry))?;
     }
-    book.pins("check: the next entry", KIND, check(next))?;
+    book.record_result("check: the next entry", KIND, check(next))?;
 
     // A competing entry with sequence number 3, signed when Ben was a member and Cyn was not.
     let (Some(team), Some(two)) = (story.roster.team_id(), story.roster.entries().get(2)) else {
         return Ok(());
     };
     let at = |who: &messaging_core::keys::Identity, op| {
-        made("fork", sign_entry(team, &two.head(), &op, RosterVectorFixture::at(3), &who.signing))
+        or_write_error(
+            "fork",
+            sign_entry(team, &two.head(), &op, RosterVectorFixture::time_of_entry(3), &who.signing),
+        )
     };
     let fork = at(&story.ben, rekey(story.ben.machine(), 0x52))?;
-    book.pins("check: another valid entry 3, a fork", KIND, check(&fork))?;
+    book.record_result("check: another valid entry 3, a fork", KIND, check(&fork))?;
 
     for (name, entry, code) in [
         (
@@ -239,7 +244,7 @@ fn forks(
         ),
         ("no entry at all", json!({}), InvalidRequest),
     ] {
-        book.refuses(format!("check: {name}"), KIND, check(&entry), code)?;
+        book.expect_refusal(format!("check: {name}"), KIND, check(&entry), code)?;
     }
     Ok(())
 }
@@ -252,13 +257,13 @@ fn heads(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWri
         let hash = story.roster.entries().get(seq).map_or(other, |entry| *entry.hash());
         let ours = relation(seq, &hash);
         let theirs = relation(seq, &other);
-        book.gives(format!("head {seq}"), "head_relation", ours, json!("consistent"))?;
+        book.expect_result(format!("head {seq}"), "head_relation", ours, json!("consistent"))?;
         let name = format!("another head {seq}");
-        book.gives(name, "head_relation", theirs, json!("diverged"))?;
+        book.expect_result(name, "head_relation", theirs, json!("diverged"))?;
     }
     for seq in [newest + 1, newest + 1_000_000] {
         let name = format!("head {seq}, past the newest");
-        book.gives(name, "head_relation", relation(seq, &other), json!("ahead"))?;
+        book.expect_result(name, "head_relation", relation(seq, &other), json!("ahead"))?;
     }
     Ok(())
 }

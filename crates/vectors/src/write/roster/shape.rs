@@ -7,7 +7,7 @@ use messaging_core::keys::Identity;
 use messaging_core::limits::ROSTER_ENTRY_BYTES;
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteResult, made};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, or_write_error};
 use super::{RosterVectorFixture, add, changed, create, drop_member, member, sign_again};
 
 pub(super) fn write(
@@ -125,13 +125,13 @@ fn values(
 
     // The size counts the canonical form, signature included.
     let padded = |chars: usize| changed(entry, "pad", "x".repeat(chars), &story.ada);
-    let room = ROSTER_ENTRY_BYTES - made("entry", jcs::canonical(&padded(0)?))?.len();
+    let room = ROSTER_ENTRY_BYTES - or_write_error("entry", jcs::canonical(&padded(0)?))?.len();
     let on = story.on(story.entries.len(), &padded(room)?);
-    book.pins("size: exactly 16 KiB", "roster_apply", on)?;
+    book.record_result("size: exactly 16 KiB", "roster_apply", on)?;
     story.fails_raw(book, "size: one byte more", &padded(room + 1)?, TooLarge)?;
 
     let whole = changed(entry, "ts", json!(1_790_000_660_000.0), &story.ada)?;
-    book.pins(
+    book.record_result(
         "shape: a time written as a double",
         "roster_apply",
         story.on(story.entries.len(), &whole),
@@ -140,11 +140,11 @@ fn values(
 
 fn genesis(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWriteResult {
     let text = story.roster.entries().first().map_or("", |entry| entry.canonical().as_str());
-    let genesis: Value = made("genesis", serde_json::from_str(text))?;
+    let genesis: Value = or_write_error("genesis", serde_json::from_str(text))?;
     let hash = json!(Hash::from_bytes(&[0x63; 32]));
     let fails = |book: &mut VectorFileBuilder, name: &str, entry: Value| {
         let input = json!({"entries": [], "entry": entry});
-        book.refuses(format!("genesis: {name}"), "roster_apply", input, InvalidRequest)
+        book.expect_refusal(format!("genesis: {name}"), "roster_apply", input, InvalidRequest)
     };
     for (name, member, value) in [
         ("a number", "seq", json!(1)),
@@ -164,7 +164,7 @@ fn genesis(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorW
     }
     let long = changed(&genesis, "name", "\u{1f410}".repeat(32), &story.ada)?;
     let input = json!({"entries": [], "entry": long});
-    book.pins("genesis: a name of 64 units", "roster_apply", input)
+    book.record_result("genesis: a name of 64 units", "roster_apply", input)
 }
 
 /// Adds cases showing that founders, added or joining devices, and invites all need a usable key.
@@ -176,9 +176,9 @@ fn keys(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWrit
     off_curve[0] = 2;
 
     let text = story.roster.entries().first().map_or("", |entry| entry.canonical().as_str());
-    let founding: Value = made("genesis", serde_json::from_str(text))?;
+    let founding: Value = or_write_error("genesis", serde_json::from_str(text))?;
     let team = story.ticket.team;
-    let label = made("label", "pad".parse())?;
+    let label = or_write_error("label", "pad".parse())?;
 
     for (name, bytes) in [
         ("of small order", [0; 32]),
@@ -192,13 +192,18 @@ fn keys(book: &mut VectorFileBuilder, story: &RosterVectorFixture) -> VectorWrit
             sign_again(entry, who)
         };
         let added = story.next(&story.ada, &add(&member(&story.eve, "eve", "pad")?))?;
-        let redeem = made("redeem", story.ticket.redeem(&team, &story.eve, &label))?;
+        let redeem = or_write_error("redeem", story.ticket.redeem(&team, &story.eve, &label))?;
         let joined = story.next(&story.eve, &redeem)?;
         let invite = story.next(&story.ada, &create(&story.unused()?))?;
         let invite = changed(&invite, "invitePub", json!(key), &story.ada)?;
         let founder = unusable(&founding, "founder", &story.ada)?;
         let founder = json!({"entries": [], "entry": founder});
-        book.refuses(format!("key: a founder's, {name}"), "roster_apply", founder, InvalidRequest)?;
+        book.expect_refusal(
+            format!("key: a founder's, {name}"),
+            "roster_apply",
+            founder,
+            InvalidRequest,
+        )?;
         for (what, entry) in [
             ("an added machine's", unusable(&added, "member", &story.ada)?),
             ("a joining machine's", unusable(&joined, "member", &story.eve)?),

@@ -5,7 +5,7 @@ use messaging_core::ids::Secret32Text;
 use messaging_core::ticket::TextForm as _;
 use serde_json::{Value, json};
 
-use super::super::builder::{VectorFileBuilder, VectorWriteResult, made, text};
+use super::super::builder::{VectorFileBuilder, VectorWriteResult, or_write_error, text};
 use super::{RosterVectorFixture, drop_member};
 
 pub(super) fn write(
@@ -21,15 +21,19 @@ pub(super) fn write(
 }
 
 fn encoding(book: &mut VectorFileBuilder, ticket: &Value) -> VectorWriteResult {
-    book.pins("a ticket as text", "ticket_encode", json!({"ticket": ticket}))?;
+    book.record_result("a ticket as text", "ticket_encode", json!({"ticket": ticket}))?;
     let mut unnamed = ticket.clone();
     drop_member(&mut unnamed, "name");
-    book.pins("a ticket without a name as text", "ticket_encode", json!({"ticket": unnamed}))?;
+    book.record_result(
+        "a ticket without a name as text",
+        "ticket_encode",
+        json!({"ticket": unnamed}),
+    )?;
     for relay in ["ws://relay.example/v1/connect", "https://relay.example/", "relay.example", ""] {
         let mut ticket = ticket.clone();
         ticket["relay"] = json!(relay);
         let name = format!("no ticket as text: relay {relay:?}");
-        book.refuses(name, "ticket_encode", json!({"ticket": ticket}), InvalidRequest)?;
+        book.expect_refusal(name, "ticket_encode", json!({"ticket": ticket}), InvalidRequest)?;
     }
     Ok(())
 }
@@ -41,14 +45,19 @@ fn text_of(value: &Value) -> String {
 
 fn decoding(book: &mut VectorFileBuilder, ticket: &Value) -> VectorWriteResult {
     let typed: messaging_core::ticket::InviteTicket =
-        made("ticket", serde_json::from_value(ticket.clone()))?;
-    let canonical = made("ticket", typed.encode())?;
+        or_write_error("ticket", serde_json::from_value(ticket.clone()))?;
+    let canonical = or_write_error("ticket", typed.encode())?;
     let mut gives = |name: &str, text: String, value: &Value| {
-        book.gives(format!("ticket: {name}"), "ticket_decode", json!({"text": text}), value.clone())
+        book.expect_result(
+            format!("ticket: {name}"),
+            "ticket_decode",
+            json!({"text": text}),
+            value.clone(),
+        )
     };
     gives("its text", canonical.clone(), ticket)?;
     gives("white space around it", format!("\t \r\n{canonical}\n\n"), ticket)?;
-    let pretty = made("ticket", serde_json::to_string_pretty(ticket))?;
+    let pretty = or_write_error("ticket", serde_json::to_string_pretty(ticket))?;
     gives("JSON that is not canonical", format!("messaging1.{}", text(pretty.as_bytes())), ticket)?;
     let mut later = ticket.clone();
     later["later"] = json!({"x": [1]});
@@ -72,7 +81,7 @@ fn refusals(book: &mut VectorFileBuilder, ticket: &Value) -> VectorWriteResult {
     let whole = text_of(ticket);
     let mut refuse = |name: &str, text: &str| {
         let name = format!("no ticket: {name}");
-        book.refuses(name, "ticket_decode", json!({"text": text}), InvalidRequest)
+        book.expect_refusal(name, "ticket_decode", json!({"text": text}), InvalidRequest)
     };
 
     for name in ["v", "relay", "team", "inviteId", "secret", "person", "expires"] {

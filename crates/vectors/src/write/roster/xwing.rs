@@ -9,7 +9,9 @@ use messaging_core::xwing::XWingSecret;
 use serde_json::{Value, json};
 
 use super::{START, add, changed, create, drop_member, member, rekey, remove, role, ticket};
-use crate::write::builder::{VectorFileBuilder, VectorWriteError, VectorWriteResult, made, text};
+use crate::write::builder::{
+    VectorFileBuilder, VectorWriteError, VectorWriteResult, or_write_error, text,
+};
 use crate::write::envelope_fixture::EnvelopeVectorFixture;
 
 /// A roster and its entries.
@@ -22,7 +24,7 @@ struct XWingRosterFixture {
 impl XWingRosterFixture {
     fn with(&self, entry: Value) -> Result<Self, VectorWriteError> {
         let mut next = self.clone();
-        made("entry", next.roster.apply(&entry, None))?;
+        or_write_error("entry", next.roster.apply(&entry, None))?;
         next.entries.push(entry);
         Ok(next)
     }
@@ -34,7 +36,7 @@ impl XWingRosterFixture {
         op: &Op,
         xwing: Option<&Value>,
     ) -> Result<Self, VectorWriteError> {
-        let entry = made("entry", self.roster.sign_next(op, START, &who.signing))?;
+        let entry = or_write_error("entry", self.roster.sign_next(op, START, &who.signing))?;
         match xwing {
             Some(xwing) => self.with(changed(&entry, "xwing", xwing.clone(), who)?),
             None => self.with(entry),
@@ -49,7 +51,7 @@ impl XWingRosterFixture {
         key: Option<&Value>,
     ) -> VectorWriteResult {
         let input = json!({"entries": self.entries, "machine": of.machine()});
-        book.gives(format!("select: {name}"), "xwing_select", input, json!({"xwing": key}))
+        book.expect_result(format!("select: {name}"), "xwing_select", input, json!({"xwing": key}))
     }
 }
 
@@ -94,7 +96,7 @@ pub(in crate::write) fn write(
     let mut stripped = team.then(ben, &new_key, Some(&second))?.entries.pop().unwrap_or_default();
     drop_member(&mut stripped, "xwing");
     let input = json!({"entries": team.entries, "entry": stripped});
-    book.refuses("apply: xwing removed by the relay", "roster_apply", input, BadSignature)
+    book.expect_refusal("apply: xwing removed by the relay", "roster_apply", input, BadSignature)
 }
 
 /// Returns a team that Ada created and Ben joined, each with an X-Wing key.
@@ -105,13 +107,13 @@ fn team(
     bens: &Value,
 ) -> Result<XWingRosterFixture, VectorWriteError> {
     let founder = Member { role: Role::Admin, ..member(ada, "ada", "laptop")? };
-    let name = made("name", "Hybrid".parse())?;
-    let genesis = made("genesis", sign_genesis(&name, &founder, START, &ada.signing))?;
+    let name = or_write_error("name", "Hybrid".parse())?;
+    let genesis = or_write_error("genesis", sign_genesis(&name, &founder, START, &ada.signing))?;
     let founded = XWingRosterFixture::default().with(changed(&genesis, "xwing", adas, ada)?)?;
 
     let invite = ticket(&founded.roster, "ben", START, &mut SeededRandom::new(17))?;
-    let label = made("label", "desk".parse())?;
-    let redeem = made("redeem", invite.redeem(&invite.team, ben, &label))?;
+    let label = or_write_error("label", "desk".parse())?;
+    let redeem = or_write_error("redeem", invite.redeem(&invite.team, ben, &label))?;
     let mut team = founded.then(ada, &create(&invite), None)?.then(ben, &redeem, Some(bens))?;
 
     for (seq, entry) in team.entries.iter_mut().enumerate() {
@@ -121,7 +123,7 @@ fn team(
 }
 
 fn malformed(valid: &str) -> Result<[(&'static str, Value); 7], VectorWriteError> {
-    let [a, b, rest @ ..] = made("key", b64::decode_array::<1_216>(valid))?;
+    let [a, b, rest @ ..] = or_write_error("key", b64::decode_array::<1_216>(valid))?;
     let starting = |start: &[u8]| json!(text(&[start, rest.as_slice()].concat()));
     Ok([
         ("a coefficient of 3,329", starting(&[0x01, (b & 0xf0) | 0x0d])),

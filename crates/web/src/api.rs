@@ -145,7 +145,7 @@ impl WebApi {
         let browser = self.authenticate(&client, &token).await?;
         let done = match name {
             "state" => return self.state(&client, events, &token, parse(body)?).await,
-            "act" => return self.act(client, parse(body)?).await,
+            "act" => return self.run_action(client, parse(body)?).await,
             "push" => self.set_push(&client, browser.name, parse(body)?).await?,
             "unpair" => {
                 client.call::<call::WebRemove>(&OneBrowser { name: browser.name }).await?;
@@ -157,7 +157,11 @@ impl WebApi {
     }
 
     /// Runs an action in its own task, so that a lost connection cannot stop a merge between its steps.
-    async fn act(&self, client: Client, command: WebActionRequest) -> Result<Value, WebApiError> {
+    async fn run_action(
+        &self,
+        client: Client,
+        command: WebActionRequest,
+    ) -> Result<Value, WebApiError> {
         let place = self.place.clone();
         let mailbox = self.mailbox.clone();
         let task =

@@ -162,10 +162,12 @@ impl WebActionRequest {
                 let key = calls::register(client, mailbox).await?;
                 return verdict.run(client, key, place, task, text.clone()).await;
             }
-            WebAction::Allow(id) => UserAction::Allow(id, answered(client, id, true).await?),
+            WebAction::Allow(id) => {
+                UserAction::Allow(id, answer_confirmation(client, id, true).await?)
+            }
             WebAction::Always(id) => UserAction::AllowAlways(id),
             WebAction::Deny(id) => {
-                UserAction::Deny(id, text.clone(), answered(client, id, false).await?)
+                UserAction::Deny(id, text.clone(), answer_confirmation(client, id, false).await?)
             }
             WebAction::Answer(id) => UserAction::AnswerQuestions(id, text.clone()),
             WebAction::Choose(id, number) => UserAction::AnswerQuestions(id, number),
@@ -182,7 +184,11 @@ impl WebActionRequest {
 }
 
 /// Returns the sentence for after an answer. It is made first, because the answer ends the prompt.
-async fn answered(client: &Client, id: Ulid, allow: bool) -> Result<String, ActionError> {
+async fn answer_confirmation(
+    client: &Client,
+    id: Ulid,
+    allow: bool,
+) -> Result<String, ActionError> {
     let all = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
     Ok(all
         .iter()
@@ -345,7 +351,7 @@ impl WebButton {
         Self { label, action, tone, confirm: None, input: None }
     }
 
-    fn asking(self, question: impl Into<String>) -> Self {
+    fn with_confirmation(self, question: impl Into<String>) -> Self {
         Self { confirm: Some(question.into()), ..self }
     }
 }

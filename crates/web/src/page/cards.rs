@@ -103,7 +103,7 @@ fn approval(approval: &Approval) -> WebCard {
     let id = approval.id;
     let deny = WebButton::new("Deny", WebAction::Deny(id), WebColorTone::Plain);
     let deny = WebButton { input: Some("Reason, for the agent (optional)"), ..deny }
-        .asking(format!("Deny the call of {}?", approval.asker()));
+        .with_confirmation(format!("Deny the call of {}?", approval.asker()));
 
     let fields = permission::fields(approval);
     let rows: usize = fields.iter().map(|field| 2 + field.text.rows(SMALL_SCREEN.0).len()).sum();
@@ -111,8 +111,8 @@ fn approval(approval: &Approval) -> WebCard {
     let lasting = confirm
         .iter()
         .fold(permission::always_question(approval), |all, reminder| all + "\n" + reminder);
-    let always =
-        WebButton::new("Always", WebAction::Always(id), WebColorTone::Plain).asking(lasting);
+    let always = WebButton::new("Always", WebAction::Always(id), WebColorTone::Plain)
+        .with_confirmation(lasting);
     let allow =
         WebButton { confirm, ..WebButton::new("Allow", WebAction::Allow(id), WebColorTone::Good) };
 
@@ -162,7 +162,7 @@ fn answers(id: Ulid, questions: &[Question]) -> Vec<WebButton> {
         WebButton::new(number, WebAction::Choose(id, number.to_owned()), WebColorTone::Good)
     };
     let typed = WebButton::new("Answer", WebAction::Answer(id), WebColorTone::Good)
-        .asking(permission::HOW_TO_ANSWER);
+        .with_confirmation(permission::HOW_TO_ANSWER);
     let typed = WebButton { input: Some("Your answer"), ..typed };
     NUMBERS.into_iter().take(options).map(choose).chain([typed]).collect()
 }
@@ -170,7 +170,7 @@ fn answers(id: Ulid, questions: &[Question]) -> Vec<WebButton> {
 fn request(overview: &DeviceOverview, request: &RequestView) -> WebCard {
     let id = request.id();
     let decline = WebButton::new("Decline", WebAction::Decline(id), WebColorTone::Plain)
-        .asking("Decline this request?");
+        .with_confirmation("Decline this request?");
     let mut card = WebCard { id: id.to_string(), buttons: vec![decline], ..WebCard::default() };
 
     let mut flags = &[][..];
@@ -200,7 +200,7 @@ fn request(overview: &DeviceOverview, request: &RequestView) -> WebCard {
                 }));
                 card.buttons.push(
                     WebButton::new("Let it do this", WebAction::Act(id), WebColorTone::Good)
-                        .asking(wording::ACT),
+                        .with_confirmation(wording::ACT),
                 );
             }
             if matches!(request, RequestView::Task(_)) { "Task request" } else { "Message request" }

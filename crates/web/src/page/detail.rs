@@ -150,7 +150,7 @@ fn add_agent(detail: &mut WebDetailView, overview: &DeviceOverview, address: Ses
         let row = rows::agent(overview, entry);
         let stop = worker.map(|worker| {
             WebButton::new("Stop worker", WebAction::Stop(worker.name.clone()), WebColorTone::Bad)
-                .asking(format!(
+                .with_confirmation(format!(
                     "Stop the worker {}, and every worker that it started?",
                     worker.name
                 ))
@@ -272,7 +272,7 @@ async fn task(
     let is_requester = task.role == TaskRole::Requester;
 
     let cancel = WebButton::new("Cancel task", WebAction::Cancel(task.id), WebColorTone::Bad)
-        .asking("Cancel this task?");
+        .with_confirmation("Cancel this task?");
     let mut head = WebCard {
         tag: rows::task_tag(task.status.state),
         title: if is_requester { format!("{own} → {peer}") } else { format!("{peer} → {own}") },

@@ -97,7 +97,7 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView
 
     if record.resumable().is_ok() {
         let change = button("Ask for a change", task, WebReviewAction::Change, WebColorTone::Plain);
-        let change = change.asking(format!("What should {} change?", record.handle()));
+        let change = change.with_confirmation(format!("What should {} change?", record.handle()));
         detail.verdicts.push(WebButton { input: Some("Your message"), ..change });
     }
     match preview(record).await {
@@ -158,7 +158,7 @@ fn button(
 fn discard(record: &WorkerRunRecord, revision: Option<WorkerChangesRevision>) -> WebButton {
     let commit = revision.as_ref().map(|revision| format!("\nCommit {}.", describe(revision)));
     button("Discard", record.worker.task, WebReviewAction::Discard(revision), WebColorTone::Bad)
-        .asking(discard_question(record) + &commit.unwrap_or_default())
+        .with_confirmation(discard_question(record) + &commit.unwrap_or_default())
 }
 
 fn describe(WorkerChangesRevision { commit, into, .. }: &WorkerChangesRevision) -> String {
@@ -236,7 +236,7 @@ impl WebReviewAction {
                 revision.commit.clone_from(&shown[0]);
                 let question = format!("{question}\nCommit {}.", describe(&revision));
                 button("Merge", task, Self::Merge(revision, shown), WebColorTone::Good)
-                    .asking(question)
+                    .with_confirmation(question)
             }
             (WorkerReviewOutcome::Ask(_, WorkerReviewStep::Resolve(_)), _)
                 if record.resumable().is_err() =>
@@ -246,7 +246,8 @@ impl WebReviewAction {
                 )));
             }
             (WorkerReviewOutcome::Ask(question, WorkerReviewStep::Resolve(_)), _) => {
-                button("Resolve", task, Self::Resolve, WebColorTone::Good).asking(question)
+                button("Resolve", task, Self::Resolve, WebColorTone::Good)
+                    .with_confirmation(question)
             }
             // A restart would run a recorded command, with the daemon's environment.
             (WorkerReviewOutcome::Ask(..), verdict) => {

@@ -51,7 +51,7 @@ pub fn free_bytes(folder: &Path) -> io::Result<u64> {
 }
 
 /// Keeps child processes from inheriting a handle.
-pub fn withhold(handle: BorrowedHandle<'_>) -> io::Result<()> {
+pub fn disable_inheritance(handle: BorrowedHandle<'_>) -> io::Result<()> {
     // SAFETY: the handle is open while it is borrowed.
     check(unsafe { SetHandleInformation(handle.as_raw_handle(), HANDLE_FLAG_INHERIT, 0) })
 }

@@ -149,7 +149,7 @@ pub const fn detach() -> io::Result<()> {
 pub fn disable_file_inheritance() {
     for handle in [io::stdin().as_handle(), io::stdout().as_handle(), io::stderr().as_handle()] {
         // A stream may be missing.
-        let _ = messaging_win32::file::withhold(handle);
+        let _ = messaging_win32::file::disable_inheritance(handle);
     }
 }
 

@@ -47,7 +47,7 @@ pub(crate) async fn spawn(
     })?;
     let base = match old {
         Some(old) => old
-            .resuming(parent, job)
+            .resume_request(parent, job)
             .map_err(|refused| LinkError::new(refused.code, &refused.message))?,
         None => WorkerRequest::new(parent, job, cwd),
     };

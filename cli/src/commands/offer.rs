@@ -121,7 +121,7 @@ async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
             TableCell::new(if offer.agents { devices + ", with agents" } else { devices }),
             TableCell::new(offer.cwd.to_string_lossy()),
         ]);
-        let mut shown = offer.shown(name);
+        let mut shown = offer.to_public_json(name);
         shown.extend([
             ("live".to_owned(), Value::from(is_live)),
             ("running".to_owned(), running.into()),

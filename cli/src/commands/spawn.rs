@@ -304,7 +304,7 @@ impl SpawnArgs {
             }
         };
         let base = match old {
-            Some(old) => old.resuming(parent, job).map_err(to_cli_error)?,
+            Some(old) => old.resume_request(parent, job).map_err(to_cli_error)?,
             None => WorkerRequest::new(parent, job, cwd),
         };
         Ok(WorkerRequest {
@@ -417,7 +417,7 @@ fn resumable(old: WorkerRunRecord, may_run: bool) -> Result<WorkerRunRecord, Cli
 
 /// Names the arguments of a worker's last run, if it had any.
 fn earlier_arguments(old: &WorkerRunRecord) -> Option<String> {
-    let words = old.job().filter(|job| matches!(job, WorkerJob::Harness { .. }))?.words();
+    let words = old.job().filter(|job| matches!(job, WorkerJob::Harness { .. }))?.command_line();
     let line = HookShell::Posix.line(words.get(1..).filter(|rest| !rest.is_empty())?);
     let line = one_line(&messaging_core::secrets::redact(&line), 1_000);
     Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))

@@ -40,7 +40,7 @@ pub async fn find(
             Ok(WorkerRunRecord::of(place, found.workers.pop().ok_or(ClientError::Unreadable)?))
         }
         Err(error) if error.code() == Code::NotFound => {
-            WorkerRunRecord::named(place, name).ok_or(error)
+            WorkerRunRecord::find_by_name(place, name).ok_or(error)
         }
         Err(error) => Err(error),
     }
@@ -56,7 +56,7 @@ pub async fn record_outcome(
 ) {
     let retire = Retire::new(key.clone(), record.worker.task);
     // The work is merged or removed already, and git shows that too.
-    let _ = record.settle(place, outcome);
+    let _ = record.record_outcome(place, outcome);
     // The daemon may have forgotten the worker, or be too old to let it rest.
     let _ = client.call::<call::WorkerRetire>(&retire).await;
 }
@@ -83,7 +83,7 @@ impl WorkerRestartPlan {
         parent: SessionKey,
         text: &str,
     ) -> Result<Self, WorkerError> {
-        let request = record.restarting(parent, text.to_owned())?;
+        let request = record.restart_request(parent, text.to_owned())?;
         let exact = |text: &str| {
             LosslessEscapedText::new(text, UnescapedCharset::Ascii).unwrapped().replace('\n', "")
         };
@@ -91,7 +91,7 @@ impl WorkerRestartPlan {
             "Start {} again in {}, with your environment, as `{}`.",
             record.handle(),
             exact(&request.cwd.to_string_lossy()),
-            exact(&HookShell::Posix.line(&request.job.words())),
+            exact(&HookShell::Posix.line(&request.job.command_line())),
         );
 
         let changed = request.changed_settings(place);

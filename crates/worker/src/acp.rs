@@ -88,7 +88,7 @@ impl RunningAcpAgent {
             let _ = self
                 .input
                 .send(json!({"method": "session/cancel", "params": {"sessionId": session}}));
-            let _ = self.input.settle(&json!({"outcome": "cancelled"}));
+            let _ = self.input.answer_permission(&json!({"outcome": "cancelled"}));
         }
         self.close();
     }
@@ -138,7 +138,7 @@ impl AcpKeeperSession<'_> {
         HookEvent { cwd: self.task.seat.record.cwd.clone(), ..event }
     }
 
-    fn raise(&self, event: HookEvent) -> Option<Value> {
+    fn run_hook(&self, event: HookEvent) -> Option<Value> {
         direct::handle_event(Harness::Acp, &self.task.place, &self.task.seat, event)
     }
 }
@@ -154,7 +154,7 @@ impl AcpClientHost for AcpKeeperSession<'_> {
 
     fn report(&mut self, moment: HookEventKind, call: &ToolCall) {
         // Like a subagent's call, this one cannot carry mail.
-        self.raise(HookEvent {
+        self.run_hook(HookEvent {
             call: Some(call.clone()),
             is_subagents: true,
             ..self.event(moment)
@@ -164,7 +164,7 @@ impl AcpClientHost for AcpKeeperSession<'_> {
     fn may_run(&mut self, call: &ToolCall) -> bool {
         let event = self.event(HookEventKind::Permission { can_answer: self.task.asks });
         let output =
-            self.raise(HookEvent { call: Some(call.clone()), ..event }).unwrap_or_default();
+            self.run_hook(HookEvent { call: Some(call.clone()), ..event }).unwrap_or_default();
         let decision = &output["hookSpecificOutput"]["decision"];
         if decision["behavior"] == "allow" {
             let question = approval::question(&call.input);
@@ -191,7 +191,7 @@ impl AcpClientHost for AcpKeeperSession<'_> {
             return Some(format!("{}\n\n{RESTATE}", denials.join("\n")));
         }
         let event = self.event(HookEventKind::Stop { going_on: self.is_held });
-        let output = self.raise(HookEvent { answer: Some(answer.to_owned()), ..event })?;
+        let output = self.run_hook(HookEvent { answer: Some(answer.to_owned()), ..event })?;
         self.is_held = true;
         Some(format!("{}\n\n{RESTATE}", output.get("reason")?.as_str()?))
     }

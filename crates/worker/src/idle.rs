@@ -37,7 +37,7 @@ pub(super) fn begin(last: WorkerLaunchPlan, conversation: String) -> Option<()> 
             idempotency_key: None,
             ..last.spawn
         },
-        job: last.job.continuing(String::new(), Some(conversation)),
+        job: last.job.with_continuation(String::new(), Some(conversation)),
         worktree: None,
         is_typed: false,
         is_titled: false,
@@ -73,7 +73,7 @@ pub(super) fn wait(
     let prompt = rested.prompt?.as_untrusted().to_owned();
     let conversation = plan.job.conversation();
     plan.subject = messaging_worktree::subject(None, Some(&prompt));
-    plan.job = plan.job.continuing(prompt, conversation);
+    plan.job = plan.job.with_continuation(prompt, conversation);
     Some((plan, rested.worker?))
 }
 

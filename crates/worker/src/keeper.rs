@@ -112,7 +112,7 @@ pub(super) fn run() -> ExitCode {
             keeper.is_abandoned.store(true, Ordering::SeqCst);
         });
     }
-    keeper.keep(plan, &worker, &received)
+    keeper.run_worker(plan, &worker, &received)
 }
 
 /// Creates the worker's session and task, or rests until the daemon has created them.
@@ -141,7 +141,7 @@ fn answer(outcome: Result<StartedWorker, WorkerError>) {
 }
 
 impl WorkerKeeper {
-    fn keep(
+    fn run_worker(
         self: &Arc<Self>,
         plan: WorkerLaunchPlan,
         worker: &Worker,
@@ -149,9 +149,11 @@ impl WorkerKeeper {
     ) -> ExitCode {
         let (worktree, mut notes) = match self.prepare(&plan) {
             Ok(prepared) => prepared,
-            Err(error) if self.is_late() => return self.give_up(EndReason::Limit, &error),
-            Err(error) if self.is_cancelled() => return self.give_up(EndReason::Stopped, &error),
-            Err(error) => return self.give_up(EndReason::Exited, &error),
+            Err(error) if self.is_late() => return self.end_unstarted(EndReason::Limit, &error),
+            Err(error) if self.is_cancelled() => {
+                return self.end_unstarted(EndReason::Stopped, &error);
+            }
+            Err(error) => return self.end_unstarted(EndReason::Exited, &error),
         };
 
         let commit = |worktree: Option<LockedWorktree>, is_prose: bool| {
@@ -178,7 +180,7 @@ impl WorkerKeeper {
                 Ok(launched) => launched,
                 Err(error) => {
                     commit(worktree, false);
-                    return self.give_up(EndReason::Exited, &error);
+                    return self.end_unstarted(EndReason::Exited, &error);
                 }
             };
         notes.extend(note);
@@ -195,7 +197,7 @@ impl WorkerKeeper {
         // Drop the seat before the name becomes free for another worker.
         drop(seat);
 
-        let stored = self.hand_back(reason, exit);
+        let stored = self.deliver_result(reason, exit);
         // The daemon now stops this worker's own workers. Wait for them, because they need time to
         // commit their files.
         group::wait_until(CALL, || !group.has_dependents());
@@ -240,7 +242,7 @@ impl WorkerKeeper {
     }
 
     /// Ends a worker whose command was never started.
-    fn give_up(&self, reason: EndReason, cause: &io::Error) -> ExitCode {
+    fn end_unstarted(&self, reason: EndReason, cause: &io::Error) -> ExitCode {
         let refused = match reason {
             EndReason::Exited => {
                 WorkerError::new(Code::Internal, format!("cannot start the worker: {cause}"))
@@ -256,7 +258,7 @@ impl WorkerKeeper {
             lock(&self.transcript).observed.branch.clone_from(&self.plan.spawn.branch);
         }
         answer(Err(refused));
-        self.hand_back(reason, WorkerExitStatus::default())
+        self.deliver_result(reason, WorkerExitStatus::default())
     }
 
     /// Waits for a stop request, surviving daemon restarts. A deleted home counts as a stop
@@ -380,7 +382,7 @@ impl WorkerKeeper {
         }
         match agent {
             Some(_) if reason == EndReason::Exited => {
-                (reason, self.conclude(finished, if has_exited { status } else { None }))
+                (reason, self.acp_exit_status(finished, if has_exited { status } else { None }))
             }
             _ if status.is_some_and(|status| status.success())
                 && lock(&self.transcript).has_failed =>
@@ -393,7 +395,7 @@ impl WorkerKeeper {
 
     /// Returns an ACP agent's exit status, which is 0 only if its last turn completed. A failure
     /// keeps the `own` status with which the agent exited before any signal from us.
-    fn conclude(
+    fn acp_exit_status(
         &self,
         finished: Option<Result<(), String>>,
         own: Option<ExitStatus>,
@@ -429,7 +431,7 @@ impl WorkerKeeper {
         })
     }
 
-    fn hand_back(&self, reason: EndReason, exit: WorkerExitStatus) -> ExitCode {
+    fn deliver_result(&self, reason: EndReason, exit: WorkerExitStatus) -> ExitCode {
         let stored = self.finish(reason, exit).and_then(|finish| {
             self.prepare_next_run(&finish);
             match self.daemon.call_until_answered::<WorkerFinish>(&finish, DAY) {

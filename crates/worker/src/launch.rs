@@ -56,7 +56,7 @@ pub(super) fn launch(
         save::attachments(plan.cwd.as_ref(), task, message, &plan.daemon.place())
             .map_err(|error| io::Error::other(error.message))?;
     }
-    let seat = take_seat(&plan)?;
+    let seat = create_session_file(&plan)?;
     let WorkerLaunchPlan { daemon, spawn, job, cwd, no_ask, is_typed, is_titled, offered, .. } =
         plan;
     let trust = worktree.map_or(Ok(None), |worktree| {
@@ -176,7 +176,7 @@ pub(super) fn launch(
     Ok(LaunchedWorkerCommand { group, child, seat, format, note: invocation.note, outcome })
 }
 
-fn take_seat(
+fn create_session_file(
     WorkerLaunchPlan { daemon, spawn, cwd, channels, .. }: &WorkerLaunchPlan,
 ) -> io::Result<WorkerSessionFile> {
     let agent = spawn.harness.clone().map_or_else(|| ClientKind::parse("worker"), Ok);

@@ -353,11 +353,13 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
     let (program, prompt, harness) = match &request.job {
         WorkerJob::Command(argv) => (argv.first().cloned().unwrap_or_default(), None, None),
         WorkerJob::Harness { preset, prompt, .. } => {
-            (preset.program().into(), Some(checked(prompt)?), Some(preset.harness()))
+            (preset.program().into(), Some(validate_prompt(prompt)?), Some(preset.harness()))
         }
-        WorkerJob::Acp { argv, prompt, .. } => {
-            (argv.first().cloned().unwrap_or_default(), Some(checked(prompt)?), Some(Harness::Acp))
-        }
+        WorkerJob::Acp { argv, prompt, .. } => (
+            argv.first().cloned().unwrap_or_default(),
+            Some(validate_prompt(prompt)?),
+            Some(Harness::Acp),
+        ),
     };
     request.job.check_settings(place, &cwd)?;
 
@@ -434,7 +436,7 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
     })
 }
 
-fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, WorkerError> {
+fn validate_prompt(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, WorkerError> {
     if prompt.trim().is_empty() || prompt.contains('\0') {
         return Err(WorkerError::new(
             Code::InvalidRequest,

@@ -150,7 +150,7 @@ impl WorkerRunRecord {
 
     /// Finds the newest record with this name or this worktree, for a worker that the daemon does not know by it.
     #[must_use]
-    pub fn named(place: &Place, name: &SessionName) -> Option<Self> {
+    pub fn find_by_name(place: &Place, name: &SessionName) -> Option<Self> {
         let is_named = |record: &Self| {
             record.worker.name == *name
                 || record.worktree().is_some_and(|tree| tree.id() == name.as_str())
@@ -161,7 +161,7 @@ impl WorkerRunRecord {
     /// Whether a worker had this name or this worktree, including one that is over.
     #[must_use]
     pub fn exists(place: &Place, name: &SessionName) -> bool {
-        Self::named(place, name).is_some()
+        Self::find_by_name(place, name).is_some()
             || WorkerRecordFolder::Closed
                 .records(place)
                 .into_iter()
@@ -222,7 +222,7 @@ impl WorkerRunRecord {
     /// Records how its work ended. The record is closed unless the worktree remains.
     ///
     /// Errors: the home cannot be written.
-    pub fn settle(mut self, place: &Place, outcome: WorkerStage) -> io::Result<()> {
+    pub fn record_outcome(mut self, place: &Place, outcome: WorkerStage) -> io::Result<()> {
         self.outcome = Some(outcome);
         self.save(
             place,
@@ -252,7 +252,7 @@ impl WorkerRunRecord {
     pub(super) fn of_run(plan: &WorkerLaunchPlan, worker: &Worker) -> Self {
         let is_restartable = plan.offered.is_none() && plan.spawn.harness.is_some();
         let options = is_restartable.then(|| WorkerRestartOptions {
-            job: plan.job.clone().continuing(String::new(), None),
+            job: plan.job.clone().with_continuation(String::new(), None),
             limit_seconds: plan.limit_seconds,
             no_ask: plan.no_ask,
             peek: plan.spawn.peek,

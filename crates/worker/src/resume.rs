@@ -14,7 +14,7 @@ use super::{WorkerError, WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecor
 
 impl WorkerJob {
     /// Replaces an agent's prompt, and the conversation that it continues.
-    pub(super) fn continuing(mut self, text: String, conversation: Option<String>) -> Self {
+    pub(super) fn with_continuation(mut self, text: String, conversation: Option<String>) -> Self {
         if let Self::Harness { prompt, resume, .. } | Self::Acp { prompt, resume, .. } = &mut self {
             *prompt = text;
             *resume = conversation;
@@ -32,7 +32,7 @@ impl WorkerJob {
 
     /// Returns its program, and the arguments that its caller chose.
     #[must_use]
-    pub fn words(&self) -> Vec<String> {
+    pub fn command_line(&self) -> Vec<String> {
         let text = |word: &OsString| word.to_string_lossy().into_owned();
         match self {
             Self::Harness { preset, extra, .. } => {
@@ -68,13 +68,13 @@ impl WorkerRunRecord {
             }
             Some(cwd) => return Ok(Path::new(cwd)),
         };
-        Err(self.refusal(why))
+        Err(self.invalid_state_error(why))
     }
 
     /// Returns a request that runs `job` with this worker's name, title, scope and folder.
     ///
     /// Errors: as [`resumable`](Self::resumable).
-    pub fn resuming(
+    pub fn resume_request(
         &self,
         parent: SessionKey,
         job: WorkerJob,
@@ -91,7 +91,7 @@ impl WorkerRunRecord {
     /// Returns a request that also repeats the recorded command. Show that to the person first.
     ///
     /// Errors: as [`resumable`](Self::resumable), and for an unknown command.
-    pub fn restarting(
+    pub fn restart_request(
         &self,
         parent: SessionKey,
         prompt: String,
@@ -102,23 +102,23 @@ impl WorkerRunRecord {
         let Some(WorkerRestartOptions { job, limit_seconds, no_ask, peek, groups, channels }) =
             options
         else {
-            return Err(self.refusal(
+            return Err(self.invalid_state_error(
                 "has no recorded command, so only `messaging spawn --resume` continues it",
             ));
         };
 
-        let job = job.continuing(prompt, self.worker.conversation.clone());
+        let job = job.with_continuation(prompt, self.worker.conversation.clone());
         Ok(WorkerRequest {
             limit_seconds,
             no_ask,
             peek,
             groups,
             channels,
-            ..self.resuming(parent, job)?
+            ..self.resume_request(parent, job)?
         })
     }
 
-    fn refusal(&self, why: &str) -> WorkerError {
+    fn invalid_state_error(&self, why: &str) -> WorkerError {
         WorkerError::new(Code::InvalidState, format!("worker {} {why}", self.worker.name))
     }
 }

@@ -155,7 +155,7 @@ impl OfferAddArgs {
         let next = format!(
             "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A teammate writes your name for `me`."
         );
-        Ok(CliOutput::of(&offer.shown(&name), format!("the offer {name} is live\n"))
+        Ok(CliOutput::of(&offer.to_public_json(&name), format!("the offer {name} is live\n"))
             .with_note(next))
     }
 

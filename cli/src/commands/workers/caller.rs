@@ -121,7 +121,7 @@ impl<'a> WorkerApiClient<'a> {
             record.worktree().is_some_and(|tree| tree.id() == name.as_str())
         };
         let forgotten = || {
-            let record = WorkerRunRecord::named(&place, &name)?;
+            let record = WorkerRunRecord::find_by_name(&place, &name)?;
             (!self.context.caller().is_agent()).then_some(record)
         };
         known

@@ -33,7 +33,7 @@ pub(super) async fn send(
 ) -> Result<CliOutput, CliError> {
     let record = WorkerRunRecord::of(&context.place()?, worker.clone());
     let name = record.handle();
-    let next = match record.restarting(caller.key.clone(), String::new()) {
+    let next = match record.restart_request(caller.key.clone(), String::new()) {
         Err(why) => review::resolve_yourself(&record, &why),
         Ok(_) if context.caller().is_agent() => {
             format!("Next: give it that task with `messaging spawn --resume {name} PROMPT`.")

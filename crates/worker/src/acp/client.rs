@@ -228,7 +228,7 @@ impl<'a, H: AcpClientHost> AcpClient<'a, H> {
             stray.inspect(|line| lock(self.transcript).error(line));
             match (id, asked.as_deref()) {
                 (Some(id), Some(asked)) => self.answer(&id, asked, params)?,
-                (None, Some("session/update")) if self.is_prompted => self.follow(params),
+                (None, Some("session/update")) if self.is_prompted => self.record_update(params),
                 (Some(id), None) if id == self.last_id => {
                     return response(method, result, error);
                 }
@@ -245,7 +245,7 @@ impl<'a, H: AcpClientHost> AcpClient<'a, H> {
             let request = parse(params).ok_or("sent an invalid permission request")?;
             self.input.hold(id);
             let outcome = self.decide(&request);
-            return self.input.settle(&outcome);
+            return self.input.answer_permission(&outcome);
         }
         let method = excerpt(method);
         self.unknown_requests += 1;
@@ -280,7 +280,7 @@ impl<'a, H: AcpClientHost> AcpClient<'a, H> {
     }
 
     /// Records an update. Those of other kinds, such as thoughts and plans, are skipped.
-    fn follow(&mut self, mut params: Value) {
+    fn record_update(&mut self, mut params: Value) {
         let update = params.get_mut("update").map(Value::take).unwrap_or_default();
         if update["sessionUpdate"] == "usage_update" && update["cost"]["currency"] == "USD" {
             // The amount is the conversation's total.

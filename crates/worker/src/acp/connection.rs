@@ -81,13 +81,13 @@ impl AcpAgentStdin {
         }
     }
 
-    /// Remembers a permission request until [`Self::settle`].
+    /// Remembers a permission request until [`Self::answer_permission`].
     pub(super) fn hold(&self, id: &Value) {
         *self.waiting.lock().unwrap_or_else(PoisonError::into_inner) = Some(id.clone());
     }
 
     /// Answers the waiting permission request, unless it has its outcome already.
-    pub(super) fn settle(&self, outcome: &Value) -> Result<(), AcpError> {
+    pub(super) fn answer_permission(&self, outcome: &Value) -> Result<(), AcpError> {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         waiting
             .take()

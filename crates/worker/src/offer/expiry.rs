@@ -9,7 +9,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::worker::Retire;
 use messaging_runtime::clock;
 
-use super::serve::{OfferServer, apart};
+use super::serve::{OfferServer, run_blocking};
 use crate::{WorkerError, WorkerRecordFolder, WorkerRunRecord, WorkerStage};
 
 /// How long a worktree is kept after its worker's last result, in ms.
@@ -19,7 +19,7 @@ impl OfferServer<'_> {
     /// Removes what has expired. A worktree that cannot be removed keeps its record, so it stays listed.
     pub(super) async fn expire(&self) -> Result<(), WorkerError> {
         let place = self.place.clone();
-        let records = apart(move || {
+        let records = run_blocking(move || {
             log::remove_old(&place);
             WorkerRecordFolder::Open.records(&place)
         });
@@ -32,7 +32,7 @@ impl OfferServer<'_> {
         for record in records.await?.into_iter().filter(is_expired) {
             let retire = Retire::new(self.offer.key.clone(), record.worker.task);
             let place = self.place.clone();
-            if apart(move || remove(&place, record)).await?.is_ok() {
+            if run_blocking(move || remove(&place, record)).await?.is_ok() {
                 // The daemon may have forgotten the worker.
                 let _ = self.client.call::<call::WorkerRetire>(&retire).await;
             }
@@ -46,7 +46,7 @@ fn remove(place: &Place, record: WorkerRunRecord) -> io::Result<()> {
     let worktree = record.worktree().ok_or(io::ErrorKind::NotFound)?;
     if worktree.remove(worktree.checkout(), false).is_ok() {
         let outcome = record.outcome.unwrap_or(WorkerStage::Done);
-        return record.settle(place, outcome);
+        return record.record_outcome(place, outcome);
     }
     worktree.remove_folder()?;
     record.save(place, WorkerRecordFolder::Branch)

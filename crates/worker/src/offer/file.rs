@@ -69,7 +69,7 @@ pub struct OfferRequester {
 
 impl OfferConfig {
     /// Returns the offer for JSON output, without its key.
-    pub fn shown(&self, name: &SessionName) -> Map<String, Value> {
+    pub fn to_public_json(&self, name: &SessionName) -> Map<String, Value> {
         let mut shown = json!(self).as_object().cloned().unwrap_or_default();
         shown.remove("key");
         shown.insert("name".to_owned(), json!(name));

@@ -20,7 +20,7 @@ use messaging_ipc::shapes::{Part, Worker};
 
 use super::decide::outcome;
 use super::extension::OfferArtifactMetadata;
-use super::serve::{OfferServer, apart};
+use super::serve::{OfferServer, run_blocking};
 use crate::{WorkerError, Worktree};
 
 const PATCH: &str = "changes.patch";
@@ -29,7 +29,7 @@ const FOLLOWS: &str =
     "The patch has only the changes since the last result. Apply the earlier patches first.";
 
 /// Says which files the patch lacks, and where they are.
-fn left_out(filtered: &[String], worker: &Worker) -> String {
+fn omitted_files_note(filtered: &[String], worker: &Worker) -> String {
     format!(
         "The patch lacks the files that a filter such as Git LFS stores: {}. They are on the branch {} of its device.",
         one_line(&filtered.join(", "), 2_000),
@@ -39,7 +39,7 @@ fn left_out(filtered: &[String], worker: &Worker) -> String {
 
 impl OfferServer<'_> {
     /// Sends an ended worker's result. `missed` counts the follow-ups that came too late to pass on.
-    pub(super) async fn hand_back(
+    pub(super) async fn send_result(
         &self,
         task: Ulid,
         worker: &Worker,
@@ -112,7 +112,8 @@ impl OfferServer<'_> {
         let failed = |error: std::io::Error| WorkerError::new(Code::Internal, error.to_string());
         let checkout = self.offer.cwd.clone();
         let source = worktree.clone();
-        let mut changes = apart(move || source.portable(&checkout, task)).await?.map_err(failed)?;
+        let mut changes =
+            run_blocking(move || source.portable(&checkout, task)).await?.map_err(failed)?;
         let base = &changes.span.base;
         let branch = worktree.base_branch().map(|branch| format!(" of {}", one_line(&branch, 256)));
         let mut lines = vec![format!("Base: commit {base}{}.", branch.unwrap_or_default())];
@@ -139,7 +140,7 @@ impl OfferServer<'_> {
             }
         }
         if !changes.left_out.is_empty() {
-            lines.push(left_out(&changes.left_out, worker));
+            lines.push(omitted_files_note(&changes.left_out, worker));
         }
 
         worktree.mark_sent(&changes.span).map_err(failed)?;
@@ -175,7 +176,9 @@ impl OfferServer<'_> {
         let route = FileRoute { key, to: None, reply_to: None, task_id: Some(task) };
         let upload = self.client.call::<call::FileRoute>(&route).await?.upload;
         let place = self.place.clone();
-        for stored in apart(move || files::store(&place, vec![file], upload, &mut |_| {})).await?? {
+        for stored in
+            run_blocking(move || files::store(&place, vec![file], upload, &mut |_| {})).await??
+        {
             self.attach(task, name, Part::stored(&stored), facts).await?;
         }
         Ok(())

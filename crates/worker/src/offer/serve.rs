@@ -89,7 +89,7 @@ async fn serve(place: Place, name: &SessionName, offer: &OfferConfig) -> Result<
     let server = OfferServer { client, place, name, offer };
     let mut next_expiry = Instant::now();
     loop {
-        let is_busy = match server.pass().await {
+        let is_busy = match server.reconcile().await {
             Ok(is_busy) => is_busy,
             // A task ended during the pass.
             Err(fault) if fault.code == Code::InvalidState => true,
@@ -117,7 +117,7 @@ pub(super) struct OfferServer<'a> {
 
 impl OfferServer<'_> {
     /// Brings the workers in line with the tasks. Returns whether a task is open.
-    async fn pass(&self) -> Result<bool, WorkerError> {
+    async fn reconcile(&self) -> Result<bool, WorkerError> {
         let key = KeyOnly { key: self.offer.key.clone() };
         // Mail is listed first, so that every task that it belongs to is in the list of tasks.
         let unread = self.unread().await?;
@@ -143,15 +143,16 @@ impl OfferServer<'_> {
             workers.extend(worker.map(|worker| (task.id, worker)));
         }
         let ready = tasks.ready.iter().map(|task| task.id).collect();
-        let state = OfferServerState { started, ready, running: self.running().await?, unread };
+        let state =
+            OfferServerState { started, ready, running: self.running_workers().await?, unread };
 
         for action in decide(&state) {
-            self.act(action, &workers, &tasks.ready).await?;
+            self.apply_action(action, &workers, &tasks.ready).await?;
         }
         Ok(!tasks.started.is_empty() || !tasks.ready.is_empty() || tasks.queued > 0)
     }
 
-    async fn act(
+    async fn apply_action(
         &self,
         action: OfferServerAction,
         workers: &BTreeMap<Ulid, Worker>,
@@ -162,7 +163,7 @@ impl OfferServer<'_> {
         match action {
             OfferServerAction::Report(task, state, text) => self.report(task, state, text).await,
             OfferServerAction::HandBack { task, missed } => {
-                self.hand_back(task, worker(task)?, missed).await
+                self.send_result(task, worker(task)?, missed).await
             }
             OfferServerAction::Stop(names) => self.stop(names).await,
             OfferServerAction::Steer { task, mail } => match self.steer(worker(task)?, mail).await?
@@ -272,7 +273,7 @@ impl OfferServer<'_> {
             ..WorkerRequest::new(offer.key.clone(), job, cwd.to_owned())
         };
         let place = self.place.clone();
-        match apart(move || crate::start(&place, request)).await? {
+        match run_blocking(move || crate::start(&place, request)).await? {
             // The device runs its maximum of workers, or the daemon is stopping. The task stays queued.
             Err(refused) if matches!(refused.code, Code::RateLimited | Code::DaemonUnavailable) => {
                 Ok(())
@@ -287,7 +288,7 @@ impl OfferServer<'_> {
     }
 
     /// Lists the offer's running workers.
-    async fn running(&self) -> Result<Vec<SessionName>, WorkerError> {
+    async fn running_workers(&self) -> Result<Vec<SessionName>, WorkerError> {
         let list = ListWorkers { key: self.offer.key.clone(), all: false };
         let workers = self.client.call::<call::WorkerList>(&list).await?.workers.into_iter();
         Ok(workers.filter(|worker| worker.parent == *self.name).map(|worker| worker.name).collect())
@@ -309,7 +310,7 @@ impl OfferServer<'_> {
             return Ok(false);
         };
         let place = self.place.clone();
-        let text = apart(move || {
+        let text = run_blocking(move || {
             save::attachments(Path::new(&cwd), &id, &message, &place)
                 .and_then(|()| with_paths(&id, &message))
                 .unwrap_or_else(|_| message.text() + "\n\n[The attachments could not be saved.]")
@@ -370,7 +371,7 @@ fn with_paths(id: &Ulid, message: &A2aObject) -> Result<String, messaging_client
 }
 
 /// Runs blocking work without delaying the other offers.
-pub(super) async fn apart<T: Send + 'static>(
+pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, WorkerError> {
     spawn_blocking(work)

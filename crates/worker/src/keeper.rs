@@ -162,7 +162,7 @@ impl WorkerKeeper {
                 if is_prose && !self.plan.is_titled { suggested_subject(&report) } else { None };
             let subject = suggested.as_deref().or(self.plan.subject.as_deref());
             let mut observed = lock(&self.transcript).observed.clone();
-            let found = worktree.map(|claimed| claimed.hand_back(subject, &mut observed));
+            let found = worktree.map(|claimed| claimed.commit_and_report(subject, &mut observed));
             for warning in found.iter().flatten() {
                 let mut transcript = lock(&self.transcript);
                 transcript.error(&format!("Warning: {warning}"));

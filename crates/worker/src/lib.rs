@@ -114,7 +114,7 @@ impl WorkerJob {
         if changed.is_empty() {
             return Ok(());
         }
-        let names = messaging_worktree::some_of(&changed);
+        let names = messaging_worktree::abbreviate_list(&changed);
         let words =
             format!("only the person can start an agent here, because a worker changed {names}");
         Err(WorkerError::new(Code::Forbidden, words))

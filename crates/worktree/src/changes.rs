@@ -168,7 +168,7 @@ pub(crate) fn has_file(top: &Path, path: &Path) -> bool {
 }
 
 /// Names the staged, edited, untracked and ignored files that checking out `changes` would touch.
-pub(crate) fn in_the_way(
+pub(crate) fn blocking_files(
     git: &GitRunner<'_>,
     changes: &[GitFileChange],
     staged: &[GitFileChange],
@@ -179,7 +179,7 @@ pub(crate) fn in_the_way(
 
     let mut found = differing(git, &old_entries(changes))?;
     if !found.is_empty() {
-        excuse(git, changes, &mut found)?;
+        drop_harmless_files(git, changes, &mut found)?;
     }
 
     let meets = |path: &&PathBuf| {
@@ -204,7 +204,7 @@ pub(crate) fn in_the_way(
 }
 
 /// Drops the files that a sparse checkout omits, and those whose name only changes its case.
-pub(crate) fn excuse(
+pub(crate) fn drop_harmless_files(
     git: &GitRunner<'_>,
     changes: &[GitFileChange],
     found: &mut BTreeSet<PathBuf>,
@@ -226,7 +226,7 @@ pub(crate) fn excuse(
     Ok(())
 }
 
-/// Changes the index and the files from one tree to another. Ask [`in_the_way`] first, because git
+/// Changes the index and the files from one tree to another. Ask [`blocking_files`] first, because git
 /// overwrites ignored files.
 pub(crate) fn check_out(git: &GitRunner<'_>, old: &str, new: &str) -> io::Result<()> {
     let switch = || git.run(["read-tree", "-m", "-u", old, new]).map(drop);

@@ -79,7 +79,7 @@ impl GitCheckout {
                 "git 2.54 could run a hook that a worker adds to this repository's settings; install another version of git",
             ));
         }
-        git.running(&config.programs(), &self.folder)
+        git.with_programs(&config.programs(), &self.folder)
     }
 
     /// Returns the folder of the outermost repository, which contains a submodule's.

@@ -13,7 +13,7 @@ use crate::changes::{self, GitFileChange};
 use crate::git::{CancelCheckFn, GitRunner};
 use crate::records::WorktreeRecordFile;
 use crate::snapshot::{SnapshotOmissions, WorktreeSnapshot};
-use crate::{BRANCH_PREFIX, LockedWorktree, MergeError, conflicts, some_of, warnings};
+use crate::{BRANCH_PREFIX, LockedWorktree, MergeError, abbreviate_list, conflicts, warnings};
 
 /// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
 const COMMIT_TIME: Duration = Duration::from_secs(300);
@@ -64,7 +64,11 @@ pub fn suggested_subject(report: &str) -> Option<String> {
 
 impl LockedWorktree {
     /// Commits what is uncommitted, records the result in `observed`, and returns warnings about it.
-    pub fn hand_back(mut self, subject: Option<&str>, observed: &mut Observed) -> Vec<String> {
+    pub fn commit_and_report(
+        mut self,
+        subject: Option<&str>,
+        observed: &mut Observed,
+    ) -> Vec<String> {
         let deadline = Instant::now() + COMMIT_TIME;
         let is_late = || Instant::now() > deadline;
         let committed = self.commit(Some(&is_late), subject).map(SnapshotOmissions::all);
@@ -83,7 +87,7 @@ impl LockedWorktree {
             self.origin.start(&self.worktree.checkout, &tip).ok_or(io::ErrorKind::NotFound)?;
         let mut changes = changes::between(&git, &start, &tip)?;
         changes.extend(changes::of_commits(&git, &self.origin.progress.range(&start, &tip))?);
-        let mut found = warnings::about(
+        let mut found = warnings::merge_warnings(
             &git,
             &changes,
             &self.origin.progress,
@@ -184,7 +188,7 @@ impl LockedWorktree {
         resolved?;
 
         let Self { worktree, origin, .. } = &*self;
-        let git = &worktree.checkout.git().until(cancel);
+        let git = &worktree.checkout.git().with_cancel(cancel);
         let WorktreeSnapshot { tree, left_out } = worktree.snapshot(&private, origin)?;
         let merging = worktree.merge_head();
         let is_same = merging.is_none() && private.resolve("HEAD^{tree}").as_ref() == Some(&tree);
@@ -212,7 +216,7 @@ impl LockedWorktree {
         if private.head.as_ref() != Some(&tip)
             || git.branch_of(&worktree.head()).as_ref() != Some(&name)
         {
-            let references = worktree.as_checkout().reference_git()?.until(cancel);
+            let references = worktree.as_checkout().reference_git()?.with_cancel(cancel);
             references.run([
                 "update-ref",
                 "--no-deref",
@@ -229,7 +233,7 @@ impl LockedWorktree {
             let _ = fs::remove_file(worktree.git_dir().join(name));
         }
         self.record_branch(name, tip)?;
-        self.worktree.settle(&mut self.origin.progress);
+        self.worktree.update_base(&mut self.origin.progress);
         Ok(left_out)
     }
 
@@ -277,7 +281,7 @@ impl LockedWorktree {
 /// Returns a subject that names the files in which a tree differs from `HEAD`.
 fn changed_names(git: &GitRunner<'_>, tree: &str) -> String {
     let changes = changes::between(git, "HEAD", tree).unwrap_or_default();
-    let names = some_of(&Vec::from_iter(changes.iter().map(GitFileChange::name)));
+    let names = abbreviate_list(&Vec::from_iter(changes.iter().map(GitFileChange::name)));
     one_line(format!("Update {names}").trim_end(), SUBJECT_LENGTH)
 }
 

@@ -8,7 +8,7 @@ use std::{fs, io};
 use crate::attributes::TreeAttributes;
 use crate::checkout::{GitCheckout, read_text};
 use crate::git::{GitRunner, is_object_id};
-use crate::{MergeError, Worktree, some_of};
+use crate::{MergeError, Worktree, abbreviate_list};
 
 /// The files and references that mark an unfinished command, each with that command.
 const UNFINISHED: [(&str, &str); 5] = [
@@ -84,7 +84,7 @@ impl Worktree {
             [] => Ok(()),
             open => Err(MergeError::Conflict(format!(
                 "the conflicts in {} are unresolved in its worktree",
-                some_of(open)
+                abbreviate_list(open)
             ))),
         }
     }

@@ -14,8 +14,8 @@ use crate::checkout::GitCheckout;
 use crate::git::{CancelCheckFn, GitRunner};
 use crate::target::MergeTarget;
 use crate::{
-    FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, copies, fast_forward,
-    location, pinned, setup, snapshot, some_of, submodules,
+    FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, abbreviate_list, copies,
+    fast_forward, location, pinned, setup, snapshot, submodules,
 };
 
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
@@ -136,7 +136,7 @@ impl PlannedWorktree {
     ) -> io::Result<(LockedWorktree, Vec<String>)> {
         let worktree = &self.worktree;
         let target = MergeTarget::at(self.source.clone(), &worktree.all)?;
-        let source = target.git().until(Some(cancel));
+        let source = target.git().with_cancel(Some(cancel));
         let mut origin =
             WorktreeOrigin::read_now(&self.source, &target.config, self.start(&source)?)?;
         origin.has_uncommitted = origin.base != self.base;
@@ -146,7 +146,7 @@ impl PlannedWorktree {
         worktree.all.prune_records();
         let own = worktree.as_checkout();
         let git = pinned::git(&own, &target.config, &target.persons, &worktree.all.state)?
-            .until(Some(cancel));
+            .with_cancel(Some(cancel));
         // The setup command has no sandbox, so it must not see the files of a parent worker.
         let is_set_up_first = target.checkout != target.persons
             && setup::command(&target.persons, &target.config)?.is_some();
@@ -171,7 +171,7 @@ impl PlannedWorktree {
         fs::create_dir_all(self.cwd())?;
         worktree.record_origin(&origin)?;
 
-        let mut notes = left_behind(&source, worktree, &origin, &empty)?;
+        let mut notes = describe_uncopied(&source, worktree, &origin, &empty)?;
         notes.extend(self.recovered.clone());
         notes.extend(self.obstacle.iter().map(|why| {
             let place = one_line(&files::folder_of(&worktree.path).to_string_lossy(), 400);
@@ -248,7 +248,7 @@ fn check_out(
 }
 
 /// Describes what the caller's checkout has and the worktree lacks.
-fn left_behind(
+fn describe_uncopied(
     source: &GitRunner<'_>,
     worktree: &Worktree,
     origin: &WorktreeOrigin,
@@ -304,7 +304,10 @@ fn left_behind(
     let notes = kinds.iter().filter(|(names, ..)| !names.is_empty());
     Ok(notes
         .map(|(names, kind, next)| {
-            format!("The worktree lacks these {kind}: {}. {next}", one_line(&some_of(names), 400))
+            format!(
+                "The worktree lacks these {kind}: {}. {next}",
+                one_line(&abbreviate_list(names), 400)
+            )
         })
         .chain(lacks_workspace.then(|| NO_WORKSPACE.to_owned()))
         .collect())

@@ -20,7 +20,7 @@ use crate::changes::{self, GitFileChange};
 use crate::checkout::{GitCheckout, read_text};
 use crate::progress::RecordedMerge;
 use crate::target::MergeTarget;
-use crate::{Worktree, WorktreeRegistry, git, location, some_of};
+use crate::{Worktree, WorktreeRegistry, abbreviate_list, git, location};
 
 /// How long to wait for another merge, or for the git that a killed one left running.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +37,10 @@ pub(crate) struct MergeLock {
 }
 
 impl MergeLock {
-    pub(crate) fn take(worktrees: &WorktreeRegistry, checkout: &GitCheckout) -> io::Result<Self> {
+    pub(crate) fn acquire(
+        worktrees: &WorktreeRegistry,
+        checkout: &GitCheckout,
+    ) -> io::Result<Self> {
         files::create_private_folders(&notes(worktrees))?;
         let file =
             notes(worktrees).join(location::short_hash(&checkout.common)).with_extension("lock");
@@ -120,8 +123,8 @@ impl FastForwardMerge {
     fn fast_forward(&self, target: &MergeTarget, lock: &MergeLock) -> io::Result<()> {
         let RecordedMerge { into, before, after, .. } = &self.merge;
         // `git merge --ff-only` would obey `pull.twohead`, and apply a stash that a worker names in `.git`.
-        let references = target.checkout.reference_git()?.holding(Arc::clone(&lock.handle));
-        changes::check_out(&target.git().holding(Arc::clone(&lock.handle)), before, after)?;
+        let references = target.checkout.reference_git()?.with_lock(Arc::clone(&lock.handle));
+        changes::check_out(&target.git().with_lock(Arc::clone(&lock.handle)), before, after)?;
         let branch = format!("refs/heads/{into}");
         references
             .run([
@@ -234,7 +237,7 @@ impl<'a> PartialCheckout<'a> {
         let git = target.git();
         let top = git.folder();
         let mut not_old = changes::differing(&git, &changes::old_entries(changes))?;
-        changes::excuse(&git, changes, &mut not_old)?;
+        changes::drop_harmless_files(&git, changes, &mut not_old)?;
         let touched =
             Vec::from_iter(changes.iter().filter(|change| not_old.contains(&change.path)));
         let not_new = changes::differing(&git, &changes::new_entries(touched.iter().copied()))?;
@@ -277,7 +280,7 @@ impl<'a> PartialCheckout<'a> {
         changes: &[GitFileChange],
     ) -> io::Result<Vec<GitFileChange>> {
         if !self.edited.is_empty() {
-            let names = some_of(&self.edited);
+            let names = abbreviate_list(&self.edited);
             return Err(io::Error::other(format!(
                 "it would overwrite your changes to {names}; unstage those files, and move them away"
             )));
@@ -322,7 +325,7 @@ pub(crate) fn finish_interrupted(
     if !note.exists() {
         return Ok(None);
     }
-    let lock = MergeLock::take(worktrees, checkout)?;
+    let lock = MergeLock::acquire(worktrees, checkout)?;
     // The merge may have ended meanwhile.
     let Some(landing) = read_note(&note) else { return Ok(None) };
 

@@ -20,7 +20,7 @@ use messaging_runtime::program;
 use tempfile::TempDir;
 
 pub(crate) use new_dir::write_git_dir;
-pub(crate) use programs::{GitProgramSettings, in_checkout, moved_to};
+pub(crate) use programs::{GitProgramSettings, in_checkout, relocated_to};
 pub(crate) use search_path::persons_path;
 pub use search_path::{confine_search_paths, set_git_path};
 
@@ -90,13 +90,13 @@ impl<'a> GitRunner<'a> {
     }
 
     /// Returns a runner for another folder, with the same cancellation callback.
-    pub(crate) fn beside(&self, folder: &Path) -> Self {
-        Self::at(folder).until(self.cancel)
+    pub(crate) fn for_folder(&self, folder: &Path) -> Self {
+        Self::at(folder).with_cancel(self.cancel)
     }
 
     /// Ends each command as soon as the callback returns true.
     #[must_use]
-    pub fn until(self, cancel: Option<CancelCheckFn<'a>>) -> Self {
+    pub fn with_cancel(self, cancel: Option<CancelCheckFn<'a>>) -> Self {
         Self { cancel, ..self }
     }
 
@@ -169,7 +169,7 @@ impl<'a> GitRunner<'a> {
     }
 
     /// Gives git an empty, locked file as its input, so that the lock lasts as long as git runs.
-    pub(crate) fn holding(self, lock: Arc<File>) -> Self {
+    pub(crate) fn with_lock(self, lock: Arc<File>) -> Self {
         Self { lock: Some(lock), ..self }
     }
 

@@ -71,7 +71,7 @@ fn without_bookkeeping(message: &str) -> String {
 
 impl CommitText {
     /// Makes git commit as this author.
-    pub(crate) fn authoring<'a>(&self, git: &GitRunner<'a>) -> GitRunner<'a> {
+    pub(crate) fn with_author<'a>(&self, git: &GitRunner<'a>) -> GitRunner<'a> {
         let names = ["GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_AUTHOR_DATE"];
         let git = git.clone().with_setting("i18n.commitEncoding", "UTF-8");
         names
@@ -97,7 +97,7 @@ pub(crate) fn create(
     commits.iter().try_fold(parent.to_owned(), |parent, PlannedCommit { text, tree, .. }| {
         let message = format!("{}\n", text.message.trim());
         let id = text
-            .authoring(&git)
+            .with_author(&git)
             .feed(["commit-tree", signing, "-p", &parent, tree], message.as_bytes())?;
         Ok(id.trim_end().to_owned())
     })

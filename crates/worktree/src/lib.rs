@@ -255,7 +255,7 @@ pub fn has_program(cwd: &Path, program: &OsStr) -> bool {
 }
 
 /// Lists the first names, and counts the rest.
-pub fn some_of(names: &[impl AsRef<str>]) -> String {
+pub fn abbreviate_list(names: &[impl AsRef<str>]) -> String {
     const SHOWN: usize = 5;
     let first = Vec::from_iter(names.iter().take(SHOWN).map(AsRef::as_ref)).join(", ");
     match names.len().saturating_sub(SHOWN) {

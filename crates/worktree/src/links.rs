@@ -31,7 +31,7 @@ pub(crate) fn scaffolding(
     }
     links.retain(|name| {
         let path = format!("./{name}");
-        fs::read_link(git.folder().join(name)).is_ok_and(|target| leaves(name, &target))
+        fs::read_link(git.folder().join(name)).is_ok_and(|target| points_outside(name, &target))
             || person.run(["check-ignore", "--quiet", "--no-index", "--", &path]).is_ok()
     });
     Ok(links)
@@ -49,7 +49,9 @@ pub(crate) fn copied_target(
     let target = fs::read_link(&link)?;
     Ok(match target.strip_prefix(checkout) {
         Ok(inside) => worktree.join(inside),
-        Err(_) if leaves(name, &target) => messaging_runtime::files::folder_of(&link).join(target),
+        Err(_) if points_outside(name, &target) => {
+            messaging_runtime::files::folder_of(&link).join(target)
+        }
         Err(_) => target,
     })
 }
@@ -71,7 +73,7 @@ pub(crate) fn is_in_history(history: &[GitFileChange]) -> bool {
 }
 
 /// Whether the target of the link `name` lies outside the repository, or is an absolute path.
-fn leaves(name: &str, target: &Path) -> bool {
+fn points_outside(name: &str, target: &Path) -> bool {
     let step = |depth: usize, component| match component {
         Component::Normal(_) => Some(depth + 1),
         Component::CurDir => Some(depth),

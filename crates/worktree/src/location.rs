@@ -22,7 +22,7 @@ pub(crate) const PACKAGES: &str = "node_modules";
 const STAGE: &str = "messaging.stage";
 
 /// Returns the folder beside a checkout.
-pub(crate) fn beside(checkout: &Path) -> PathBuf {
+pub(crate) fn sibling_folder(checkout: &Path) -> PathBuf {
     let mut path = checkout.as_os_str().to_owned();
     path.push(FOLDER);
     path.into()
@@ -48,7 +48,9 @@ pub(crate) fn choose(checkout: &GitCheckout) -> (PathBuf, Option<&'static str>) 
         std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
     let data = data.or_else(|| Some(std::env::home_dir()?.join(".local/share")));
     let data = files::destination(&data.unwrap_or_else(std::env::temp_dir));
-    let Some(why) = obstacle(checkout, &data) else { return (beside(&checkout.folder), None) };
+    let Some(why) = sibling_obstacle(checkout, &data) else {
+        return (sibling_folder(&checkout.folder), None);
+    };
 
     let name = checkout.folder.file_name().unwrap_or_default().display();
     let folder = format!("messaging/{name}-{}{FOLDER}", short_hash(&checkout.folder));
@@ -62,11 +64,11 @@ pub(crate) fn short_hash(path: &Path) -> String {
 }
 
 /// Says why worktrees cannot lie beside a checkout. `data` is the other place.
-fn obstacle(
+fn sibling_obstacle(
     GitCheckout { folder: checkout, common, .. }: &GitCheckout,
     data: &Path,
 ) -> Option<&'static str> {
-    let folder = beside(checkout);
+    let folder = sibling_folder(checkout);
     let Some(parent) = checkout.parent() else { return Some("it has no parent folder") };
     // A repository of the whole home folder, as for dotfiles, contains both places.
     let is_repository = |above: &Path| GitCheckout::at(above).is_some() && !data.starts_with(above);

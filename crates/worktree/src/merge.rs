@@ -18,7 +18,7 @@ use crate::progress::RecordedMerge;
 use crate::scripts::{self, ChangedScripts};
 use crate::stage::CommitHookCheckout;
 use crate::target::MergeTarget;
-use crate::{LockedWorktree, Worktree, conflicts, links, some_of, warnings};
+use crate::{LockedWorktree, Worktree, abbreviate_list, conflicts, links, warnings};
 
 /// How to merge.
 #[derive(Clone, Debug, Default)]
@@ -139,7 +139,10 @@ impl Worktree {
         let (into, ours) = target.destination(&self.id)?;
         let tip = git.run(["rev-parse", "--verify", &self.head()])?;
         let mut plan = MergePlan {
-            start: claimed.origin.start(&target.checkout, &tip).ok_or_else(unrelated)?,
+            start: claimed
+                .origin
+                .start(&target.checkout, &tip)
+                .ok_or_else(unrelated_history_error)?,
             branch: git.branch_of(&self.head()).unwrap_or_else(|| self.own_branch()),
             warnings: Vec::from_iter(recovered),
             hooks: Vec::new(),
@@ -160,7 +163,7 @@ impl Worktree {
             plan.check_committed()?;
         }
         plan.check_not_at_remote()?;
-        let tree = plan.try_whole();
+        let tree = plan.trial_merge_all();
         let is_conflict = matches!(tree, Err(MergeError::Conflict(_)));
         plan.claimed.record_conflict(is_conflict.then(|| plan.tip.clone()))?;
         let changes = plan.choose_steps(tree?, &options)?;
@@ -173,7 +176,7 @@ impl Worktree {
     }
 }
 
-pub(crate) fn unrelated() -> io::Error {
+pub(crate) fn unrelated_history_error() -> io::Error {
     io::Error::other("its branch has no history in common with yours")
 }
 
@@ -212,13 +215,13 @@ impl MergePlan {
         if !runs_hooks && !self.changed_scripts.is_empty() {
             return Err(MergeError::Other(format!(
                 "the work changes {}, which your git runs or reads its settings from, so the person must confirm the merge in a terminal",
-                some_of(&self.changed_scripts)
+                abbreviate_list(&self.changed_scripts)
             )));
         }
         if !runs_hooks && !self.commands.is_empty() {
             return Err(MergeError::Other(format!(
                 "the command in your git setting {} may load the worker's files, so confirm the merge in a terminal or with --yes",
-                some_of(&self.commands)
+                abbreviate_list(&self.commands)
             )));
         }
         if !runs_hooks && !self.hooks.is_empty() && self.claimed.origin.progress.is_refused {
@@ -271,7 +274,7 @@ impl MergePlan {
     fn land(&mut self) -> Result<String, MergeError> {
         let Self { claimed, target, into, ours, .. } = self;
         let worktree = &claimed.worktree;
-        let lock = MergeLock::take(&worktree.all, &target.checkout)?;
+        let lock = MergeLock::acquire(&worktree.all, &target.checkout)?;
         let hooks = CommitHooks::of(target);
         if !self.hooks.is_empty() && hooks.need_stage() {
             let stage = CommitHookCheckout::prepare(&worktree.stage(), target, into, ours)?;
@@ -298,13 +301,13 @@ impl MergePlan {
     }
 
     /// Returns the tree that merging all of the work gives.
-    fn try_whole(&self) -> Result<String, MergeError> {
+    fn trial_merge_all(&self) -> Result<String, MergeError> {
         let Self { target, branch, ours, tip, .. } = self;
         let git = target.git();
         let conflict = |what: &str, names: &[String]| {
             MergeError::Conflict(format!(
                 "{branch} {what} in {}; nothing was changed",
-                some_of(names)
+                abbreviate_list(names)
             ))
         };
 
@@ -447,7 +450,7 @@ impl MergePlan {
     /// Finds the warnings, and the programs that committing these changes would run.
     fn inspect(&mut self, changes: &[GitFileChange], no_verify: bool) -> io::Result<()> {
         let target = &self.target;
-        self.warnings.extend(warnings::about(
+        self.warnings.extend(warnings::merge_warnings(
             &target.git(),
             changes,
             &self.claimed.origin.progress,
@@ -456,7 +459,7 @@ impl MergePlan {
 
         if let Some(last) = self.steps.last() {
             let whole = changes::between(&target.git(), &self.ours, &last.tree)?;
-            self.warnings.extend(warnings::unshown(&target.git(), &whole, changes)?);
+            self.warnings.extend(warnings::content_outside_diff(&target.git(), &whole, changes)?);
         }
         if self
             .steps
@@ -492,7 +495,7 @@ impl MergePlan {
         let changes = changes::between(&git, tip, commit)?;
         if !claimed.deletable_branches(&git).contains(branch)
             || private.head.as_ref() != Some(tip)
-            || !changes::in_the_way(&private, &changes, &[])?.is_empty()
+            || !changes::blocking_files(&private, &changes, &[])?.is_empty()
         {
             return Ok(());
         }

@@ -31,7 +31,7 @@ pub(crate) fn git(
     persons: &GitCheckout,
     private: &Path,
 ) -> io::Result<GitRunner<'static>> {
-    let moved = git::moved_to(&config.programs(), &persons.folder);
+    let moved = git::relocated_to(&config.programs(), &persons.folder);
     let is_pinned = |setting: &&GitSetting| {
         let key = &setting.key;
         // Git ignores the repository's format in any other file.

@@ -39,7 +39,7 @@ impl Worktree {
         let [start, now] = &range;
         let git = git.with_setting("core.quotePath", "false");
         let bytes = git.bytes(diff.into_iter().chain([start, now, "--"]), &[])?;
-        let unshown = self.unshown(&git, start, now)?;
+        let unshown = self.changes_outside_diff(&git, start, now)?;
         Ok((WorkerChangesRevision { commit, range, into }, WorkDiff { bytes, unshown }))
     }
 }

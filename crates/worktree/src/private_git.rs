@@ -50,7 +50,7 @@ impl Worktree {
             GitConfig::read(&self.checkout)?;
             self.all.check_scripts(&self.checkout)?;
         }
-        let head = self.checkout.git().until(cancel).resolve(&self.head());
+        let head = self.checkout.git().with_cancel(cancel).resolve(&self.head());
         let private = self.private_git_in(&self.as_checkout(), head, origin, cancel)?;
         private.add_attributes(origin.attributes.as_bytes())?;
         Ok(private)
@@ -67,7 +67,7 @@ impl Worktree {
         let own_dir = files::private_temporary_folder("git", &self.records())?;
         let patterns = read_text(&checkout.git_dir.join(SPARSE_PATTERNS));
         let mut settings = origin.file_settings.clone();
-        settings.extend(git::moved_to(&origin.programs, &self.checkout.folder));
+        settings.extend(git::relocated_to(&origin.programs, &self.checkout.folder));
         if patterns.is_none() {
             settings.remove("core.sparsecheckout");
         }
@@ -91,7 +91,7 @@ impl Worktree {
         }
 
         let git = GitRunner::at(&checkout.folder)
-            .until(cancel)
+            .with_cancel(cancel)
             .isolated(own_dir.path())
             .with_variable("GIT_OBJECT_DIRECTORY", checkout.common.join("objects"))
             .with_setting("core.splitIndex", "false");

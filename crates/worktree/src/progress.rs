@@ -189,7 +189,7 @@ impl Worktree {
     }
 
     /// Moves the base forward after a resolved conflict, and back after a merge that the person undid.
-    pub(crate) fn settle(&self, progress: &mut WorktreeMergeProgress) {
+    pub(crate) fn update_base(&self, progress: &mut WorktreeMergeProgress) {
         let git = self.checkout.git();
         if let Some(target) =
             progress.resolving.take_if(|target| git.is_ancestor(target, &self.head()))

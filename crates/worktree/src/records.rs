@@ -175,7 +175,7 @@ impl Worktree {
         origin.progress = self
             .read(WorktreeRecordFile::Progress)
             .unwrap_or_else(|| WorktreeMergeProgress::from_base(&origin.base));
-        self.settle(&mut origin.progress);
+        self.update_base(&mut origin.progress);
         Ok(origin)
     }
 

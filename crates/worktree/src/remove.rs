@@ -15,8 +15,8 @@ use crate::hooks::CommitHooks;
 use crate::merge_detection::BranchTips;
 use crate::target::MergeTarget;
 use crate::{
-    BRANCH_PREFIX, LockedWorktree, Worktree, WorktreeOrigin, changes, fast_forward, location,
-    progress, remove_folder, some_of,
+    BRANCH_PREFIX, LockedWorktree, Worktree, WorktreeOrigin, abbreviate_list, changes,
+    fast_forward, location, progress, remove_folder,
 };
 
 impl Worktree {
@@ -61,7 +61,7 @@ impl Worktree {
         if !outside.is_empty() {
             return Err(io::Error::other(format!(
                 "no branch holds the changes to {}; copy them from {}, and then add --force",
-                some_of(&outside),
+                abbreviate_list(&outside),
                 self.path.display()
             )));
         }

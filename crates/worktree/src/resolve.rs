@@ -61,7 +61,8 @@ impl LockedWorktree {
         self.commit_left_over()?;
         let git = target.git();
         let tip = target.checkout.git().run(["rev-parse", "--verify", &self.worktree.head()])?;
-        let start = self.origin.start(&target.checkout, &tip).ok_or_else(merge::unrelated)?;
+        let start =
+            self.origin.start(&target.checkout, &tip).ok_or_else(merge::unrelated_history_error)?;
 
         let mut names = conflicts::with_added_markers(&git, &start, &tip)?;
         if start != theirs {

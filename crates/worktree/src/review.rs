@@ -37,7 +37,7 @@ impl Worktree {
     pub fn diff(&self, cwd: &Path) -> io::Result<WorkDiff> {
         let (git, [start, now]) = self.changes(cwd)?;
         let bytes = git.bytes(PATCH.into_iter().chain([&start, &now, "--"]), &[])?;
-        Ok(WorkDiff { bytes, unshown: self.unshown(&git, &start, &now)? })
+        Ok(WorkDiff { bytes, unshown: self.changes_outside_diff(&git, &start, &now)? })
     }
 
     /// Returns the files of [`diff`](Self::diff), each with its number of changed lines.
@@ -56,11 +56,14 @@ impl Worktree {
             &now,
             "--",
         ];
-        Ok(WorkDiff { bytes: git.bytes(diff, &[])?, unshown: self.unshown(&git, &start, &now)? })
+        Ok(WorkDiff {
+            bytes: git.bytes(diff, &[])?,
+            unshown: self.changes_outside_diff(&git, &start, &now)?,
+        })
     }
 
     /// Names what a merge would bring besides the difference between the commit `start` and the tree `now`.
-    pub(crate) fn unshown(
+    pub(crate) fn changes_outside_diff(
         &self,
         git: &GitRunner<'_>,
         start: &str,
@@ -69,7 +72,7 @@ impl Worktree {
         let head = self.head();
         let progress = self.recorded_progress().unwrap_or_default();
         let history = changes::of_commits(git, &progress.range(start, &head))?;
-        warnings::unshown(git, &changes::between(git, start, now)?, &history)
+        warnings::content_outside_diff(git, &changes::between(git, start, now)?, &history)
     }
 
     /// Returns git in the target, and the commit and the tree between which the worker's changes lie.

@@ -15,7 +15,8 @@ use crate::hooks::CommitHooks;
 use crate::private_git::EXCLUDED;
 use crate::target::MergeTarget;
 use crate::{
-    MergeError, copies, location, mirror, remove_folder, setup, some_of, submodules, warnings,
+    MergeError, abbreviate_list, copies, location, mirror, remove_folder, setup, submodules,
+    warnings,
 };
 
 /// The folders of installed packages that the stage borrows if there is no setup command.
@@ -44,7 +45,7 @@ impl<'a> CommitHookCheckout<'a> {
     ) -> io::Result<Self> {
         let git_dir = folder.join(".git");
         let git = GitRunner::at(folder).in_foreground();
-        renew(folder, target, branch, commit)?;
+        recreate_git_dir(folder, target, branch, commit)?;
         git.run(["read-tree", "--reset", "-u", commit])?;
         git.run(["clean", "--quiet", "-ffd"])?;
 
@@ -133,7 +134,7 @@ impl<'a> CommitHookCheckout<'a> {
 
             let tree = self.git.run(["rev-parse", "HEAD^{tree}"])?;
             if tree != wanted {
-                self.bring_back(&wanted, &tree)?;
+                self.import_hook_changes(&wanted, &tree)?;
             }
             if tree != onto {
                 let text = CommitText { message, author: commit.text.author.clone() };
@@ -168,7 +169,7 @@ impl<'a> CommitHookCheckout<'a> {
     fn commit_with_retry(&self, text: &CommitText, tree: &str) -> Result<String, MergeError> {
         let message = self.git_dir.join("messaging.message");
         let wrappers = self.git_dir.join(WRAPPERS);
-        let git = text.authoring(&self.git.clone().with_hooks().with_identity());
+        let git = text.with_author(&self.git.clone().with_hooks().with_identity());
         let git = git.with_setting("core.hooksPath", &wrappers.to_string_lossy());
         let commit = || {
             fs::write(&message, &text.message)?;
@@ -209,7 +210,7 @@ impl<'a> CommitHookCheckout<'a> {
     /// Copies a tree that the hooks changed into the person's repository.
     ///
     /// Errors: a hook added a file, which could be a copy of the person's secrets.
-    fn bring_back(&self, wanted: &str, tree: &str) -> Result<(), MergeError> {
+    fn import_hook_changes(&self, wanted: &str, tree: &str) -> Result<(), MergeError> {
         let by_hooks = changes::between(&self.git, wanted, tree)?;
         let added = Vec::from_iter(
             by_hooks.iter().filter(|change| change.old.is_absent()).map(GitFileChange::name),
@@ -217,7 +218,7 @@ impl<'a> CommitHookCheckout<'a> {
         if !added.is_empty() {
             return Err(MergeError::Hook(format!(
                 "a hook added files that are not in the work: {}",
-                some_of(&added)
+                abbreviate_list(&added)
             )));
         }
 
@@ -232,7 +233,12 @@ impl<'a> CommitHookCheckout<'a> {
 }
 
 /// Gives the stage a new git folder. Its files and their index stay, unless its last use was cut short.
-fn renew(folder: &Path, target: &MergeTarget, branch: &str, commit: &str) -> io::Result<()> {
+fn recreate_git_dir(
+    folder: &Path,
+    target: &MergeTarget,
+    branch: &str,
+    commit: &str,
+) -> io::Result<()> {
     let git_dir = folder.join(".git");
     let kept = folder.join(".git-index");
     let is_reusable = files::real(&git_dir).is_ok_and(|real| real == git_dir)

@@ -34,10 +34,10 @@ pub(crate) fn clone_all(git: &GitRunner<'_>, source: &Path) -> io::Result<Vec<St
             continue;
         }
 
-        let local = git.beside(source).offline().with_variable("GIT_ALLOW_PROTOCOL", "file");
+        let local = git.for_folder(source).offline().with_variable("GIT_ALLOW_PROTOCOL", "file");
         let clone = ["clone", "--quiet", "--no-checkout", "--"].map(OsStr::new);
         local.run(clone.into_iter().chain([from.as_os_str(), to.as_os_str()]))?;
-        let submodule = git.beside(&to);
+        let submodule = git.for_folder(&to);
         submodule.run(["checkout", "--quiet", "--force", "--detach", &commit])?;
         empty.extend(clone_all(&submodule, &from)?.iter().map(|inner| format!("{name}/{inner}")));
     }
@@ -96,7 +96,7 @@ impl Worktree {
             return Ok(SubmoduleState { head: None, is_dirty });
         };
 
-        let head = submodule.git().until(cancel).resolve("HEAD");
+        let head = submodule.git().with_cancel(cancel).resolve("HEAD");
         let git = self.private_git_in(&submodule, head.clone(), origin, cancel)?;
         let status = git.run([
             "status",
@@ -106,7 +106,7 @@ impl Worktree {
         ]);
         let mut is_dirty = !status.is_ok_and(|lines| lines.is_empty());
         let persons = self.checkout.folder.join(folder.strip_prefix(&self.path).unwrap_or(folder));
-        let tips = submodule.git().until(cancel).run([
+        let tips = submodule.git().with_cancel(cancel).run([
             "for-each-ref",
             "--format=%(objectname)",
             "refs/heads",

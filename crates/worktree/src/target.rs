@@ -7,7 +7,7 @@ use crate::changes::{self, GitFileChange};
 use crate::checkout::GitCheckout;
 use crate::config::GitConfig;
 use crate::git::{GitProgramSettings, GitRunner};
-use crate::{WorktreeRegistry, conflicts, pinned, some_of};
+use crate::{WorktreeRegistry, abbreviate_list, conflicts, pinned};
 
 /// A checkout that takes a worker's work.
 pub(crate) struct MergeTarget {
@@ -93,11 +93,11 @@ impl MergeTarget {
         changes: &[GitFileChange],
         staged: &[GitFileChange],
     ) -> io::Result<()> {
-        match &changes::in_the_way(&self.git(), changes, staged)?[..] {
+        match &changes::blocking_files(&self.git(), changes, staged)?[..] {
             [] => Ok(()),
             names => Err(io::Error::other(format!(
                 "the merge would overwrite your uncommitted work in {}; commit or move it first",
-                some_of(names)
+                abbreviate_list(names)
             ))),
         }
     }

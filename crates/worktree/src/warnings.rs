@@ -11,10 +11,10 @@ use messaging_core::secrets;
 use crate::changes::GitFileChange;
 use crate::git::GitRunner;
 use crate::progress::WorktreeMergeProgress;
-use crate::{blobs, some_of};
+use crate::{abbreviate_list, blobs};
 
 /// Returns a terminal-safe sentence for each kind of finding.
-pub(crate) fn about(
+pub(crate) fn merge_warnings(
     git: &GitRunner<'_>,
     changes: &[GitFileChange],
     progress: &WorktreeMergeProgress,
@@ -22,7 +22,7 @@ pub(crate) fn about(
 ) -> io::Result<Vec<String>> {
     let mut with_secrets = BTreeSet::new();
     let mut large = BTreeSet::new();
-    blobs::read_each(git, &written(changes), |change, text| {
+    blobs::read_each(git, &written_files(changes), |change, text| {
         let Some(text) = text else { return large.extend([change.name()]) };
         if secrets::find_in_bytes(text).is_some() && adds_secret(git, change, text) {
             with_secrets.insert(change.name());
@@ -51,20 +51,20 @@ pub(crate) fn about(
 
 /// Ends a sentence with some names, if there are any.
 pub(crate) fn sentence(start: &str, names: &BTreeSet<String>) -> Option<String> {
-    let listed = one_line(&some_of(&Vec::from_iter(names)), 400);
+    let listed = one_line(&abbreviate_list(&Vec::from_iter(names)), 400);
     (!names.is_empty()).then(|| format!("{start} {listed}."))
 }
 
 /// Names the content that would enter the history, and that a diff of `whole` does not show.
 /// `history` has the changes of each commit, oldest first.
-pub(crate) fn unshown(
+pub(crate) fn content_outside_diff(
     git: &GitRunner<'_>,
     whole: &[GitFileChange],
     history: &[GitFileChange],
 ) -> io::Result<Vec<String>> {
     const POINTER_BYTES: usize = 1_024;
     let mut opaque = BTreeSet::new();
-    blobs::read_each(git, &written(whole), |change, text| {
+    blobs::read_each(git, &written_files(whole), |change, text| {
         if text.is_some_and(|text| {
             text.starts_with(b"\0GITCRYPT\0")
                 || (text.len() <= POINTER_BYTES
@@ -132,7 +132,7 @@ fn only_in_history(
 }
 
 /// Lists the changes that write a file, each with its blob.
-fn written(changes: &[GitFileChange]) -> Vec<(&GitFileChange, &str)> {
+fn written_files(changes: &[GitFileChange]) -> Vec<(&GitFileChange, &str)> {
     changes
         .iter()
         .filter(|change| change.new.is_blob())

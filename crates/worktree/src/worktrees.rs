@@ -87,7 +87,7 @@ impl WorktreeRegistry {
             return Vec::new();
         };
 
-        let places = [location::beside(&checkout.folder), checkout.folder.join(FOLDER)];
+        let places = [location::sibling_folder(&checkout.folder), checkout.folder.join(FOLDER)];
         let mut paths = Vec::from_iter(places.iter().flat_map(|place| entries(place)));
         paths.extend(self.locations().map(|(_, location)| location.path));
         paths.sort();

@@ -289,7 +289,7 @@ impl EditCollisionInspector {
     /// Runs git. Exit status 1 counts as success, because it means that nothing was found.
     fn run(&self, folder: &Path, args: &[&str], input: &str) -> Option<String> {
         let is_late = || Instant::now() >= self.deadline;
-        let git = GitRunner::at(folder).until(Some(&is_late)).offline();
+        let git = GitRunner::at(folder).with_cancel(Some(&is_late)).offline();
         let output = git.output(args, input.as_bytes()).ok()?;
         matches!(output.status.code(), Some(0 | 1))
             .then(|| String::from_utf8_lossy(&output.stdout).into_owned())

@@ -20,12 +20,12 @@ impl GitRunner<'_> {
     /// person's file, and turns these hooks off.
     ///
     /// Errors: a program has a name that `-c` cannot express.
-    pub(crate) fn running(
+    pub(crate) fn with_programs(
         mut self,
         programs: &GitProgramSettings,
         checkout: &Path,
     ) -> io::Result<Self> {
-        for (key, value) in moved_to(programs, checkout) {
+        for (key, value) in relocated_to(programs, checkout) {
             if key.contains(['=', char::REPLACEMENT_CHARACTER]) {
                 return Err(io::Error::other(
                     "git's configuration has a filter or hook with an unusual name",
@@ -38,7 +38,7 @@ impl GitRunner<'_> {
 }
 
 /// Returns these programs with the filters and merge drivers running in `checkout`, and the hooks off.
-pub(crate) fn moved_to(programs: &GitProgramSettings, checkout: &Path) -> GitProgramSettings {
+pub(crate) fn relocated_to(programs: &GitProgramSettings, checkout: &Path) -> GitProgramSettings {
     let moved = |(key, command): (&String, &String)| match key.ends_with(".command") {
         true => (key.clone(), ":".to_owned()),
         false => {

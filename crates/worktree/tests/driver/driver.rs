@@ -65,7 +65,7 @@ fn spawn(draft: &PlannedWorktree, script: &str) -> io::Result<String> {
     }
 
     let mut observed = Observed::default();
-    let warnings = claimed.hand_back(None, &mut observed);
+    let warnings = claimed.commit_and_report(None, &mut observed);
     let output = String::from_utf8_lossy(&ran.stdout);
     Ok(json!({"output": output, "notes": notes, "warnings": warnings, "observed": observed})
         .to_string())

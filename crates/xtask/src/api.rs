@@ -24,13 +24,13 @@ pub(crate) fn check(folder: &Path) -> XtaskResult {
     let mut faults = Vec::new();
     let mut items = 0;
     let path = listing("closed");
-    let reasons = std::fs::read_to_string(&path).map_err(|error| fault(&path, error))?;
+    let reasons = std::fs::read_to_string(&path).map_err(|error| path_error(&path, error))?;
     for library in LIBRARIES {
         let path = listing(library);
-        let released = std::fs::read_to_string(&path).map_err(|error| fault(&path, error))?;
+        let released = std::fs::read_to_string(&path).map_err(|error| path_error(&path, error))?;
         let released: PublicApiListing = released.lines().map(str::to_owned).collect();
         let current = read(folder, library)?;
-        faults.extend(breaks(&released, &current));
+        faults.extend(breaking_changes(&released, &current));
         faults.extend(newly_closed(&released, &current, &reasons));
         items += released.len();
     }
@@ -45,7 +45,7 @@ pub(crate) fn record(folder: &Path) -> XtaskResult {
     for library in LIBRARIES {
         let text: String = read(folder, library)?.into_iter().map(|item| item + "\n").collect();
         let path = listing(library);
-        std::fs::write(&path, text).map_err(|error| fault(&path, error))?;
+        std::fs::write(&path, text).map_err(|error| path_error(&path, error))?;
     }
     Ok(format!("{} libraries recorded", LIBRARIES.len()))
 }
@@ -54,7 +54,7 @@ fn listing(library: &str) -> PathBuf {
     tree::root().join(format!("crates/xtask/api/{library}.txt"))
 }
 
-fn fault(path: &Path, error: impl std::fmt::Display) -> Vec<String> {
+fn path_error(path: &Path, error: impl std::fmt::Display) -> Vec<String> {
     vec![format!("{}: {error}", path.display())]
 }
 
@@ -63,7 +63,7 @@ fn read(folder: &Path, library: &str) -> Result<PublicApiListing, Vec<String>> {
     let builder = public_api::Builder::from_rustdoc_json(&path)
         .omit_blanket_impls(true)
         .omit_auto_trait_impls(true);
-    let items = builder.build().map_err(|error| fault(&path, error))?;
+    let items = builder.build().map_err(|error| path_error(&path, error))?;
     let mut api = PublicApiListing::new();
     let mut is_trait_impl = false;
     for item in items.items().map(ToString::to_string) {
@@ -80,8 +80,8 @@ fn read(folder: &Path, library: &str) -> Result<PublicApiListing, Vec<String>> {
             api.insert(item);
         }
     }
-    let json = std::fs::read(&path).map_err(|error| fault(&path, error))?;
-    let rustdoc = serde_json::from_slice(&json).map_err(|error| fault(&path, error))?;
+    let json = std::fs::read(&path).map_err(|error| path_error(&path, error))?;
+    let rustdoc = serde_json::from_slice(&json).map_err(|error| path_error(&path, error))?;
     api.extend(open_structs(&rustdoc));
     api.extend(required_items(&rustdoc));
     Ok(api)
@@ -161,7 +161,7 @@ fn leading_path(text: &str) -> &str {
     text.get(..end).unwrap_or(text).trim_end_matches(':')
 }
 
-fn breaks(released: &PublicApiListing, current: &PublicApiListing) -> Vec<String> {
+fn breaking_changes(released: &PublicApiListing, current: &PublicApiListing) -> Vec<String> {
     let is_now_const =
         |item: &&String| current.contains(&item.replacen("pub fn ", "pub const fn ", 1));
     let gone = released.difference(current).filter(|item| !is_now_const(item));
@@ -202,7 +202,8 @@ mod tests {
 
     fn count(removed: &str, added: &str) -> usize {
         let current = RELEASED.into_iter().filter(|item| *item != removed).chain([added]);
-        breaks(&RELEASED.map(str::to_owned).into(), &current.map(str::to_owned).collect()).len()
+        breaking_changes(&RELEASED.map(str::to_owned).into(), &current.map(str::to_owned).collect())
+            .len()
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::{XtaskResult, tree};
 use executable::ReleaseExecutable;
 use packages::PackageFormat;
 use provenance::SourceProvenance;
-use system::{ReleasePlatform, at};
+use system::{ReleasePlatform, with_path};
 
 /// The command-line options.
 #[derive(Debug, PartialEq, Eq)]
@@ -80,9 +80,10 @@ fn build(words: &[&str]) -> Result<String, String> {
     let platform = options.platform;
     // Check before the long build, so that a missing tool or a wrong folder is reported at once.
     options.formats.iter().try_for_each(|format| format.check_tools())?;
-    std::fs::create_dir_all(&options.out).map_err(at(&options.out))?;
-    let out = messaging_runtime::files::real(&options.out).map_err(at(&options.out))?;
-    let work = tempfile::Builder::new().prefix(".dist").tempdir_in(&out).map_err(at(&out))?;
+    std::fs::create_dir_all(&options.out).map_err(with_path(&options.out))?;
+    let out = messaging_runtime::files::real(&options.out).map_err(with_path(&options.out))?;
+    let work =
+        tempfile::Builder::new().prefix(".dist").tempdir_in(&out).map_err(with_path(&out))?;
     let work = work.path();
 
     let source = SourceProvenance::read();
@@ -97,7 +98,7 @@ fn build(words: &[&str]) -> Result<String, String> {
 
     // Nothing appears in the output folder until everything is built.
     for name in &names {
-        std::fs::rename(work.join(name), out.join(name)).map_err(at(&out.join(name)))?;
+        std::fs::rename(work.join(name), out.join(name)).map_err(with_path(&out.join(name)))?;
     }
     Ok(format!("wrote to {}:\n  {}", out.display(), names.join("\n  ")))
 }

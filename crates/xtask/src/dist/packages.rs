@@ -7,7 +7,7 @@ use std::process::Command;
 use messaging_runtime::program;
 use serde_json::json;
 
-use super::system::{self, ReleasePlatform, at, output};
+use super::system::{self, ReleasePlatform, output, with_path};
 use super::{ReleaseInputs, source_file};
 
 const SUMMARY: &str = "End-to-end encrypted messaging for coding agents";
@@ -127,7 +127,8 @@ fn deb(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
     output(Command::new("gzip").arg("-9nr").arg(root.join("usr/share/man")))?;
     system::write(&root.join("usr/share/doc/messaging/copyright"), COPYRIGHT)?;
 
-    let read = |path| std::fs::read_to_string(source_file(path)).map_err(at(Path::new(path)));
+    let read =
+        |path| std::fs::read_to_string(source_file(path)).map_err(with_path(Path::new(path)));
     let units = root.join("usr/lib/systemd");
     system::write(&units.join("user/messagingd.service"), daemon_unit(&read(DAEMON_UNIT)?)?)?;
     let relay = relay_unit(&read("deploy/relay/messaging-relay.service")?);
@@ -228,10 +229,10 @@ fn fill_prefix(release: &ReleaseInputs, prefix: &Path, zsh_folder: &str) -> Resu
     }
 
     let share = prefix.join("share");
-    let pages = tempfile::tempdir().map_err(at(&std::env::temp_dir()))?;
+    let pages = tempfile::tempdir().map_err(with_path(&std::env::temp_dir()))?;
     output(executable.command().args(["man", "--dir"]).arg(pages.path()))?;
-    for page in std::fs::read_dir(pages.path()).map_err(at(pages.path()))? {
-        let page = page.map_err(at(pages.path()))?;
+    for page in std::fs::read_dir(pages.path()).map_err(with_path(pages.path()))? {
+        let page = page.map_err(with_path(pages.path()))?;
         let section = format!("man/man{}", page.path().extension().unwrap_or_default().display());
         system::copy(&page.path(), &share.join(section).join(page.file_name()))?;
     }

@@ -9,7 +9,7 @@ use serde_json::{Map, json};
 use sha2::{Digest as _, Sha256, Sha512};
 
 use super::ReleaseInputs;
-use super::system::{self, at, output};
+use super::system::{self, output, with_path};
 use crate::tree;
 
 /// The state of the checkout. Each field is `None` without Git or outside a repository.
@@ -51,7 +51,7 @@ pub(super) fn write(
     let mut files = Vec::new();
     let mut sums = String::new();
     for name in names.iter() {
-        let bytes = std::fs::read(work.join(name)).map_err(at(&work.join(name)))?;
+        let bytes = std::fs::read(work.join(name)).map_err(with_path(&work.join(name)))?;
         let sha256 = sha256(&bytes);
         let integrity = integrity(&bytes);
         sums += &format!("{sha256}  {name}\n");

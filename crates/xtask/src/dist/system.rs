@@ -85,14 +85,14 @@ pub(super) fn output(command: &mut Command) -> Result<String, String> {
 }
 
 /// Returns a function that adds `path` to an I/O error.
-pub(super) fn at(path: &Path) -> impl Fn(std::io::Error) -> String {
+pub(super) fn with_path(path: &Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }
 
 /// Writes a file, and creates its folders.
 pub(super) fn write(path: &Path, text: impl AsRef<[u8]>) -> Result<(), String> {
     create_parent(path)?;
-    std::fs::write(path, text).map_err(at(path))
+    std::fs::write(path, text).map_err(with_path(path))
 }
 
 /// Copies a file with its mode, and creates its folders.
@@ -104,5 +104,6 @@ pub(super) fn copy(from: &Path, to: &Path) -> Result<(), String> {
 }
 
 fn create_parent(path: &Path) -> Result<(), String> {
-    path.parent().map_or(Ok(()), |folder| std::fs::create_dir_all(folder).map_err(at(folder)))
+    path.parent()
+        .map_or(Ok(()), |folder| std::fs::create_dir_all(folder).map_err(with_path(folder)))
 }

@@ -17,7 +17,7 @@ impl SpecSectionNumber {
     pub(crate) fn parse(token: &str) -> Option<Self> {
         let (chapter, article) = bare(token.strip_prefix('§')?)?;
         Some(Self { chapter, article })
-            .filter(|section| listed().any(|listed| listed.section == *section))
+            .filter(|section| all_sections().any(|listed| listed.section == *section))
     }
 }
 
@@ -40,12 +40,12 @@ impl SpecSectionEntry {
         let under = |other: &SpecSectionEntry| {
             other.section.chapter == self.section.chapter && other.section.article.is_some()
         };
-        self.section.article.is_none() && listed().any(|other| under(&other))
+        self.section.article.is_none() && all_sections().any(|other| under(&other))
     }
 }
 
 /// Lists every section of the protocol, in order.
-pub(crate) fn listed() -> impl Iterator<Item = SpecSectionEntry> {
+pub(crate) fn all_sections() -> impl Iterator<Item = SpecSectionEntry> {
     SECTIONS.lines().filter(|line| line.starts_with('§')).filter_map(|line| {
         let (number, title) = line.trim_start_matches('§').split_once(' ')?;
         let (chapter, article) = bare(number)?;
@@ -144,7 +144,8 @@ mod tests {
 
     #[test]
     fn the_list_is_in_order() {
-        let sections: Vec<SpecSectionNumber> = listed().map(|listed| listed.section).collect();
+        let sections: Vec<SpecSectionNumber> =
+            all_sections().map(|listed| listed.section).collect();
         assert!(sections.len() > 40);
         assert!(sections.is_sorted());
     }

@@ -19,7 +19,7 @@ pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> GeneratedFil
     let modules = modules(files);
     let mut text = HEAD.to_owned();
     text.push_str("\n| Section | What | Modules |\n|---|---|---|\n");
-    for listed in spec::listed() {
+    for listed in spec::all_sections() {
         let places = match modules.get(&listed.section) {
             Some(places) => links(places),
             None if listed.is_heading() => String::new(),

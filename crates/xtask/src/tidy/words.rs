@@ -51,7 +51,7 @@ pub(super) fn rust(file: &TextFile, faults: &mut Vec<String>) {
         if is_test { file.text.as_str() } else { file.text.get(shipped.len()..).unwrap_or("") };
     let first = file.text.lines().count() - tests.lines().count();
     for (number, line) in numbered(tests) {
-        if slept(line).is_some_and(|ms| ms >= 1_000) {
+        if sleep_millis(line).is_some_and(|ms| ms >= 1_000) {
             faults.push(format!(
                 "{}:{}: a test waits for an event, it does not sleep a second",
                 file.path,
@@ -66,7 +66,7 @@ fn numbered(text: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// Returns how long a line sleeps, in milliseconds, if the duration is a literal.
-fn slept(line: &str) -> Option<u64> {
+fn sleep_millis(line: &str) -> Option<u64> {
     let call = line.get(line.find("sleep(")?..)?;
     let unit = |name: &str, factor: u64| {
         let digits = call.get(call.find(name)? + name.len()..)?;

@@ -68,7 +68,7 @@ impl DaemonProgramArgs {
     ///
     /// Errors: a host variable is combined with flags or is set without [`host::ACTION_KEY`], or a
     /// required variable is missing.
-    pub(crate) fn place(
+    pub(crate) fn home_and_host(
         &self,
         variable: &dyn Fn(&str) -> Option<OsString>,
     ) -> Result<(PathBuf, Option<SupervisingHostConfig>), DaemonStartError> {
@@ -147,25 +147,25 @@ mod tests {
     const FLAGS: [&str; 8] =
         ["--deployment", "jelly", "--home", "/h", "--act-key", "/k", "--label", "Joe's Mac"];
 
-    fn place(
+    fn home_and_host(
         words: &[&str],
         set: &[(&str, &str)],
     ) -> Result<(PathBuf, Option<SupervisingHostConfig>), u8> {
         let variable = |name: &str| {
             set.iter().find(|(known, _)| *known == name).map(|(_, value)| value.into())
         };
-        read(words).unwrap().place(&variable).map_err(|error| error.exit_status())
+        read(words).unwrap().home_and_host(&variable).map_err(|error| error.exit_status())
     }
 
     #[test]
     fn a_host_starts_it_by_flags_and_then_no_variable_counts() {
-        let (home, host) = place(&FLAGS, &[("JELLY_DEVICE_LABEL", "other")]).unwrap();
+        let (home, host) = home_and_host(&FLAGS, &[("JELLY_DEVICE_LABEL", "other")]).unwrap();
         let host = host.unwrap();
         assert_eq!((home, host.action_key), (PathBuf::from("/h"), PathBuf::from("/k")));
         assert_eq!((host.label.as_str(), host.realm), ("joe-s-mac", None));
         let more =
             ["--kind", "jelly-host", "--run", "/r", "--socket-group", "5", "--snapshot-group"];
-        let (_, host) = place(&[&FLAGS[..], &more].concat(), &[]).unwrap();
+        let (_, host) = home_and_host(&[&FLAGS[..], &more].concat(), &[]).unwrap();
         let host = host.unwrap();
         assert_eq!((host.socket_group, host.snapshot_readers()), (Some(5), Some(5)));
         assert_eq!(host.run, Some(PathBuf::from("/r")));
@@ -174,13 +174,13 @@ mod tests {
     #[test]
     fn a_hosts_variables_mean_a_start_without_flags_and_with_the_action_key() {
         let key = ("JELLY_ACTION_KEY", "/k");
-        assert_eq!(place(&["--home", "/h"], &[key]), Err(64));
-        assert_eq!(place(&["--home", "/h"], &[("JELLY_RESOURCES", "[]")]), Err(64));
-        assert_eq!(place(&[], &[("JELLY_DEVICE_LABEL", "desk")]), Err(64));
-        assert_eq!(place(&[], &[key]), Err(64), "and all the others");
+        assert_eq!(home_and_host(&["--home", "/h"], &[key]), Err(64));
+        assert_eq!(home_and_host(&["--home", "/h"], &[("JELLY_RESOURCES", "[]")]), Err(64));
+        assert_eq!(home_and_host(&[], &[("JELLY_DEVICE_LABEL", "desk")]), Err(64));
+        assert_eq!(home_and_host(&[], &[key]), Err(64), "and all the others");
         // systemd sets these two for any unit, and an empty variable counts as unset.
         let any = [("STATE_DIRECTORY", "/s"), ("RUNTIME_DIRECTORY", "/r"), ("JELLY_RESOURCES", "")];
-        assert_eq!(place(&["--home", "/h"], &any), Ok((PathBuf::from("/h"), None)));
+        assert_eq!(home_and_host(&["--home", "/h"], &any), Ok((PathBuf::from("/h"), None)));
     }
 
     #[test]

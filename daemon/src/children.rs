@@ -21,7 +21,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::daemon::raised;
+use crate::daemon::wait_for_flag;
 use crate::log;
 
 /// The pause before a restart. It doubles each time the child exits in less than [`PAUSE`].
@@ -128,7 +128,7 @@ pub(crate) async fn supervise(
         let is_reload = tokio::select! {
             () = keep_running(&server, &home, &services, &log, &mut child) => false,
             reloaded = reloads.changed() => reloaded.is_ok(),
-            () = raised(&mut stopping) => false,
+            () = wait_for_flag(&mut stopping) => false,
         };
         services.forget(&server);
         if let Some(mut child) = child {

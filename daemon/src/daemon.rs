@@ -88,7 +88,7 @@ impl DaemonInstance {
     pub async fn start(options: &DaemonStartOptions) -> Result<DaemonInstance, DaemonStartError> {
         let clock = SystemClock::start();
         let supervision = options.host.as_ref();
-        let host = supervision.map(SupervisingHostConfig::introduce).transpose()?;
+        let host = supervision.map(SupervisingHostConfig::load_host).transpose()?;
         let run = supervision.and_then(|host| host.run.as_deref());
         let home = DaemonHome::open_with_run(&options.home, run)?;
         let lock = HomeLock::take(&home)?;
@@ -102,14 +102,14 @@ impl DaemonInstance {
         let trust = environment.trust.clone();
         let ways = OutboundConnector { proxies, trust, home: Some(home.root().to_owned()) };
         let ask = async |ask: IssuerHttpRequest| web::answer(&ask, &ways).await;
-        let (config, unknown_keys) = host::settle(&home, supervision, ask).await?;
+        let (config, unknown_keys) = host::check_and_load_config(&home, supervision, ask).await?;
 
         let (agents, admins) = match supervision {
             Some(host) => (host.socket_group, host.socket_group),
             None => (config.agent_group, None),
         };
         match supervision {
-            Some(_) => home.open_way(agents)?,
+            Some(_) => home.set_group_modes(agents)?,
             None => home.share_with(agents)?,
         }
         let log = log::open(&home, options.log_level.unwrap_or(config.log_level))
@@ -222,7 +222,7 @@ impl DaemonInstance {
             inhibitor: None,
             file_access,
         };
-        owner.lend_file_access();
+        owner.publish_file_access();
 
         Ok(DaemonInstance {
             lock,
@@ -325,10 +325,10 @@ impl DaemonInstance {
                 // A full inbox must not delay the request for longer than a stop may take.
                 let _ = timeout(STOP_GRACE, inbox.put(DaemonInput::Stop)).await;
             }
-            () = raised(&mut stopping) => {}
+            () = wait_for_flag(&mut stopping) => {}
         }
 
-        let finished = timeout(STOP_GRACE, raised(&mut engine_ended)).await.is_ok();
+        let finished = timeout(STOP_GRACE, wait_for_flag(&mut engine_ended)).await.is_ok();
         if finished {
             join(thread);
         }
@@ -361,7 +361,7 @@ async fn deleted(home: PathBuf, log: JsonLogger) {
 }
 
 /// Waits until a flag is set or its sender is dropped.
-pub(crate) async fn raised(flag: &mut watch::Receiver<bool>) {
+pub(crate) async fn wait_for_flag(flag: &mut watch::Receiver<bool>) {
     // Drop the returned guard at once, because it holds a lock.
     let _ = flag.wait_for(|raised| *raised).await;
 }

@@ -203,7 +203,7 @@ impl DaemonEngineThread {
 
             let released = self.engine.turn(self.clock.now(), inputs);
             self.publish_health();
-            self.lend_file_access();
+            self.publish_file_access();
             for out in released {
                 if let DaemonEffect::Exit = out {
                     self.finish(connections, link).await;
@@ -232,7 +232,7 @@ impl DaemonEngineThread {
 
     /// Publishes new [`RelayFileCredentials`] values to the file transfer tasks if the relay, the realm, a key or
     /// the connection state has changed.
-    pub(crate) fn lend_file_access(&self) {
+    pub(crate) fn publish_file_access(&self) {
         let now = self.engine.machine().file_access();
         let is_connected = self.health.borrow().relay == RelayState::Connected;
         self.file_access.send_if_modified(|lent| {
@@ -334,7 +334,7 @@ impl DaemonEngineThread {
             }
             DaemonEffect::Notify(notification) => self.notifier.send(&notification),
             DaemonEffect::Judge { call, argv, timeout_seconds, question } => {
-                self.waker.judge(call, argv, timeout_seconds, question);
+                self.waker.start_judge(call, argv, timeout_seconds, question);
             }
             DaemonEffect::CheckKeeper { task, keeper, command } => {
                 if keepers::is_lost(keeper, command) {

@@ -21,7 +21,7 @@ use messaging_ipc::files::Reply;
 use messaging_runtime::local::{self, LocalListener};
 use tokio::sync::{Semaphore, watch};
 
-use crate::daemon::raised;
+use crate::daemon::wait_for_flag;
 use crate::engine_thread::WeakEngineInbox;
 
 pub(crate) use relay::{RelayFileClient, RelayFileCredentials};
@@ -67,7 +67,7 @@ impl FileTransferState {
 
         loop {
             tokio::select! {
-                () = raised(&mut stopping) => return,
+                () = wait_for_flag(&mut stopping) => return,
                 _ = hours.tick() => self.spool.sweep(std::time::SystemTime::now()),
                 accepted = accept() => match accepted {
                     Some((permit, stream)) => {

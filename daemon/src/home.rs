@@ -57,7 +57,7 @@ impl DaemonHome {
             found.push(check_folder(what, folder)?);
         }
         for ((what, folder), mode) in folders.iter().zip(found) {
-            settle_folder(what, folder, mode)?;
+            ensure_folder(what, folder, mode)?;
             if !access::is_protected(folder) {
                 return Err(DaemonStartError::NotPrivate { what, rule: PrivacyRule::Unprotected });
             }
@@ -73,11 +73,11 @@ impl DaemonHome {
         if group.is_some_and(|gid| !access::is_in_group(gid)) {
             return Err(DaemonStartError::NotInGroup);
         }
-        self.open_way(group)
+        self.set_group_modes(group)
     }
 
     /// Sets the same modes as `share_with`, for a group that was already checked.
-    pub(crate) fn open_way(&self, group: Option<u32>) -> Result<(), DaemonStartError> {
+    pub(crate) fn set_group_modes(&self, group: Option<u32>) -> Result<(), DaemonStartError> {
         for (what, folder) in self.folders() {
             let group = if self.run.starts_with(&folder) { group } else { None };
             let mode = if group.is_some() { SEARCHABLE } else { CLOSED };
@@ -221,7 +221,7 @@ fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, Daemon
     Err(DaemonStartError::NotPrivate { what, rule: broken })
 }
 
-fn settle_folder(
+fn ensure_folder(
     what: &'static str,
     folder: &Path,
     mode: Option<u32>,
@@ -419,7 +419,7 @@ mod tests {
 
         // The group can traverse only the socket folder.
         let own = rustix::process::getegid().as_raw();
-        home.open_way(Some(own)).unwrap();
+        home.set_group_modes(Some(own)).unwrap();
         assert_eq!(
             (mode_of(&run), mode_of(&path), mode_of(&path.join("run"))),
             (0o710, 0o700, 0o700)

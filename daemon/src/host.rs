@@ -25,7 +25,7 @@ use crate::exit::DaemonStartError;
 
 pub use error::HostSetupError;
 pub(crate) use flags::HostFlags;
-pub(crate) use realm::settle;
+pub(crate) use realm::check_and_load_config;
 pub(crate) use variables::{ACTION_KEY, MEANT_FOR_A_HOST, read as by_environment};
 
 /// The settings that a host passes when it starts the daemon.
@@ -50,7 +50,7 @@ impl SupervisingHostConfig {
     /// engine.
     ///
     /// Errors: [`HostSetupError::NotInGroup`], or an invalid action key. Nothing was written.
-    pub(crate) fn introduce(&self) -> Result<SupervisingHost, DaemonStartError> {
+    pub(crate) fn load_host(&self) -> Result<SupervisingHost, DaemonStartError> {
         // Root may give a socket to any group.
         let may_share = |gid| access::is_in_group(gid) || access::user_id() == 0;
         if self.socket_group.is_some_and(|gid| !may_share(gid)) {

@@ -135,7 +135,7 @@ impl<K: KeychainBackend> IdentityStore<K> {
                 (KeyStorageLocation::InFile(*identity.machine()), Some(*identity))
             }
             Some(IdentityFileContents::Pointer(pointer)) => {
-                let (pointer, identity) = follow(home, &keychain, *pointer)?;
+                let (pointer, identity) = read_pointed_keys(home, &keychain, *pointer)?;
                 // A failure is harmless here: the next save deletes that item first.
                 let _ = keychain.delete(&pointer.other_item());
                 (KeyStorageLocation::InKeychain(pointer), Some(identity))
@@ -218,7 +218,7 @@ impl<K: KeychainBackend> IdentityStore<K> {
 
 /// Reads the keys that `pointer` names. A pointer restored from a backup may name an item that a
 /// later save deleted. The keys are then in the other of the two items, and the file is corrected.
-fn follow(
+fn read_pointed_keys(
     home: &DaemonHome,
     keychain: &impl KeychainBackend,
     pointer: KeychainItemPointer,

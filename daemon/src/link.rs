@@ -108,13 +108,16 @@ impl LinkConnection<'_> {
         };
         let tls_group = crate::tls::group(socket.get_ref());
         self.inbox.put(DaemonInput::LinkUp { link: self.link, tls_group }).await?;
-        self.converse(socket).await
+        self.read_and_write(socket).await
     }
 
     /// Reads and writes concurrently, so that two peers that are both writing cannot deadlock.
     /// Commands are still handled while a write is blocked, so a relay that stops reading cannot
     /// keep the link open.
-    async fn converse(self, socket: RelayLinkSocket) -> Result<LinkEndReason, ChannelClosedError> {
+    async fn read_and_write(
+        self,
+        socket: RelayLinkSocket,
+    ) -> Result<LinkEndReason, ChannelClosedError> {
         let (mut sink, mut stream) = socket.split();
         let LinkConnection { link, commands, inbox } = self;
         let backlog = &LinkWriteBacklog::default();
@@ -122,11 +125,11 @@ impl LinkConnection<'_> {
 
         let listen = async {
             loop {
-                backlog.room().await;
+                backlog.wait_for_capacity().await;
                 let message = match timeout(SILENCE, stream.next()).await {
                     Err(_) => return Ok(LinkEndReason::from(RelayLinkError::Silent)),
                     Ok(None) => return Ok(RelayLinkError::Closed.into()),
-                    Ok(Some(Err(error))) => return Ok(fault_of(&error).into()),
+                    Ok(Some(Err(error))) => return Ok(link_error(&error).into()),
                     Ok(Some(Ok(message))) => message,
                 };
                 match message {
@@ -180,8 +183,8 @@ impl LinkConnection<'_> {
                 };
                 match timeout(SILENCE, sink.send(message)).await {
                     Err(_) => return RelayLinkError::Silent,
-                    Ok(Err(error)) => return fault_of(&error),
-                    Ok(Ok(())) => bytes.into_iter().for_each(|bytes| backlog.left(bytes)),
+                    Ok(Err(error)) => return link_error(&error),
+                    Ok(Ok(())) => bytes.into_iter().for_each(|bytes| backlog.subtract(bytes)),
                 }
             }
             // Send a close frame, so that the relay knows that we left on purpose.
@@ -223,13 +226,13 @@ impl LinkWriteBacklog {
         self.bytes.fetch_add(bytes + TEXT_COST, Ordering::Relaxed);
     }
 
-    fn left(&self, bytes: usize) {
+    fn subtract(&self, bytes: usize) {
         self.bytes.fetch_sub(bytes + TEXT_COST, Ordering::Relaxed);
         self.less.notify_one();
     }
 
     /// Waits until the backlog is within its limit.
-    async fn room(&self) {
+    async fn wait_for_capacity(&self) {
         while self.bytes.load(Ordering::Relaxed) > BACKLOG {
             self.less.notified().await;
         }
@@ -253,7 +256,7 @@ async fn wait_for_end(
 }
 
 /// Maps a library error to a `RelayLinkError`, because the library's messages may quote the peer.
-fn fault_of(error: &Error) -> RelayLinkError {
+fn link_error(error: &Error) -> RelayLinkError {
     match error {
         // The last case is a killed relay, which sends no close frame.
         Error::ConnectionClosed

@@ -72,7 +72,7 @@ fn maintain(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
 fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
     // The default limit on macOS is 256 open files, and each agent holds several connections.
     let _ = files::allow(OPEN_FILES);
-    let (home, host) = args.place(&messaging_runtime::variables::variable)?;
+    let (home, host) = args.home_and_host(&messaging_runtime::variables::variable)?;
     let options = DaemonStartOptions {
         home,
         host,

@@ -39,7 +39,7 @@ pub(crate) fn run(path: &Path) -> Result<Value, DaemonStartError> {
 
 /// Whether a repair was interrupted, so that there is no store to open.
 pub(crate) fn is_half_done(home: &DaemonHome) -> bool {
-    beside(home, DONE).exists()
+    store_sibling(home, DONE).exists()
 }
 
 fn repaired(home: &DaemonHome) -> Result<Value, DaemonStartError> {
@@ -50,17 +50,17 @@ fn repaired(home: &DaemonHome) -> Result<Value, DaemonStartError> {
     if !home.store().exists() || is_sound(home)? {
         return Ok(json!({"repaired": false}));
     }
-    let staged = beside(home, BEGUN);
-    unstage(&staged).map_err(system)?;
+    let staged = store_sibling(home, BEGUN);
+    remove_staged(&staged).map_err(system)?;
     let told = salvaged(home, &staged);
     if told.is_err() {
         // Discard the partial copy. The old store still has all the recoverable data.
-        let _ = unstage(&staged);
+        let _ = remove_staged(&staged);
     }
     told
 }
 
-fn unstage(staged: &Path) -> io::Result<()> {
+fn remove_staged(staged: &Path) -> io::Result<()> {
     ["", "-wal", "-shm"].iter().try_for_each(|suffix| remove(&with(staged, suffix)))
 }
 
@@ -78,7 +78,7 @@ fn salvaged(home: &DaemonHome, staged: &Path) -> Result<Value, DaemonStartError>
     drop(store);
     let finish = || {
         files::sync(staged)?;
-        files::rename(staged, beside(home, DONE))?;
+        files::rename(staged, store_sibling(home, DONE))?;
         files::sync(home.root())?;
         swap(home)
     };
@@ -121,7 +121,7 @@ fn swap(home: &DaemonHome) -> io::Result<String> {
     }
     remove(&with(&home.store(), "-shm"))?;
     files::sync(home.root())?;
-    files::rename(beside(home, DONE), home.store())?;
+    files::rename(store_sibling(home, DONE), home.store())?;
     files::sync(home.root())?;
     Ok(name)
 }
@@ -133,7 +133,7 @@ fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-fn beside(home: &DaemonHome, suffix: &str) -> PathBuf {
+fn store_sibling(home: &DaemonHome, suffix: &str) -> PathBuf {
     with(&home.store(), suffix)
 }
 

@@ -58,7 +58,7 @@ impl SnapshotRunner {
     pub(crate) fn take(&mut self, token: SaveToken, at: Ms) {
         let home = self.home.clone();
         let readers = self.readers;
-        self.act(
+        self.spawn_operation(
             move |gives_up| {
                 let copied = copy(&home, at, readers, gives_up).ok();
                 if copied.is_none() {
@@ -73,9 +73,9 @@ impl SnapshotRunner {
 
     /// Cancels a snapshot in progress, and deletes any existing one.
     pub(crate) fn discard(&mut self, token: SaveToken) {
-        self.give_up();
+        self.cancel();
         let home = self.home.clone();
-        self.act(
+        self.spawn_operation(
             move |_| DaemonInput::Saved { token, ok: clear(&home).is_ok() },
             move || DaemonInput::Saved { token, ok: false },
         );
@@ -84,20 +84,20 @@ impl SnapshotRunner {
     /// Cancels the current operation and waits for it. The inbox must be closed first, because
     /// nothing reads it any more.
     pub(crate) fn end(&mut self) {
-        self.give_up();
+        self.cancel();
         if let Some(act) = self.last.take() {
             // A panic there has already ended the process.
             let _ = act.thread.join();
         }
     }
 
-    fn give_up(&self) {
+    fn cancel(&self) {
         if let Some(act) = &self.last {
             act.gives_up.store(true, Ordering::Relaxed);
         }
     }
 
-    fn act(
+    fn spawn_operation(
         &mut self,
         work: impl FnOnce(&Arc<AtomicBool>) -> DaemonInput + Send + 'static,
         failed: impl FnOnce() -> DaemonInput,
@@ -113,7 +113,7 @@ impl SnapshotRunner {
                 let _ = before.thread.join();
             }
             let outcome = work(&flag);
-            tell(&runtime, &door, outcome);
+            report_outcome(&runtime, &door, outcome);
         });
         match thread {
             Ok(thread) => self.last = Some(SnapshotThread { thread, gives_up }),
@@ -131,7 +131,7 @@ impl SnapshotRunner {
     }
 }
 
-fn tell(runtime: &Handle, door: &WeakEngineInbox, outcome: DaemonInput) {
+fn report_outcome(runtime: &Handle, door: &WeakEngineInbox, outcome: DaemonInput) {
     if let Some(door) = door.upgrade() {
         // Ignore the error if the owner has already ended.
         let _ = runtime.block_on(door.put(outcome));

@@ -28,7 +28,7 @@ pub(crate) fn group<S>(stream: &MaybeTlsStream<S>) -> Option<&'static str> {
 }
 
 /// Maps a failed TLS handshake to a `RelayLinkError`, naming the certificate problem if there is one.
-pub(crate) fn fault_of(error: &std::io::Error) -> RelayLinkError {
+pub(crate) fn link_error(error: &std::io::Error) -> RelayLinkError {
     match ServerCertError::of(error) {
         None => RelayLinkError::Tls,
         Some(ServerCertError::CaAsServer) => RelayLinkError::CaAsServer,

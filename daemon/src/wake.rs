@@ -73,11 +73,17 @@ impl WakeAttemptRunner {
     }
 
     /// Starts the judge's command. Its outcome arrives as [`DaemonInput::Judged`].
-    pub(crate) fn judge(&self, call: JudgeId, argv: Vec<String>, seconds: u16, question: PeerText) {
+    pub(crate) fn start_judge(
+        &self,
+        call: JudgeId,
+        argv: Vec<String>,
+        seconds: u16,
+        question: PeerText,
+    ) {
         let inbox = self.inbox.clone();
         let places = Arc::clone(&self.places);
         self.runtime.spawn(async move {
-            let output = judge::ask(argv, seconds, question, &places).await;
+            let output = judge::run_judge(argv, seconds, question, &places).await;
             // If the daemon has stopped, the next one runs the judge again.
             let _ = inbox.put(DaemonInput::Judged { call, output }).await;
         });

@@ -43,10 +43,10 @@ pub(crate) async fn answer(
     ask: &IssuerHttpRequest,
     ways: &OutboundConnector,
 ) -> Option<IssuerHttpResponse> {
-    carry(ask, ways).await.ok()
+    send_request(ask, ways).await.ok()
 }
 
-async fn carry(
+async fn send_request(
     ask: &IssuerHttpRequest,
     ways: &OutboundConnector,
 ) -> Result<IssuerHttpResponse, HttpRequestError> {

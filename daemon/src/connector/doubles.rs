@@ -126,7 +126,7 @@ impl MockProxy {
 }
 
 /// Returns a connector for an environment with this proxy and these certificates.
-pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> OutboundConnector {
+pub(crate) fn test_connector(proxy: Option<&str>, certificates: &Path) -> OutboundConnector {
     let variable =
         |name: &str| if name == "HTTPS_PROXY" { proxy.map(ToOwned::to_owned) } else { None };
     let proxies = ProxySettings::read(variable);

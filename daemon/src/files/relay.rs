@@ -68,8 +68,9 @@ impl RelayFileClient {
 
     /// Reserves room for a file, unless that was done before. Returns the first segment that the relay lacks.
     pub(super) async fn reserve(&self, id: FileId, size: u64) -> Result<u32, RelayFileError> {
-        let reply =
-            self.ask("PUT", &format!("{id}?size={size}"), size, WAIT, |request| request).await?;
+        let reply = self
+            .send_request("PUT", &format!("{id}?size={size}"), size, WAIT, |request| request)
+            .await?;
         let next = serde_json::from_slice::<Value>(&reply.body)
             .ok()
             .and_then(|body| body["next"].as_u64()?.try_into().ok());
@@ -82,9 +83,11 @@ impl RelayFileClient {
         segment: u32,
         bytes: Vec<u8>,
     ) -> Result<(), RelayFileError> {
-        self.ask("PUT", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| request.bytes(bytes))
-            .await
-            .map(drop)
+        self.send_request("PUT", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| {
+            request.bytes(bytes)
+        })
+        .await
+        .map(drop)
     }
 
     pub(super) async fn get(
@@ -96,16 +99,18 @@ impl RelayFileClient {
         let _turn = self.downloads.acquire().await;
         let limit = layout.sealed_length(segment).max(65_536);
         Ok(self
-            .ask("GET", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| request.limit(limit))
+            .send_request("GET", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| {
+                request.limit(limit)
+            })
             .await?
             .body)
     }
 
     pub(super) async fn delete(&self, id: FileId) {
-        let _ = self.ask("DELETE", &id.to_string(), 0, WAIT, |request| request).await;
+        let _ = self.send_request("DELETE", &id.to_string(), 0, WAIT, |request| request).await;
     }
 
-    async fn ask(
+    async fn send_request(
         &self,
         method: &str,
         target: &str,
@@ -124,7 +129,7 @@ impl RelayFileClient {
         };
         match request.send(stream, &self.connector.trust.or_pinned(access.relay_key), wait).await {
             Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),
-            Ok(reply) => Err(setback(&reply, size)),
+            Ok(reply) => Err(classify_error(&reply, size)),
             Err(HttpRequestError::TooLarge) => Err(RelayFileError::Final(altered())),
             Err(_) => Err(RelayFileError::Later("the relay cannot be reached")),
         }
@@ -152,7 +157,7 @@ fn signed(access: &RelayFileCredentials, method: &str, target: &str) -> Option<E
 
 /// Turns an error response into a `RelayFileError`. Only numbers from the response are shown, never its
 /// text.
-fn setback(reply: &EgressResponse, size: u64) -> RelayFileError {
+fn classify_error(reply: &EgressResponse, size: u64) -> RelayFileError {
     let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
     let [limit, used] = ["limit", "used"].map(|name| body[name].as_u64().unwrap_or(0));
     let refused =

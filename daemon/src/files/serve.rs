@@ -41,14 +41,18 @@ pub(super) fn client(files: &Arc<FileTransferState>, stream: BlockingLocalStream
     let _ = stream.set_read_timeout(Some(IDLE)).and(stream.set_write_timeout(Some(IDLE)));
     let mut client = FileSocketConnection { files, socket: BufReader::new(stream) };
     let last = client.answer().unwrap_or_else(Reply::Error);
-    let _ = client.say(&last);
+    let _ = client.send_reply(&last);
 }
 
 impl FileSocketConnection<'_> {
     /// Handles the client's request and returns the final reply.
     fn answer(&mut self) -> Result<Reply, Error> {
         let mut line = Vec::new();
-        self.socket.by_ref().take(LINE_BYTES).read_until(b'\n', &mut line).map_err(|_| gone())?;
+        self.socket
+            .by_ref()
+            .take(LINE_BYTES)
+            .read_until(b'\n', &mut line)
+            .map_err(|_| interrupted_error())?;
         match serde_json::from_slice(&line) {
             Ok(Request::Put { size, upload }) => self.put(Layout(size), upload),
             Ok(Request::Watch { id }) => self.watch(id),
@@ -89,9 +93,9 @@ impl FileSocketConnection<'_> {
             {
                 return Err(error);
             }
-            self.say(&Reply::Ready)?;
+            self.send_reply(&Reply::Ready)?;
             self.encrypt(&mut file, &FileCipher::new(id, &key, layout), layout)?;
-            files.spool.keep(id, &file, upload).map_err(|why| unwritable(&why))
+            files.spool.persist(id, &file, upload).map_err(|why| unwritable(&why))
         };
         if let Err(error) = store() {
             files.spool.remove(id);
@@ -117,7 +121,7 @@ impl FileSocketConnection<'_> {
         let mut scanner = FileSecretScanner::new(own_keys, self.files.refuses_secrets);
         for segment in 0..layout.segments() {
             bytes.resize(layout.length(segment), 0);
-            self.socket.read_exact(&mut bytes).map_err(|_| gone())?;
+            self.socket.read_exact(&mut bytes).map_err(|_| interrupted_error())?;
             if let Some(kind) = scanner.scan(&bytes) {
                 let message = format!("it contains {}; nothing was sent", kind.words());
                 return Err(Error::new(
@@ -126,7 +130,7 @@ impl FileSocketConnection<'_> {
                     "remove the credential from the file.",
                 ));
             }
-            cipher.seal(segment, &mut bytes).map_err(|_| gone())?;
+            cipher.seal(segment, &mut bytes).map_err(|_| interrupted_error())?;
             file.write_all(&bytes).map_err(|why| unwritable(&why))?;
             messaging_runtime::files::start_writeback(
                 file,
@@ -147,14 +151,14 @@ impl FileSocketConnection<'_> {
             if matches!(reply, Reply::Done | Reply::Error(_)) {
                 return Ok(reply);
             }
-            self.say(&reply)?;
+            self.send_reply(&reply)?;
             state = wait(async move {
                 tokio::time::timeout(Duration::from_secs(1), state.changed())
                     .await
                     .unwrap_or(Ok(()))
                     .map(|()| state)
             })?
-            .map_err(|_| gone())?;
+            .map_err(|_| interrupted_error())?;
         }
     }
 
@@ -180,8 +184,8 @@ impl FileSocketConnection<'_> {
             {
                 return Err(relay::altered());
             }
-            self.say(&Reply::Segment { bytes: u32::try_from(bytes.len()).unwrap_or(0) })?;
-            self.socket.get_mut().write_all(&bytes).map_err(|_| gone())?;
+            self.send_reply(&Reply::Segment { bytes: u32::try_from(bytes.len()).unwrap_or(0) })?;
+            self.socket.get_mut().write_all(&bytes).map_err(|_| interrupted_error())?;
         }
         Ok(Reply::Done)
     }
@@ -209,7 +213,7 @@ impl FileSocketConnection<'_> {
             let is_fresh = request.is_none();
             let setback = match Handle::current()
                 .block_on(request.take().unwrap_or_else(|| fetch(segment)))
-                .map_err(|_| gone())?
+                .map_err(|_| interrupted_error())?
             {
                 Ok(bytes) => return Ok(bytes),
                 Err(_) if !is_fresh => continue,
@@ -235,17 +239,19 @@ impl FileSocketConnection<'_> {
                         "try again later; the download continues where it stopped.",
                     ));
                 }
-                RelayFileError::Later(why) => self.say(&Reply::Waiting { why: why.to_owned() })?,
+                RelayFileError::Later(why) => {
+                    self.send_reply(&Reply::Waiting { why: why.to_owned() })?
+                }
             }
             std::thread::sleep(waited.clamp(Duration::from_millis(20), Duration::from_secs(1)));
         }
     }
 
-    fn say(&mut self, reply: &Reply) -> Result<(), Error> {
+    fn send_reply(&mut self, reply: &Reply) -> Result<(), Error> {
         self.socket
             .get_mut()
             .write_all(format!("{}\n", serde_json::json!(reply)).as_bytes())
-            .map_err(|_| gone())
+            .map_err(|_| interrupted_error())
     }
 }
 
@@ -253,10 +259,10 @@ type SegmentDownloadTask = tokio::task::JoinHandle<Result<Vec<u8>, RelayFileErro
 
 /// Runs a future as a task, so that a runtime which shuts down gives an error and not a panic.
 fn wait<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Result<T, Error> {
-    Handle::current().block_on(tokio::spawn(work)).map_err(|_| gone())
+    Handle::current().block_on(tokio::spawn(work)).map_err(|_| interrupted_error())
 }
 
-fn gone() -> Error {
+fn interrupted_error() -> Error {
     Error::new(Code::DaemonUnavailable, "the transfer was interrupted", "run the command again.")
 }
 

@@ -77,7 +77,7 @@ impl FileSpool {
     }
 
     /// Makes a written file durable under its final name.
-    pub(super) fn keep(&self, id: FileId, file: &File, upload: bool) -> io::Result<()> {
+    pub(super) fn persist(&self, id: FileId, file: &File, upload: bool) -> io::Result<()> {
         file.sync_all()?;
         fs::rename(self.path(id, PART), self.path(id, if upload { UP } else { LOCAL }))?;
         [&self.folder, &self.folder.join("..")]
@@ -172,7 +172,7 @@ mod tests {
         for (id, upload) in [(1, false), (2, true)] {
             let mut file = spool.create(Hex([id; 16]), 40).unwrap();
             file.write_all(&[0; 40]).unwrap();
-            spool.keep(Hex([id; 16]), &file, upload).unwrap();
+            spool.persist(Hex([id; 16]), &file, upload).unwrap();
         }
         spool.sweep(SystemTime::now() + KEPT / 2);
         assert_eq!(spool.create(Hex([3; 16]), 21).unwrap_err().code, Code::TooLarge);

@@ -25,7 +25,7 @@ use crate::home::DaemonHome;
 /// [`HostSetupError::OtherRealm`] if the home is in another realm, [`HostSetupError::Unnamed`] if a managed
 /// home is started without its host, [`DaemonStartError::Config`] if a host cannot run this home. Nothing
 /// was written.
-pub(crate) async fn settle(
+pub(crate) async fn check_and_load_config(
     home: &DaemonHome,
     host: Option<&SupervisingHostConfig>,
     ask: impl AsyncFnOnce(IssuerHttpRequest) -> Option<IssuerHttpResponse>,
@@ -56,7 +56,9 @@ pub(crate) async fn settle(
             None
         }
         (Some(_), None) => None,
-        (None, Some(named)) => Some(served(named, ask).await.map_err(HostSetupError::NoRealm)?),
+        (None, Some(named)) => {
+            Some(fetch_realm(named, ask).await.map_err(HostSetupError::NoRealm)?)
+        }
         (None, None) => {
             return wrong("realm: a host that uses flags must write this setting first");
         }
@@ -69,7 +71,7 @@ pub(crate) async fn settle(
 }
 
 /// Fetches the directory's realm, and checks that it is the one that the host specifies.
-async fn served(
+async fn fetch_realm(
     named: &DirectoryPins,
     ask: impl AsyncFnOnce(IssuerHttpRequest) -> Option<IssuerHttpResponse>,
 ) -> Result<DirectoryPins, Failure> {
@@ -77,11 +79,13 @@ async fn served(
     let served = DirectoryPins::served(&named.url, answer.as_ref())?;
     match named.difference(&served) {
         None => Ok(served),
-        Some(difference) => Err(Failure::new(Code::InvalidState, another(difference.member))),
+        Some(difference) => {
+            Err(Failure::new(Code::InvalidState, describe_mismatch(difference.member)))
+        }
     }
 }
 
-fn another(member: &str) -> &'static str {
+fn describe_mismatch(member: &str) -> &'static str {
     match member {
         "url" => "its address differs from the host's",
         "issuer" => "its issuer differs from the host's",
@@ -145,7 +149,7 @@ mod tests {
         host: &SupervisingHostConfig,
         answer: Option<IssuerHttpResponse>,
     ) -> Result<(DaemonConfig, Vec<ConfigKey>), DaemonStartError> {
-        settle(home, Some(host), async |ask: IssuerHttpRequest| {
+        check_and_load_config(home, Some(host), async |ask: IssuerHttpRequest| {
             assert_eq!(ask.url, "https://relay.example/.well-known/messaging.json");
             answer
         })
@@ -160,7 +164,7 @@ mod tests {
     ) -> Result<DaemonConfig, DaemonStartError> {
         let host = host.into();
         let asked = async |_: IssuerHttpRequest| panic!("the directory was asked");
-        settle(home, host, asked).now_or_never().unwrap().map(|(config, _)| config)
+        check_and_load_config(home, host, asked).now_or_never().unwrap().map(|(config, _)| config)
     }
 
     fn written(home: &DaemonHome) -> Option<Value> {

@@ -152,7 +152,7 @@ mod tests {
     }
 
     /// Returns the variable that is reported as invalid when `name` is set to `value`.
-    fn fault(name: &'static str, value: &str) -> &'static str {
+    fn invalid_variable(name: &'static str, value: &str) -> &'static str {
         let mut variables = variables();
         variables.insert(name, value.to_owned());
         match read(&variables).unwrap_err() {
@@ -180,7 +180,7 @@ mod tests {
         more.insert(SNAPSHOT_GROUP, "1".to_owned());
         assert_eq!(read(&more).unwrap().1.snapshot_readers(), Some(1001));
         assert_eq!(
-            [fault(SNAPSHOT_GROUP, "on"), fault(SNAPSHOT_GROUP, "1001")],
+            [invalid_variable(SNAPSHOT_GROUP, "on"), invalid_variable(SNAPSHOT_GROUP, "1001")],
             [SNAPSHOT_GROUP; 2]
         );
     }
@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn a_missing_or_empty_variable_is_named_and_an_optional_one_may_be_empty() {
         for name in [ACTION_KEY, HOME, LABEL, ISSUER, RESOURCES, ANCHOR] {
-            assert_eq!(fault(name, ""), name);
+            assert_eq!(invalid_variable(name, ""), name);
             let mut fewer = variables();
             fewer.remove(name);
             let error = DaemonStartError::from(read(&fewer).unwrap_err());
@@ -204,19 +204,19 @@ mod tests {
     fn a_value_that_means_nothing_is_named_by_its_variable_and_not_shown() {
         for name in [ACTION_KEY, HOME, RUN] {
             for value in ["relative/path", "/one:/two", "/one:"] {
-                assert_eq!(fault(name, value), name, "{value}");
+                assert_eq!(invalid_variable(name, value), name, "{value}");
             }
         }
-        assert_eq!(fault(LABEL, "(-)"), LABEL);
+        assert_eq!(invalid_variable(LABEL, "(-)"), LABEL);
         for value in ["staff", "-1", "+5", "4294967295", "4294967296", " 5"] {
-            assert_eq!(fault(SOCKET_GROUP, value), SOCKET_GROUP, "{value}");
+            assert_eq!(invalid_variable(SOCKET_GROUP, value), SOCKET_GROUP, "{value}");
         }
         for value in ["id.example", "http://id.example", "https://id.example/?a=hunter2"] {
-            assert_eq!(fault(ISSUER, value), ISSUER, "{value}");
+            assert_eq!(invalid_variable(ISSUER, value), ISSUER, "{value}");
         }
         let unusable = MachineId::from_bytes(&[0; 32]);
         for value in ["hunter2", unusable.as_str()] {
-            assert_eq!(fault(ANCHOR, value), ANCHOR, "{value}");
+            assert_eq!(invalid_variable(ANCHOR, value), ANCHOR, "{value}");
         }
         let mut variables = variables();
         variables.insert(ISSUER, "hunter2".to_owned());

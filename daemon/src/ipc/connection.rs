@@ -60,13 +60,18 @@ pub(super) async fn serve(
     tokio::select! {
         biased;
         _ = cut => {}
-        () = talk(read, writer, conn, engine) => {}
+        () = read_and_write(read, writer, conn, engine) => {}
     }
     // Ignore the error if the owner has already ended.
     let _ = engine.inbox.put(DaemonInput::IpcClosed { conn }).await;
 }
 
-async fn talk(mut read: ReadHalf, writer: IpcWriterTask, conn: ConnId, engine: &EngineHandle) {
+async fn read_and_write(
+    mut read: ReadHalf,
+    writer: IpcWriterTask,
+    conn: ConnId,
+    engine: &EngineHandle,
+) {
     let outlet = Arc::clone(&writer.outlet);
     let mut speak = pin!(writer.run());
     let ended = tokio::select! {

@@ -17,7 +17,7 @@ use tokio::sync::{Semaphore, watch};
 
 use super::connection::{self, EngineHandle};
 use crate::children::RunningServices;
-use crate::daemon::raised;
+use crate::daemon::wait_for_flag;
 use crate::engine_thread::EngineInbox;
 use crate::log;
 
@@ -50,7 +50,7 @@ impl IpcListener {
         loop {
             let accepted = tokio::select! {
                 biased;
-                () = raised(&mut stopping) => break,
+                () = wait_for_flag(&mut stopping) => break,
                 accepted = self.listener.accept() => accepted,
             };
             match accepted {

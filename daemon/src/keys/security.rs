@@ -58,11 +58,11 @@ impl KeychainBackend for MacosKeychain {
 
     /// `security` prints a secret of printable ASCII as it is, followed by a line feed.
     fn read(&self, item: &KeychainItemPointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
-        self.run(&words("find-generic-password", item, &["-w"]), "")
+        self.run(&command_args("find-generic-password", item, &["-w"]), "")
     }
 
     fn delete(&self, item: &KeychainItemPointer) -> Result<(), KeychainError> {
-        match self.run(&words("delete-generic-password", item, &[]), "") {
+        match self.run(&command_args("delete-generic-password", item, &[]), "") {
             Ok(_) | Err(KeychainError::NotFound) => Ok(()),
             Err(error) => Err(error),
         }
@@ -78,7 +78,11 @@ fn program() -> Option<PathBuf> {
     cfg!(target_os = "macos").then(|| "/usr/bin/security".into())
 }
 
-fn words<'a>(command: &'a str, item: &'a KeychainItemPointer, options: &[&'a str]) -> Vec<&'a str> {
+fn command_args<'a>(
+    command: &'a str,
+    item: &'a KeychainItemPointer,
+    options: &[&'a str],
+) -> Vec<&'a str> {
     let mut words = vec![command, "-s", &item.service, "-a", &item.account];
     words.extend(options);
     words.extend(item.choice.file());
@@ -90,7 +94,7 @@ fn add_line(item: &KeychainItemPointer, secret: &str) -> Result<Zeroizing<String
     // An empty `-T` trusts no program. Without `-T` the item trusts `security`.
     let trust: &[&str] = if item.choice.prompts() { &["-T", ""] } else { &[] };
     let mut line = Zeroizing::new(String::with_capacity(2 * LINE_BYTES));
-    for word in words("add-generic-password", item, &[trust, &["-w", secret]].concat()) {
+    for word in command_args("add-generic-password", item, &[trust, &["-w", secret]].concat()) {
         line.push('"');
         for character in word.chars() {
             line.extend(matches!(character, '"' | '\\').then_some('\\'));

@@ -12,7 +12,7 @@ use tokio_tungstenite::tungstenite::handshake::client::Request;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
-use super::{RelayLinkSocket, fault_of};
+use super::{RelayLinkSocket, link_error};
 use crate::connector::OutboundConnector;
 use crate::tls;
 
@@ -50,9 +50,9 @@ pub(super) async fn dial(
         }
         // rustls reports a certificate it does not accept as an I/O error of this kind.
         Err(Error::Io(error)) if error.kind() == std::io::ErrorKind::InvalidData => {
-            Err(tls::fault_of(&error))
+            Err(tls::link_error(&error))
         }
-        Err(error) => Err(fault_of(&error)),
+        Err(error) => Err(link_error(&error)),
     }
 }
 

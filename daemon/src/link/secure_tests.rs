@@ -10,7 +10,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{Request as Upgrade, Resp
 use super::dial::SUB_PROTOCOL;
 use super::tests::{MAX_FRAME, RelayLinkFixture};
 use super::*;
-use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, ways};
+use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, test_connector};
 
 impl TestCertAuthority {
     /// Starts a mock relay with a certificate for these names, and returns its port.
@@ -61,7 +61,7 @@ async fn a_proxy_is_asked_for_the_relay_by_name_and_leads_to_it() {
     let authority = TestCertAuthority::new();
     let relay = authority.relay(&["relay.test"], |_| {}).await;
     let proxy = MockProxy::new(MockProxyBehavior::Leads(relay)).await;
-    let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
+    let out = test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let mut rig = outcome(out, "relay.test", 4_443).await.expect("a link");
     assert!(
         matches!(rig.report().await, DaemonInput::LinkFrame { text, .. } if text == "challenge")
@@ -82,10 +82,10 @@ async fn a_proxys_password_is_told_to_it_and_asked_for_by_name() {
     // base64("alice:s3cret")
     let proxy = MockProxy::new(MockProxyBehavior::LeadsThe(relay, "Basic YWxpY2U6czNjcmV0")).await;
     let at = |user: &str| format!("http://{user}127.0.0.1:{}", proxy.port);
-    let out = ways(Some(&at("alice:s3cret@")), &authority.file());
+    let out = test_connector(Some(&at("alice:s3cret@")), &authority.file());
     outcome(out, "relay.test", 443).await.expect("a link");
     for user in ["", "alice@", "alice:guess@"] {
-        let out = ways(Some(&at(user)), &authority.file());
+        let out = test_connector(Some(&at(user)), &authority.file());
         assert_eq!(
             outcome(out, "relay.test", 443).await.err(),
             Some(RelayLinkError::ProxyPassword)
@@ -104,7 +104,8 @@ async fn a_proxy_that_leads_nowhere_is_told_apart() {
         ("", RelayLinkError::ProxyRefused),
     ] {
         let proxy = MockProxy::new(MockProxyBehavior::Says(words)).await;
-        let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
+        let out =
+            test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
         let end = outcome(out, "relay.test", 443).await.err().expect("no link");
         // Bytes that arrive after the proxy's response show up as a failed TLS handshake.
         assert!(
@@ -113,12 +114,12 @@ async fn a_proxy_that_leads_nowhere_is_told_apart() {
         );
     }
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
-    let out = ways(Some(&format!("http://{nobody}")), &authority.file());
+    let out = test_connector(Some(&format!("http://{nobody}")), &authority.file());
     assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::ProxySilent));
-    let out = ways(Some("socks5://127.0.0.1:1"), &authority.file());
+    let out = test_connector(Some("socks5://127.0.0.1:1"), &authority.file());
     assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::ProxyUnknown));
     let proxy = MockProxy::new(MockProxyBehavior::IsSilent).await;
-    let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
+    let out = test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     tokio::time::pause();
     assert_eq!(outcome(out, "relay.test", 443).await.err(), Some(RelayLinkError::TimedOut));
 }
@@ -128,7 +129,7 @@ async fn this_machine_is_reached_without_the_proxy() {
     let authority = TestCertAuthority::new();
     let relay = authority.relay(&["localhost"], |_| {}).await;
     let proxy = MockProxy::new(MockProxyBehavior::Says("")).await;
-    let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
+    let out = test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     outcome(out, "localhost", relay).await.expect("a link");
     assert!(proxy.asked().is_empty());
 }
@@ -147,7 +148,7 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
     let ca = |params: &mut CertificateParams| {
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     };
-    let trusts = |file: &Path| ways(None, file);
+    let trusts = |file: &Path| test_connector(None, file);
 
     let good = authority.relay(&["localhost"], |_| {}).await;
     let other = TestCertAuthority::new();
@@ -180,7 +181,7 @@ async fn certificates_that_come_to_be_are_read_without_a_restart() {
     let authority = TestCertAuthority::new();
     let relay = authority.relay(&["localhost"], |_| {}).await;
     let file = authority.folder.path().join("later.pem");
-    let out = ways(None, &file);
+    let out = test_connector(None, &file);
     let end = outcome(out.clone(), "localhost", relay).await.err();
     assert_eq!(end, Some(RelayLinkError::NoRoots));
     std::fs::copy(authority.file(), &file).unwrap();

@@ -276,14 +276,14 @@ async fn a_relay_that_reads_nothing_is_given_up_in_the_end() {
 async fn what_a_relay_that_reads_nothing_says_is_not_taken_without_end() {
     let backlog = LinkWriteBacklog::default();
     backlog.add(BACKLOG - TEXT_COST);
-    assert!(backlog.room().now_or_never().is_some());
+    assert!(backlog.wait_for_capacity().now_or_never().is_some());
     backlog.add(1);
     backlog.add(1);
-    let mut room = pin!(backlog.room());
+    let mut room = pin!(backlog.wait_for_capacity());
     assert!(room.as_mut().now_or_never().is_none());
-    backlog.left(1);
+    backlog.subtract(1);
     assert!(room.as_mut().now_or_never().is_none());
-    backlog.left(1);
+    backlog.subtract(1);
     room.await;
 }
 

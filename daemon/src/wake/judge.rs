@@ -12,7 +12,7 @@ use super::WakeEnvironment;
 use super::command::{self, CommandLimits};
 
 /// Returns what the command printed, if it exited with 0 in time.
-pub(super) async fn ask(
+pub(super) async fn run_judge(
     argv: Vec<String>,
     timeout_seconds: u16,
     question: PeerText,

@@ -7,7 +7,7 @@ use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
 use super::*;
-use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, ways};
+use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, test_connector};
 use crate::engine_thread::EngineInboxItem;
 
 const TOKEN: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\ntoken";
@@ -92,9 +92,11 @@ async fn a_form_goes_to_the_account_service_and_its_answer_to_the_engine() {
         MockAccountService::new(says, Some(authority.acceptor(&["localhost"], |_| {}))).await;
     let url = format!("https://localhost:{}/device/token", service.port);
     let form = vec![("device_code", "a+b&c".to_owned()), ("client_id", "m".to_owned())];
-    let answer =
-        carried_out(IssuerHttpRequest { url, form: Some(form) }, ways(None, &authority.file()))
-            .await;
+    let answer = carried_out(
+        IssuerHttpRequest { url, form: Some(form) },
+        test_connector(None, &authority.file()),
+    )
+    .await;
     let expected =
         IssuerHttpResponse { status: 429, retry_after_ms: Some(7_000), body: b"{}".to_vec() };
     assert_eq!(answer, Some(expected));
@@ -109,7 +111,7 @@ async fn an_account_service_is_reached_past_the_relay_links_proxy() {
     let service =
         MockAccountService::new(TOKEN, Some(authority.acceptor(&["id.test"], |_| {}))).await;
     let proxy = MockProxy::new(MockProxyBehavior::Leads(service.port)).await;
-    let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
+    let out = test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let answer = carried_out(get("https://id.test/keys".to_owned()), out).await;
     assert_eq!(answer.map(|answer| answer.body), Some(b"token".to_vec()));
     let asked = proxy.asked();
@@ -122,7 +124,7 @@ async fn one_on_this_machine_is_asked_in_plain_text_and_without_the_proxy() {
     let authority = TestCertAuthority::new();
     let service = MockAccountService::new(TOKEN, None).await;
     let proxy = MockProxy::new(MockProxyBehavior::Says("")).await;
-    let out = ways(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
+    let out = test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let answer = carried_out(get(format!("http://127.0.0.1:{}", service.port)), out).await;
     assert_eq!(answer.map(|answer| answer.status), Some(200));
     assert!(proxy.asked().is_empty());
@@ -138,7 +140,7 @@ async fn a_redirect_is_an_answer_and_is_not_followed() {
     );
     let service = MockAccountService::new(&says, None).await;
     let url = format!("http://127.0.0.1:{}", service.port);
-    let answer = carried_out(get(url), ways(None, &authority.file())).await;
+    let answer = carried_out(get(url), test_connector(None, &authority.file())).await;
     assert_eq!(answer.map(|answer| answer.status), Some(302));
     assert!(elsewhere.asked().is_empty());
 }
@@ -150,8 +152,8 @@ async fn whoever_is_not_known_or_may_not_be_asked_gets_no_request() {
     let service =
         MockAccountService::new(TOKEN, Some(authority.acceptor(&["localhost"], |_| {}))).await;
     let url = format!("https://localhost:{}", service.port);
-    assert_eq!(carried_out(get(url.clone()), ways(None, &other.file())).await, None);
-    let out = || ways(None, &authority.file());
+    assert_eq!(carried_out(get(url.clone()), test_connector(None, &other.file())).await, None);
+    let out = || test_connector(None, &authority.file());
     assert_eq!(carried_out(get(url.replace("localhost", "127.0.0.1")), out()).await, None);
     for address in [format!("{url}/?code=1"), format!("{url}/#1"), "http://id.test/".to_owned()] {
         assert_eq!(carried_out(get(address.clone()), out()).await, None, "{address}");
@@ -167,7 +169,7 @@ async fn more_than_the_largest_body_is_no_answer() {
         let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {bytes}\r\n\r\n");
         let service = MockAccountService::new(&(head + &"x".repeat(bytes)), None).await;
         let url = format!("http://127.0.0.1:{}", service.port);
-        let answer = carried_out(get(url), ways(None, &authority.file())).await;
+        let answer = carried_out(get(url), test_connector(None, &authority.file())).await;
         assert_eq!(answer.is_some(), comes, "{bytes}");
     }
 }
@@ -178,6 +180,6 @@ async fn an_answer_that_never_comes_is_none_after_ten_seconds() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let began = tokio::time::Instant::now();
-    assert_eq!(carried_out(get(url), ways(None, &authority.file())).await, None);
+    assert_eq!(carried_out(get(url), test_connector(None, &authority.file())).await, None);
     assert_eq!(began.elapsed().as_secs(), 10);
 }

@@ -40,11 +40,11 @@ impl McpConversationSessions {
         // only session.
         let Some(conversation) = conversation else { return first };
         let Ok(session) = link.session().await else { return first };
-        let Some(seat) = link.with_seat(|seat| seat.of_conversation(conversation)) else {
+        let Some(seat) = link.with_session_file(|seat| seat.of_conversation(conversation)) else {
             return first;
         };
         let key = seat?.key;
-        let open = link.with_seat(SessionFile::additional_sessions).unwrap_or_default();
+        let open = link.with_session_file(SessionFile::additional_sessions).unwrap_or_default();
         // Poisoning can be ignored, because each change is a single statement.
         let mut further = self.further.lock().unwrap_or_else(PoisonError::into_inner);
         further.retain(|(key, _)| open.iter().any(|seat| seat.key == *key));
@@ -55,7 +55,7 @@ impl McpConversationSessions {
             return Some(Arc::clone(tools));
         }
         let (told, heard) = mpsc::channel(HEARD);
-        let link = link.further(key.clone(), told);
+        let link = link.for_conversation(key.clone(), told);
         let tools = Arc::new(AgentTools::new(link, SystemRandom, self.options.clone()));
         tokio::spawn(listen(Arc::downgrade(&tools), heard, |_| {}));
         further.push((key, Arc::clone(&tools)));

@@ -24,9 +24,9 @@ pub(crate) async fn store(
     upload: bool,
 ) -> Result<Vec<StoredFile>, LinkError> {
     let open = |ToolAttachment { name, media_type, content }| {
-        let source = content
-            .map(Source::Bytes)
-            .or_else(|path| allowed.open(Path::new(&path)).map(Source::File).map_err(refused))?;
+        let source = content.map(Source::Bytes).or_else(|path| {
+            allowed.open(Path::new(&path)).map(Source::File).map_err(attachment_error)
+        })?;
         Ok(Outgoing { name, media_type, source })
     };
     let files = files.into_iter().map(open).collect::<Result<_, LinkError>>()?;
@@ -92,7 +92,7 @@ pub(crate) async fn save(
     .await
 }
 
-fn refused(refusal: AttachmentPathError) -> LinkError {
+fn attachment_error(refusal: AttachmentPathError) -> LinkError {
     LinkError::new(refusal.code(), refusal.message())
 }
 

@@ -34,7 +34,7 @@ struct McpCancelParams {
 
 impl McpReplayJournal {
     /// Records a line from the host.
-    pub(crate) fn heard(&mut self, line: &[u8]) {
+    pub(crate) fn record_incoming(&mut self, line: &[u8]) {
         let Some((head, text)) = read(line) else { return };
         match (head.id, head.method.as_deref()) {
             (Some(id), Some(method)) => {
@@ -66,14 +66,14 @@ impl McpReplayJournal {
     }
 
     /// Records that a line was sent to the host, which closes the request that it answers.
-    pub(crate) fn told(&mut self, line: &[u8]) {
+    pub(crate) fn record_outgoing(&mut self, line: &[u8]) {
         if let Some((JsonRpcMessageHeader { id: Some(id), method: None, .. }, _)) = read(line) {
             self.open.retain(|(open, _)| *open != id);
         }
     }
 
     /// Returns the lines to replay to a successor: the handshake, then the unanswered requests.
-    pub(crate) fn again(&self) -> Vec<String> {
+    pub(crate) fn lines_to_replay(&self) -> Vec<String> {
         let opening = self.opening.iter().cloned();
         let open = self.open.iter().map(|(_, line)| line.clone());
         opening.chain(open.filter(|line| !self.opening.contains(line))).collect()
@@ -105,20 +105,25 @@ mod tests {
 
     fn opened() -> McpReplayJournal {
         let mut journal = McpReplayJournal::default();
-        journal.heard(&line(json!({"id": 0, "method": "initialize", "params": {}})));
-        journal.told(&line(json!({"id": 0, "result": {}})));
-        journal.heard(&line(json!({"method": "notifications/initialized"})));
+        journal.record_incoming(&line(json!({"id": 0, "method": "initialize", "params": {}})));
+        journal.record_outgoing(&line(json!({"id": 0, "result": {}})));
+        journal.record_incoming(&line(json!({"method": "notifications/initialized"})));
         journal
     }
 
     #[test]
     fn a_successor_is_told_the_opening_and_what_was_not_answered() {
         let mut journal = opened();
-        journal.heard(&line(json!({"id": "a", "method": "tools/call", "params": {"name": "x"}})));
-        journal.heard(&line(json!({"id": 2, "method": "ping"})));
-        journal.told(&line(json!({"id": 2, "result": {}})));
-        let again: Vec<Value> =
-            journal.again().iter().map(|line| serde_json::from_str(line).unwrap()).collect();
+        journal.record_incoming(&line(
+            json!({"id": "a", "method": "tools/call", "params": {"name": "x"}}),
+        ));
+        journal.record_incoming(&line(json!({"id": 2, "method": "ping"})));
+        journal.record_outgoing(&line(json!({"id": 2, "result": {}})));
+        let again: Vec<Value> = journal
+            .lines_to_replay()
+            .iter()
+            .map(|line| serde_json::from_str(line).unwrap())
+            .collect();
         let methods: Vec<&str> =
             again.iter().map(|message| message["method"].as_str().unwrap()).collect();
         assert_eq!(methods, ["initialize", "notifications/initialized", "tools/call"]);
@@ -129,27 +134,27 @@ mod tests {
     fn the_openings_answer_reaches_the_host_once() {
         let mut successor =
             McpReplayJournal { answered: Some(json!(0)), ..McpReplayJournal::default() };
-        successor.heard(&line(json!({"id": 0, "method": "initialize"})));
+        successor.record_incoming(&line(json!({"id": 0, "method": "initialize"})));
         assert!(successor.is_for_host(&line(json!({"id": 1, "result": {}}))));
         assert!(!successor.is_for_host(&line(json!({"id": 0, "result": {}}))));
         assert!(successor.is_for_host(&line(json!({"id": 0, "result": {}}))), "an id used again");
         assert_eq!(successor.open, []);
         // An unanswered `initialize` is answered by the successor.
         let mut journal = McpReplayJournal::default();
-        journal.heard(&line(json!({"id": 0, "method": "initialize"})));
+        journal.record_incoming(&line(json!({"id": 0, "method": "initialize"})));
         assert_eq!(journal.opening_answered(), None);
-        assert_eq!(journal.again().len(), 1);
+        assert_eq!(journal.lines_to_replay().len(), 1);
     }
 
     #[test]
     fn a_cancelled_request_is_not_asked_again_and_a_strange_line_is_nothing() {
         let mut journal = opened();
-        journal.heard(&line(json!({"id": 5, "method": "tools/call"})));
+        journal.record_incoming(&line(json!({"id": 5, "method": "tools/call"})));
         let cancelled = json!({"method": "notifications/cancelled", "params": {"requestId": 5}});
-        journal.heard(&line(cancelled));
-        journal.heard(b"not json\n");
-        journal.heard(b"\xff\n");
-        journal.heard(&line(json!({"id": 7, "result": {}})));
+        journal.record_incoming(&line(cancelled));
+        journal.record_incoming(b"not json\n");
+        journal.record_incoming(b"\xff\n");
+        journal.record_incoming(&line(json!({"id": 7, "result": {}})));
         assert_eq!(journal.open, []);
         assert!(journal.is_for_host(&line(json!({"method": "notifications/x", "id": 0}))));
     }

@@ -94,11 +94,11 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
     let prepared = match PreparedMcpServer::new(&args, &environment, log) {
         Ok(prepared) => prepared,
-        Err(why) => return complain(USAGE, &format!("invalid_request: {why}")),
+        Err(why) => return report_error(USAGE, &format!("invalid_request: {why}")),
     };
     // One thread is enough, because the tools mostly wait for the daemon.
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
-        return complain(SYSTEM, "internal: cannot start the async runtime");
+        return report_error(SYSTEM, "internal: cannot start the async runtime");
     };
     runtime.block_on(prepared.serve());
     // Do not wait for a read of standard input that may still be blocked.
@@ -111,7 +111,7 @@ pub fn command() -> clap::Command {
     McpServerArgs::command()
 }
 
-fn complain(status: u8, what: &str) -> ExitCode {
+fn report_error(status: u8, what: &str) -> ExitCode {
     // A host that closed stderr still sees the status.
     let _ = writeln!(std::io::stderr(), "{what}\nNext: run messaging-mcp --help.");
     ExitCode::from(status)
@@ -171,7 +171,7 @@ impl PreparedMcpServer {
         );
         tools.restore_state(&handover.memory);
 
-        let met = McpHostProcess::known(handover.host);
+        let met = McpHostProcess::from_predecessor(handover.host);
         let server = McpServer::new(
             McpConversationSessions::new(Arc::clone(&tools), options),
             args,
@@ -199,13 +199,13 @@ impl PreparedMcpServer {
         let home_gone = tokio::spawn(async move {
             // Register the session after the host's first request of any kind, so that others can
             // see it.
-            host.spoke().await;
-            staying.link().stay().await;
+            host.wait_for_first_message().await;
+            staying.link().stay_registered().await;
         });
 
         let (reader, whole) = stdio::input();
         let pipes = McpStdioBridge::new(handover.answered.clone(), stdio::output());
-        let (inside, running) = pipes.run(reader, handover.said());
+        let (inside, running) = pipes.run(reader, handover.replay_bytes());
         let replacing = McpSelfUpgradeContext {
             asks,
             pipes: Arc::clone(&pipes),
@@ -220,7 +220,7 @@ impl PreparedMcpServer {
         let session = async move {
             // A host that disconnects before its first message leaves nothing to do.
             let Ok(running) = server.serve(inside).await else { return };
-            tokio::spawn(notify::tell(tools, pushed, running.peer().clone()));
+            tokio::spawn(notify::push_items(tools, pushed, running.peer().clone()));
             let _ = running.waiting().await;
             // Flush the remaining answers, in case the host is still reading.
             let _ = tokio::time::timeout(FLUSH_TIMEOUT, telling).await;
@@ -235,7 +235,7 @@ impl PreparedMcpServer {
         tokio::select! {
             () = session => {}
             () = stopped => {}
-            () = met.gone() => {}
+            () = met.wait_for_host_exit() => {}
             _ = home_gone => {}
         }
     }
@@ -274,7 +274,8 @@ impl McpSelfUpgradeContext {
     /// false on timeout.
     async fn is_settled(&self) -> bool {
         for _ in 0..MAX_SETTLE_POLLS {
-            if self.pipes.journal().open.len() <= self.tools.link().waiting().count() {
+            if self.pipes.journal().open.len() <= self.tools.link().calls_awaiting_upgrade().count()
+            {
                 return true;
             }
             tokio::time::sleep(LOOK).await;
@@ -289,7 +290,7 @@ impl McpSelfUpgradeContext {
             instance: Some(self.instance.clone()),
             host: self.met.pid(),
             borrower: self.tools.link().borrower.get().cloned(),
-            lines: journal.again(),
+            lines: journal.lines_to_replay(),
             answered: journal.opening_answered(),
             rest: b64::encode(&paused.rest),
             memory: self.tools.export_state(),

@@ -94,7 +94,7 @@ struct McpDaemonConnection {
 }
 
 impl McpDaemonConnection {
-    fn lives(&self) -> bool {
+    fn is_alive(&self) -> bool {
         !self.client.has_ended()
     }
 }
@@ -135,7 +135,11 @@ impl McpDaemonLink {
     }
 
     /// Creates a link for the session of an additional conversation, whose seat has this key.
-    pub(crate) fn further(&self, key: SessionKey, heard: mpsc::Sender<McpLinkEvent>) -> Self {
+    pub(crate) fn for_conversation(
+        &self,
+        key: SessionKey,
+        heard: mpsc::Sender<McpLinkEvent>,
+    ) -> Self {
         Self {
             place: self.place.clone(),
             wish: self.wish.clone(),
@@ -155,7 +159,7 @@ impl McpDaemonLink {
     }
 
     /// Corrects the harness that `--agent` names, from the MCP client's own name.
-    pub(crate) fn meet(&self, client: &str) {
+    pub(crate) fn identify_harness(&self, client: &str) {
         if let Some(actual) = Harness::of_mcp_client(client)
             && Harness::parse(self.wish.agent.as_str()).is_some_and(|named| named != actual)
             && let Ok(kind) = ClientKind::parse(actual.name())
@@ -170,13 +174,13 @@ impl McpDaemonLink {
 
     /// Runs `read` on this server's seat. Returns `None` before a daemon was reached, or without a
     /// seat.
-    pub(crate) fn with_seat<T>(&self, read: impl FnOnce(&SessionFile) -> T) -> Option<T> {
+    pub(crate) fn with_session_file<T>(&self, read: impl FnOnce(&SessionFile) -> T) -> Option<T> {
         Some(read(&lock(self.seat.get()?.as_ref()?)))
     }
 
     /// Keeps the session registered, even if no tool is called, for as long as its agent's window
     /// is open. Returns when the home folder has been deleted.
-    pub(crate) async fn stay(&self) {
+    pub(crate) async fn stay_registered(&self) {
         let mut tried = None;
         let (window, mut has_window) = watch::channel(true);
         let mut is_watched = false;
@@ -201,7 +205,7 @@ impl McpDaemonLink {
                 let start = |seat: &SessionFile| {
                     messaging_harness::watch::start(&self.place, seat, wake, is_open)
                 };
-                is_watched = self.with_seat(start).is_some();
+                is_watched = self.with_session_file(start).is_some();
             }
             if self.seat.get().is_some()
                 && self.place.home_folder().is_some_and(messaging_runtime::files::is_gone)
@@ -209,7 +213,8 @@ impl McpDaemonLink {
                 return;
             }
 
-            let works = |open: &McpDaemonConnection| open.lives() && open.session.address.is_some();
+            let works =
+                |open: &McpDaemonConnection| open.is_alive() && open.session.address.is_some();
             let pause = if self.open.lock().await.as_ref().is_some_and(works) {
                 CONNECTED
             } else {
@@ -251,13 +256,13 @@ impl McpDaemonLink {
 
     /// Returns the calls that are waiting for this process to be replaced by the daemon's version
     /// of the program.
-    pub(crate) fn waiting(&self) -> &CallsAwaitingUpgrade {
+    pub(crate) fn calls_awaiting_upgrade(&self) -> &CallsAwaitingUpgrade {
         &self.waiting
     }
 
     /// Returns the session, registering it if possible. Meant for background work, so it never
     /// waits for this process to be replaced.
-    pub(crate) async fn greet(&self) -> Option<ToolSession> {
+    pub(crate) async fn try_register(&self) -> Option<ToolSession> {
         // Ignore errors: the next tool call retries and reports them.
         Some(self.open().await.ok()?.session)
     }
@@ -296,13 +301,13 @@ impl McpDaemonLink {
     async fn open(&self) -> Result<McpDaemonConnection, ClientError> {
         let mut open = self.open.lock().await;
         let is_current = |open: &&McpDaemonConnection| {
-            open.lives() && open.session.address.is_some() && open.tier == self.tier()
+            open.is_alive() && open.session.address.is_some() && open.tier == self.tier()
         };
         if let Some(open) = open.as_ref().filter(is_current) {
             return Ok(open.clone());
         }
         // A session has no address until the device is set up, so register it again.
-        let living = open.take().filter(McpDaemonConnection::lives);
+        let living = open.take().filter(McpDaemonConnection::is_alive);
         let made = match living {
             Some(living) => self.register(living.client).await,
             None => self.connect().await,
@@ -318,7 +323,7 @@ impl McpDaemonLink {
     async fn connect(&self) -> Result<McpDaemonConnection, ClientError> {
         let (client, events) = Client::connect(&self.place, Socket::Agent).await?;
         let open = self.register(client).await?;
-        let hearing = hear(events, self.heard.clone(), Arc::clone(&self.stirred));
+        let hearing = forward_events(events, self.heard.clone(), Arc::clone(&self.stirred));
         let lapsed = Arc::clone(&self.lapsed);
         tokio::spawn(async move {
             hearing.await;
@@ -338,7 +343,7 @@ impl McpDaemonLink {
             name: asks_name.then(|| self.wish.name.clone()),
             tier: Some(tier),
             // Send the current state, so that a restarted daemon does not wake a busy agent.
-            state: self.with_seat(SessionFile::state),
+            state: self.with_session_file(SessionFile::state),
             ticket: self.ticket()?,
             ..Register::new(key.clone(), self.agent().clone())
         };
@@ -353,7 +358,7 @@ impl McpDaemonLink {
             (first, _) => first?,
         };
         // This connection also keeps the sessions of the server's additional conversations alive.
-        let further = self.with_seat(SessionFile::additional_sessions).unwrap_or_default();
+        let further = self.with_session_file(SessionFile::additional_sessions).unwrap_or_default();
         for register in further
             .iter()
             .filter_map(|seat: &SessionFileRecord| seat.registration(SessionState::Idle))
@@ -398,7 +403,7 @@ impl AgentLink for McpDaemonLink {
     }
 
     fn can_be_woken(&self) -> bool {
-        self.with_seat(SessionFile::can_wake).unwrap_or(false)
+        self.with_session_file(SessionFile::can_wake).unwrap_or(false)
     }
 
     fn may_omit_recipient(&self) -> bool {
@@ -459,7 +464,7 @@ impl AgentLink for McpDaemonLink {
     }
 
     async fn release(&self, id: Ulid) -> Result<Option<String>, LinkError> {
-        let Some((gate, client)) = self.gate().await? else { return Ok(None) };
+        let Some((gate, client)) = self.guarded_text_filter().await? else { return Ok(None) };
         let sender = gate.release(&client, vec![id]).await.map_err(withheld)?;
         Ok(sender.as_ref().map(guard::notice))
     }
@@ -467,7 +472,7 @@ impl AgentLink for McpDaemonLink {
     async fn call(&self, method: Method, params: Value) -> Result<Value, LinkError> {
         let mut result = self.call_daemon(method, params).await?;
         if release::listing_member(method).is_some()
-            && let Some((gate, client)) = self.gate().await?
+            && let Some((gate, client)) = self.guarded_text_filter().await?
         {
             gate.withhold(&client, method, &mut result).await.map_err(withheld)?;
         }
@@ -484,7 +489,7 @@ impl McpDaemonLink {
         Ok(gate.and_then(|gate| gate.sender().cloned()))
     }
 
-    async fn gate(&self) -> Result<Option<(GuardedTextFilter, Client)>, LinkError> {
+    async fn guarded_text_filter(&self) -> Result<Option<(GuardedTextFilter, Client)>, LinkError> {
         let open = self.open().await.map_err(|error| link_error(&error))?;
         Ok(GuardedTextFilter::of(&self.place, &open.session.key)
             .map_err(withheld)?
@@ -496,7 +501,7 @@ impl McpDaemonLink {
         let result = open.client.call_raw(method.name(), Some(params.clone()), None).await;
         match result {
             Ok(value) => Ok(value),
-            Err(lost @ ClientError::Unavailable(_)) if !open.lives() && may_repeat(method) => {
+            Err(lost @ ClientError::Unavailable(_)) if !open.is_alive() && may_repeat(method) => {
                 // The daemon disconnected during the call. Retry once, because a new one may
                 // already be running.
                 let again = async {
@@ -519,7 +524,11 @@ fn may_repeat(method: Method) -> bool {
 }
 
 /// Forwards events until the connection ends.
-async fn hear(mut events: Events, heard: mpsc::Sender<McpLinkEvent>, stirred: Arc<Notify>) {
+async fn forward_events(
+    mut events: Events,
+    heard: mpsc::Sender<McpLinkEvent>,
+    stirred: Arc<Notify>,
+) {
     while let Some(event) = events.next().await {
         stirred.notify_waiters();
         if heard.send(McpLinkEvent::Event(Box::new(event))).await.is_err() {

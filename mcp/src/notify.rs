@@ -27,7 +27,7 @@ use crate::push::{METHOD, McpPushBatch};
 const LOOK: u64 = 200;
 
 /// Pushes items as they arrive, until the `items` channel closes.
-pub(crate) async fn tell(
+pub(crate) async fn push_items(
     tools: Arc<AgentTools<McpDaemonLink, SystemRandom>>,
     mut items: mpsc::Receiver<Ulid>,
     host: Peer<RoleServer>,
@@ -48,22 +48,22 @@ pub(crate) async fn tell(
             },
             () = wait => {
                 let Some(items) = gathering.take(Instant::now()) else { continue };
-                let Some(content) = words(&tools, &items).await else { continue };
+                let Some(content) = notification_text(&tools, &items).await else { continue };
                 if host.send_notification(notification(content)).await.is_err() {
                     return;
                 }
-                gathering.woke(Instant::now());
+                gathering.record_wake(Instant::now());
             }
         }
     }
 }
 
 /// Returns the notification text for the items that are still unseen, and their number.
-async fn words(
+async fn notification_text(
     tools: &AgentTools<McpDaemonLink, SystemRandom>,
     items: &BTreeSet<Ulid>,
 ) -> Option<(String, usize)> {
-    let session = tools.link().greet().await?;
+    let session = tools.link().try_register().await?;
     // During a guard the hooks choose what is shown.
     tools.link().guarded_sender().await.ok()?.is_none().then_some(())?;
     let list = object!({ "key": session.key, "unreadOnly": true, "limit": LOOK });

@@ -31,12 +31,12 @@ impl McpHostProcess {
     }
 
     /// Waits for the host's first message, to this process or to its predecessor.
-    pub(crate) async fn spoke(&self) {
+    pub(crate) async fn wait_for_first_message(&self) {
         self.1.notified().await;
     }
 
     /// Starts with the host that a predecessor of this process recorded.
-    pub(crate) fn known(host: Option<i32>) -> Self {
+    pub(crate) fn from_predecessor(host: Option<i32>) -> Self {
         let met = Self::default();
         if host.is_some() {
             met.0.get_or_init(|| host);
@@ -51,12 +51,12 @@ impl McpHostProcess {
     }
 
     /// Waits until the parent is no longer the recorded host.
-    pub(crate) async fn gone(&self) {
+    pub(crate) async fn wait_for_host_exit(&self) {
         let mut looks = 0_u32;
         loop {
             match self.0.get() {
                 Some(met) if *met != parent() => return,
-                Some(&Some(met)) => return orphaned(met).await,
+                Some(&Some(met)) => return wait_until_orphaned(met).await,
                 None if looks >= LOOKS => {
                     self.0.get_or_init(parent);
                 }
@@ -68,7 +68,7 @@ impl McpHostProcess {
     }
 }
 /// Waits until the parent is no longer `host`, in a thread that does not delay this process's exit.
-async fn orphaned(host: i32) {
+async fn wait_until_orphaned(host: i32) {
     let (tell, told) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || {
         while parent() == Some(host) {

@@ -70,7 +70,7 @@ impl McpStdioBridge {
         let (from, to) = tokio::io::split(ours);
         let paused = PausedMcpInput { reader, to, rest: first, ended: false };
         let listening = self.listen(paused);
-        let telling = tokio::spawn(tell(Arc::clone(self), from));
+        let telling = tokio::spawn(forward_to_host(Arc::clone(self), from));
         (tokio::io::split(server), McpStdioTasks { listening, telling })
     }
 
@@ -97,7 +97,7 @@ impl McpStdioBridge {
         let mut writer = self.writing.lock().await;
         writer.write_all(line).await?;
         writer.flush().await?;
-        self.journal().told(line);
+        self.journal().record_outgoing(line);
         Ok(())
     }
 }
@@ -107,7 +107,7 @@ async fn listen(pipes: Arc<McpStdioBridge>, mut paused: PausedMcpInput) -> Pause
     let mut oversized = None;
     loop {
         for piece in chunk.split_inclusive(|byte| *byte == b'\n') {
-            if pass_on(&pipes, &mut paused, &mut oversized, piece).await.is_err() {
+            if forward_piece(&pipes, &mut paused, &mut oversized, piece).await.is_err() {
                 return paused;
             }
         }
@@ -131,7 +131,7 @@ async fn listen(pipes: Arc<McpStdioBridge>, mut paused: PausedMcpInput) -> Pause
 }
 
 /// Adds a piece to the current line, and gives the line to the server if the piece ends it. A line over the limit is refused.
-async fn pass_on(
+async fn forward_piece(
     pipes: &McpStdioBridge,
     paused: &mut PausedMcpInput,
     oversized: &mut Option<OversizedLineScanner>,
@@ -150,13 +150,13 @@ async fn pass_on(
         }
     } else if ends {
         let line = std::mem::take(&mut paused.rest);
-        pipes.journal().heard(&line);
+        pipes.journal().record_incoming(&line);
         paused.to.write_all(&line).await?;
     }
     Ok(())
 }
 
-async fn tell(pipes: Arc<McpStdioBridge>, from: ReadHalf<DuplexStream>) {
+async fn forward_to_host(pipes: Arc<McpStdioBridge>, from: ReadHalf<DuplexStream>) {
     let mut lines = BufReader::new(from);
     let mut line = Vec::new();
     loop {

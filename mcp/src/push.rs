@@ -27,7 +27,7 @@ const WITHIN: Duration = Duration::from_secs(600);
 const MOST: usize = 200;
 
 /// Whether a host supports channels: it declares the capability, or it is Claude Code.
-pub(crate) fn is_taken_by(host: &InitializeRequestParams) -> bool {
+pub(crate) fn host_supports_push(host: &InitializeRequestParams) -> bool {
     is_declared(&host.capabilities) || host.client_info.name == "claude-code"
 }
 
@@ -75,7 +75,7 @@ impl McpPushBatch {
 
     /// Records a wake-up. A batch whose items were all seen meanwhile is not sent, and does not
     /// count against the limit.
-    pub(crate) fn woke(&mut self, now: Instant) {
+    pub(crate) fn record_wake(&mut self, now: Instant) {
         if self.woken.len() >= WAKES {
             self.woken.pop_front();
         }
@@ -112,7 +112,7 @@ mod tests {
             let now = start + 2 * GATHER * n;
             gathering.add(id(n), now);
             assert!(gathering.take(now + GATHER).is_some(), "{n}");
-            gathering.woke(now + GATHER);
+            gathering.record_wake(now + GATHER);
         }
         let now = start + 20 * GATHER;
         gathering.add(id(10), now);

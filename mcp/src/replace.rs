@@ -64,7 +64,7 @@ impl McpUpgradeHandover {
     }
 
     /// Returns the bytes to replay before any new input from the host.
-    pub(crate) fn said(&self) -> Vec<u8> {
+    pub(crate) fn replay_bytes(&self) -> Vec<u8> {
         let mut said = Vec::new();
         for line in &self.lines {
             said.extend_from_slice(line.as_bytes());

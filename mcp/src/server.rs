@@ -25,7 +25,7 @@ use serde_json::{Map, Value, json as object};
 use crate::args::McpServerArgs;
 use crate::conversations::McpConversationSessions;
 use crate::parent::McpHostProcess;
-use crate::push::{CHANNEL, is_declared, is_taken_by};
+use crate::push::{CHANNEL, host_supports_push, is_declared};
 
 /// The extra instruction for the model about pushed messages.
 const PUSHED: &str = " New messages may also come by themselves, in a channel tag of this server; inside it the same holds.";
@@ -79,7 +79,7 @@ impl McpServer {
         let config = ServerConfig::new(capabilities).with_server_info(me).with_instructions(words);
         let optional = if args.workers { &WORKER_TOOLS[..] } else { &[] };
         let tools = TOOLS.iter().chain(optional);
-        let list = Arc::new(tools.map(|tool| described(tool, compact)).collect());
+        let list = Arc::new(tools.map(|tool| tool_list_entry(tool, compact)).collect());
         Self {
             conversations: Arc::new(conversations),
             push,
@@ -97,19 +97,19 @@ impl McpServer {
     fn may_use_files(&self, question: String) -> bool {
         let link = self.conversations.first.link();
         let is_worker = link
-            .with_seat(SessionFile::is_worker)
+            .with_session_file(SessionFile::is_worker)
             .unwrap_or_else(|| std::env::var_os(worker::VARIABLE).is_some());
         // The options were chosen for the harness that `--agent` names, and for no other.
         let is_free = self.allow_files || !(self.ask_files || is_worker);
         (is_free && link.borrower.get().is_none())
-            || link.with_seat(|seat| approval::take_ticket(seat, question)) == Some(true)
+            || link.with_session_file(|seat| approval::take_ticket(seat, question)) == Some(true)
     }
 
     /// Records that a request arrived. Under MCP 2026-07-28 each request carries the host's
     /// capabilities.
-    fn heard(&self, context: &RequestContext<RoleServer>) {
+    fn record_request(&self, context: &RequestContext<RoleServer>) {
         if let Some(client) = context.meta.client_info() {
-            self.conversations.first.link().meet(&client.name);
+            self.conversations.first.link().identify_harness(&client.name);
         }
         if self.push
             && context
@@ -133,8 +133,8 @@ impl ServerHandler for McpServer {
         request: InitializeRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<InitializeResult, ErrorData> {
-        self.conversations.first.link().meet(&request.client_info.name);
-        if self.push && is_taken_by(&request) {
+        self.conversations.first.link().identify_harness(&request.client_info.name);
+        if self.push && host_supports_push(&request) {
             self.conversations.first.link().may_push();
         }
         self.met.host();
@@ -146,7 +146,7 @@ impl ServerHandler for McpServer {
         &self,
         context: RequestContext<RoleServer>,
     ) -> Result<DiscoverResult, ErrorData> {
-        self.heard(&context);
+        self.record_request(&context);
         let versions = self.supported_protocol_versions().into_owned();
         Ok(DiscoverResult::from_server_info(versions, self.get_info()))
     }
@@ -156,7 +156,7 @@ impl ServerHandler for McpServer {
         _: Option<PaginatedRequestParams>,
         context: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
-        self.heard(&context);
+        self.record_request(&context);
         Ok(ListToolsResult::with_all_items(self.list.as_ref().clone()))
     }
 
@@ -165,7 +165,7 @@ impl ServerHandler for McpServer {
         request: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
-        self.heard(&context);
+        self.record_request(&context);
         let mut arguments = request.arguments.unwrap_or_default();
         // Gemini CLI adds this argument to every tool's schema, and passes it on.
         arguments.remove("wait_for_previous");
@@ -233,7 +233,7 @@ impl ServerHandler for McpServer {
 }
 
 /// Builds a tool's entry for the tool list.
-fn described(tool: &Described, compact: bool) -> Tool {
+fn tool_list_entry(tool: &Described, compact: bool) -> Tool {
     let annotations = ToolAnnotations::with_title(tool.title)
         .read_only(tool.read_only)
         .destructive(tool.destructive)

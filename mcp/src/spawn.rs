@@ -39,7 +39,7 @@ pub(crate) async fn spawn(
     };
 
     let cwd = old.as_ref().map_or(asked.cwd.as_ref().map_or(".", Str::as_str).into(), started_in);
-    let cwd = below(folder, &cwd).ok_or_else(|| {
+    let cwd = resolve_within(folder, &cwd).ok_or_else(|| {
         LinkError::new(
             Code::Forbidden,
             "cwd: must be an existing folder at or below the working folder",
@@ -78,7 +78,7 @@ fn started_in(record: &WorkerRunRecord) -> PathBuf {
 }
 
 /// Resolves a path, with its links, if it stays at or below `folder`.
-fn below(folder: Option<&Path>, path: &Path) -> Option<PathBuf> {
+fn resolve_within(folder: Option<&Path>, path: &Path) -> Option<PathBuf> {
     let folder = messaging_runtime::files::real(folder?).ok()?;
     messaging_runtime::files::real(folder.join(path)).ok().filter(|path| path.starts_with(&folder))
 }

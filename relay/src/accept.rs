@@ -118,7 +118,7 @@ impl RelayHttpState {
     }
 
     /// Counts and logs a failure to accept a socket.
-    pub(crate) fn tell_http_failed(&self, error: std::io::ErrorKind) {
+    pub(crate) fn log_accept_failure(&self, error: std::io::ErrorKind) {
         self.tally.http_failed();
         let fields = [("where", "http".into()), ("error", error.to_string().into())];
         self.log.write(LogSeverity::Error, "relay.internal", &fields);
@@ -140,10 +140,10 @@ impl RelayHttpState {
         match http::route(&request) {
             RelayHttpRoute::Health => http::healthy(),
             RelayHttpRoute::Ready => {
-                http::readiness(&self.health.why(self.surveyor.store_answers().await))
+                http::readiness(&self.health.not_ready_reasons(self.surveyor.store_answers().await))
             }
             RelayHttpRoute::Active if self.health.is_active() => http::healthy(),
-            RelayHttpRoute::Active => http::readiness(&self.health.why(true)),
+            RelayHttpRoute::Active => http::readiness(&self.health.not_ready_reasons(true)),
             _ if access == HttpAccessLevel::HealthOnly => http::tls_required(),
             _ if self.health.is_standby() => http::empty(StatusCode::SERVICE_UNAVAILABLE),
             RelayHttpRoute::Realm => http::document(self.documents.as_ref().map(|two| &*two.realm)),
@@ -156,7 +156,7 @@ impl RelayHttpState {
             }
             RelayHttpRoute::Connect(handshake) => {
                 let address = ClientAddress::behind(peer, request.headers(), &self.trusted);
-                let Some(place) = self.enter(address) else {
+                let Some(place) = self.acquire_pre_auth_slot(address) else {
                     return http::empty(StatusCode::SERVICE_UNAVAILABLE);
                 };
                 let upgrade = hyper::upgrade::on(request);
@@ -167,12 +167,12 @@ impl RelayHttpState {
     }
 
     /// Reserves a slot for an unauthenticated connection. A refusal is counted and logged.
-    pub(crate) fn enter(&self, address: ClientAddress) -> Option<PreAuthPermit> {
+    pub(crate) fn acquire_pre_auth_slot(&self, address: ClientAddress) -> Option<PreAuthPermit> {
         let refused = |full: &PreAuthLimitError| {
             self.tally.refused(*full);
-            self.tell_full(*full);
+            self.log_limit_reached(*full);
         };
-        self.gate.enter(address).inspect_err(refused).ok()
+        self.gate.try_acquire(address).inspect_err(refused).ok()
     }
 
     /// Begins shutdown: upgrades are refused, and the owner thread closes every connection.
@@ -182,7 +182,7 @@ impl RelayHttpState {
     }
 
     /// Waits until no connection is left.
-    pub(crate) async fn empty(&self) {
+    pub(crate) async fn wait_until_drained(&self) {
         let all = u32::try_from(self.most_connections).unwrap_or(u32::MAX);
         let _ = self.connections.acquire_many(all).await;
     }
@@ -214,12 +214,12 @@ impl RelayHttpState {
         tokio::spawn(Box::new(connection).run());
     }
 
-    fn tell_full(&self, full: PreAuthLimitError) {
+    fn log_limit_reached(&self, full: PreAuthLimitError) {
         let throttle = match full {
             PreAuthLimitError::Total => &self.full_in_total,
             PreAuthLimitError::Address => &self.full_for_address,
         };
-        if throttle.passes(Instant::now()) {
+        if throttle.allows(Instant::now()) {
             self.log.write(
                 LogSeverity::Warn,
                 "conn.preauth_full",

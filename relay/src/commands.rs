@@ -63,7 +63,7 @@ pub(crate) enum RelaySubcommand {
 impl RelaySubcommand {
     /// Runs the command, prints its outcome, and returns the exit status.
     pub(crate) fn run(self) -> ExitCode {
-        output::say(match self {
+        output::print_outcome(match self {
             Self::CheckConfig(command) => command.run(),
             Self::Health(command) => command.run(),
             Self::Stats(command) => command.run(),
@@ -148,7 +148,7 @@ fn settings() -> Vec<String> {
 }
 
 /// Formats an argument for display, replacing control characters.
-fn shown(text: &OsStr) -> String {
+fn printable(text: &OsStr) -> String {
     text.to_string_lossy().chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
 }
 
@@ -196,6 +196,6 @@ mod tests {
 
     #[test]
     fn an_argument_of_a_command_line_cannot_move_the_cursor() {
-        assert_eq!(shown(OsStr::new("a\u{1b}[2Jb")), "a\u{fffd}[2Jb");
+        assert_eq!(printable(OsStr::new("a\u{1b}[2Jb")), "a\u{fffd}[2Jb");
     }
 }

@@ -210,7 +210,7 @@ impl RelayServerConfig {
     pub fn loopback(db: PathBuf) -> Self {
         Self {
             listen: ListenAddress { host: "127.0.0.1".to_owned(), port: 0 },
-            files: FileSettings::beside(&db),
+            files: FileSettings::default_for_db(&db),
             db,
             postgres: None,
             sign_ins_per_hour: SIGN_INS_PER_HOUR,
@@ -218,7 +218,7 @@ impl RelayServerConfig {
             relay_id: None,
             tls: None,
             is_self_signed: false,
-            genesis: nobody(),
+            genesis: deny_all_founders(),
             trusted_proxies: Vec::new(),
             preauth_connections: PREAUTH_CONNECTIONS,
             preauth_per_address: PREAUTH_PER_ADDRESS,
@@ -237,7 +237,7 @@ impl RelayServerConfig {
         let tls = match (flags.tls_cert, flags.tls_key) {
             (Some(cert), key) => Some(TlsFiles { key: key.unwrap_or_else(|| cert.clone()), cert }),
             (None, Some(_)) => return Err(RelayConfigError("--tls-key needs --tls-cert")),
-            (None, None) => flags.tls_self_signed.then(|| TlsFiles::beside(&flags.db)),
+            (None, None) => flags.tls_self_signed.then(|| TlsFiles::default_for_db(&flags.db)),
         };
         if tls.is_some() && flags.relay_id.as_ref().is_some_and(|id| id.0.starts_with("ws:")) {
             return Err(RelayConfigError("with TLS, --relay-id must start with wss://"));
@@ -348,7 +348,7 @@ pub(crate) fn may_hold_password(db: &str) -> bool {
     db.contains("://") || db.contains("password=")
 }
 
-fn nobody() -> GenesisPolicy {
+fn deny_all_founders() -> GenesisPolicy {
     GenesisPolicy::Machines(BTreeSet::new())
 }
 
@@ -358,7 +358,7 @@ fn founders(lists: &[String]) -> Result<GenesisPolicy, RelayConfigError> {
     let words: Vec<&str> = lists.iter().flat_map(|list| input::list(list)).collect();
     match &words[..] {
         [] if !lists.is_empty() => Err(RULE),
-        [word] if word.eq_ignore_ascii_case("none") => Ok(nobody()),
+        [word] if word.eq_ignore_ascii_case("none") => Ok(deny_all_founders()),
         [word] if word.eq_ignore_ascii_case("any") => Ok(GenesisPolicy::Any),
         words => words
             .iter()
@@ -510,7 +510,7 @@ mod tests {
         assert_eq!(config.listen.to_string(), "127.0.0.1:8080");
         assert_eq!(config.db, PathBuf::from("./relay.db"));
         assert_eq!(config.relay_id, None);
-        assert_eq!(config.genesis, nobody());
+        assert_eq!(config.genesis, deny_all_founders());
         assert!(config.trusted_proxies.is_empty());
         assert_eq!((config.preauth_connections, config.preauth_per_address), (1024, 128));
         assert_eq!(config.limits, RelayLimits::default());
@@ -588,7 +588,7 @@ mod tests {
         let one = GenesisPolicy::Machines(BTreeSet::from([MachineId::parse(machine).unwrap()]));
         let genesis = |args: &[&str]| read(args).map(|config| config.genesis);
         assert_eq!(genesis(&["--genesis-allow", "any"]).unwrap(), GenesisPolicy::Any);
-        assert_eq!(genesis(&["--genesis-allow", "none"]).unwrap(), nobody());
+        assert_eq!(genesis(&["--genesis-allow", "none"]).unwrap(), deny_all_founders());
         // One device id in 64 starts with `-`, like an option.
         assert!(genesis(&["--genesis-allow", &format!("-{}", "A".repeat(42))]).is_ok());
         let twice = format!("{machine}, {machine}");

@@ -80,7 +80,7 @@ impl ConnectionTask {
     /// `self` and the close future are boxed to save memory: a future stores its arguments twice,
     /// and is always as large as its largest state.
     pub(crate) async fn run(mut self: Box<Self>) {
-        let end = self.talk().await.unwrap_or(ConnectionCloseMode::Drop);
+        let end = self.read_and_write().await.unwrap_or(ConnectionCloseMode::Drop);
         if let ConnectionCloseMode::Close(code) = end {
             let limit = self.timings.close;
             // A peer that does not complete the close in time is dropped.
@@ -88,7 +88,7 @@ impl ConnectionTask {
         }
     }
 
-    async fn talk(&mut self) -> io::Result<ConnectionCloseMode> {
+    async fn read_and_write(&mut self) -> io::Result<ConnectionCloseMode> {
         let ConnectionTimeouts { ping, silence, .. } = self.timings;
         let mut alarm = std::pin::pin!(sleep_until(self.heard + ping));
 
@@ -102,7 +102,7 @@ impl ConnectionTask {
                 }
                 Some(ConnectionDirective::Welcome) if self.place.take().is_some() => {
                     self.socket.allow_full_frames();
-                    self.line.lend(self.socket.outlet());
+                    self.line.share_socket(self.socket.outlet());
                     self.reading = true;
                 }
                 Some(ConnectionDirective::Welcome) | None => {}
@@ -145,7 +145,10 @@ impl ConnectionTask {
     /// Writes from the mailbox until it is empty or the socket would block. Returns whether
     /// everything was written.
     fn write(&self) -> io::Result<bool> {
-        self.socket.outlet().writer().write(|| self.line.take(), |bytes| self.line.wrote(bytes))
+        self.socket
+            .outlet()
+            .writer()
+            .write(|| self.line.take(), |bytes| self.line.record_written(bytes))
     }
 
     /// Reads a few messages and hands them to the owner.
@@ -154,7 +157,7 @@ impl ConnectionTask {
             match self.socket.read() {
                 WebSocketReadOutcome::Text(text) => {
                     self.heard = Instant::now();
-                    let coming = self.line.coming();
+                    let coming = self.line.begin_frame();
                     let frame = self.preparer.prepare(text.as_bytes());
                     // Stop reading after a `hello`, because whether it is accepted sets the rules
                     // for the messages that follow.
@@ -162,7 +165,7 @@ impl ConnectionTask {
                     self.reading = !is_hello;
                     // Delay the commit only if more input is already available.
                     let _coming = self.socket.has_more().then_some(coming);
-                    self.line.hand_in(text.len(), frame).await;
+                    self.line.submit(text.len(), frame).await;
                     if is_hello {
                         return None;
                     }
@@ -198,7 +201,7 @@ impl ConnectionTask {
     async fn end_with(&mut self, frame: PreparedFrame) -> Option<ConnectionCloseMode> {
         self.reading = false;
         self.unread = false;
-        self.line.hand_in(0, frame).await;
+        self.line.submit(0, frame).await;
         None
     }
 

@@ -67,7 +67,7 @@ pub(crate) fn start(
         .as_ref()
         .zip(witness)
         .map(|(settings, witness)| BackgroundJobResources::new(&settings.issuer, witness, log));
-    let errands = outside.map(|outside| BackgroundJobRunner::new(outside, inbox.way_back()));
+    let errands = outside.map(|outside| BackgroundJobRunner::new(outside, inbox.weak_sender()));
 
     if store.is_exclusive() {
         engine.suspect_store(clock.now());
@@ -164,12 +164,12 @@ impl RelayEngineThread {
             stopping = self.gather(first, &mut inputs, &mut rooms);
             // Renew before the turn, so that a relay that was frozen notices its lost lease before
             // it answers any client.
-            if !self.keep_lease() {
+            if !self.renew_lease() {
                 inputs.insert(0, RelayInput::Stop);
                 stopping = true;
             }
             let now = self.clock.now();
-            self.look(now, &mut inputs);
+            self.add_progress_and_tick(now, &mut inputs);
             let released = self.turns.turn(now, inputs.drain(..));
             rooms.clear();
             self.carry_out(released);
@@ -218,7 +218,7 @@ impl RelayEngineThread {
     }
 
     /// Renews the lease on PostgreSQL. Returns `false` once it is lost.
-    fn keep_lease(&mut self) -> bool {
+    fn renew_lease(&mut self) -> bool {
         let Some(renewed) = self.turns.store().remote().map(RemoteDbSession::renew) else {
             return true;
         };
@@ -243,7 +243,7 @@ impl RelayEngineThread {
 
         loop {
             while let Some(job) = next {
-                if self.take(job, inputs, rooms) {
+                if self.handle_job(job, inputs, rooms) {
                     return true;
                 }
                 if inputs.len() >= MAX_BATCH {
@@ -290,7 +290,7 @@ impl RelayEngineThread {
     }
 
     /// Adds the last inputs of a turn: the sockets' write progress, and the tick if it is due.
-    fn look(&mut self, now: Now, inputs: &mut Vec<RelayInput>) {
+    fn add_progress_and_tick(&mut self, now: Now, inputs: &mut Vec<RelayInput>) {
         for (conn, bytes) in self.jobs.progress.collect() {
             inputs.push(RelayInput::Drained { conn, bytes });
         }
@@ -319,7 +319,7 @@ impl RelayEngineThread {
     }
 
     /// Handles a job or turns it into an engine input. Returns whether the job was a stop.
-    fn take(
+    fn handle_job(
         &mut self,
         job: EngineJob,
         inputs: &mut Vec<RelayInput>,
@@ -420,8 +420,8 @@ impl RelayEngineThread {
                         errands.send(errand);
                     }
                 }
-                RelayEffect::Ready(why) => self.health.tell(&why),
-                RelayEffect::Log(event) => self.tell(&event),
+                RelayEffect::Ready(why) => self.health.set_engine_conditions(&why),
+                RelayEffect::Log(event) => self.log_event(&event),
             }
         }
 
@@ -432,7 +432,7 @@ impl RelayEngineThread {
             if are_few {
                 link.mailbox.send(|bytes| {
                     self.jobs.progress.note(conn, bytes);
-                    self.must_look |= link.mailbox.wrote(bytes);
+                    self.must_look |= link.mailbox.record_written(bytes);
                 });
             } else {
                 link.mailbox.wake();
@@ -449,7 +449,7 @@ impl RelayEngineThread {
         Some(&link.mailbox)
     }
 
-    fn tell(&self, event: &RelayLogEvent) {
+    fn log_event(&self, event: &RelayLogEvent) {
         let level = match event.level() {
             Loudness::Error => LogSeverity::Error,
             Loudness::Warn => LogSeverity::Warn,

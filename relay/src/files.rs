@@ -126,7 +126,7 @@ impl RelayFileService {
         let owners = self.index().owners();
         // Query in chunks, so that mail is not delayed.
         for owners in owners.chunks(256) {
-            let standings = self.inbox.standing(owners.to_vec()).await?;
+            let standings = self.inbox.memberships(owners.to_vec()).await?;
             for (owner, _) in owners
                 .iter()
                 .zip(standings)
@@ -147,9 +147,9 @@ impl RelayFileService {
 
     /// Counts and logs a request to download a file that the store lacks. After a restart, this is
     /// the only sign that the store's contents were lost.
-    fn tell_missing(&self) {
+    fn log_missing(&self) {
         self.counts.missing.fetch_add(1, Ordering::Relaxed);
-        if self.misses.passes(std::time::Instant::now()) {
+        if self.misses.allows(std::time::Instant::now()) {
             self.log.write(LogSeverity::Warn, "files.missing", &[]);
         }
     }
@@ -165,7 +165,7 @@ impl RelayFileService {
     fn checked<T>(&self, result: Result<T, &'static str>) -> Option<T> {
         let failed = |error: &&'static str| {
             self.counts.storage_errors.fetch_add(1, Ordering::Relaxed);
-            if self.failures.passes(std::time::Instant::now()) {
+            if self.failures.allows(std::time::Instant::now()) {
                 self.log.write(LogSeverity::Error, "files.failed", &[("error", (*error).into())]);
             }
         };

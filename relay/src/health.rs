@@ -18,7 +18,7 @@ pub(crate) struct RelayReadiness {
 
 impl RelayReadiness {
     /// Records the conditions that the engine currently reports.
-    pub(crate) fn tell(&self, holding: &[NotReadyReason]) {
+    pub(crate) fn set_engine_conditions(&self, holding: &[NotReadyReason]) {
         let holds = NotReadyReason::ALL.map(|condition| holding.contains(&condition));
         let bits = holds.into_iter().rev().fold(0, |bits, holds| (bits << 1) | u32::from(holds));
         self.told.store(bits, Ordering::Relaxed);
@@ -75,7 +75,7 @@ impl RelayReadiness {
     }
 
     /// Returns the names of the conditions that apply. Empty when the relay is ready.
-    pub(crate) fn why(&self, store_answers: bool) -> Vec<&'static str> {
+    pub(crate) fn not_ready_reasons(&self, store_answers: bool) -> Vec<&'static str> {
         let conditions = self.conditions(store_answers).into_iter();
         conditions.filter_map(|(word, holds)| holds.then_some(word)).collect()
     }
@@ -88,19 +88,19 @@ mod tests {
     #[test]
     fn conditions_are_named_in_the_order_of_the_protocol() {
         let health = RelayReadiness::default();
-        assert!(health.why(true).is_empty());
-        assert_eq!(health.why(false), ["store_closed"]);
+        assert!(health.not_ready_reasons(true).is_empty());
+        assert_eq!(health.not_ready_reasons(false), ["store_closed"]);
         health.set_stopping();
-        health.tell(&[NotReadyReason::StoreFailing]);
-        assert_eq!(health.why(true), ["store_failing", "stopping"]);
-        health.tell(&[]);
+        health.set_engine_conditions(&[NotReadyReason::StoreFailing]);
+        assert_eq!(health.not_ready_reasons(true), ["store_failing", "stopping"]);
+        health.set_engine_conditions(&[]);
         health.set_store_closed();
-        assert_eq!(health.why(true), ["store_closed", "stopping"]);
+        assert_eq!(health.not_ready_reasons(true), ["store_closed", "stopping"]);
         assert!(health.is_stopping());
         for condition in NotReadyReason::ALL {
             let health = RelayReadiness::default();
-            health.tell(&[condition]);
-            assert_eq!(health.why(true), [condition.name()]);
+            health.set_engine_conditions(&[condition]);
+            assert_eq!(health.not_ready_reasons(true), [condition.name()]);
         }
     }
 }

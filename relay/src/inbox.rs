@@ -100,7 +100,7 @@ impl EngineJobSender {
     }
 
     /// Requests the membership status of devices.
-    pub(crate) async fn standing(
+    pub(crate) async fn memberships(
         &self,
         devices: Vec<StoredFileOwner>,
     ) -> Option<Vec<DeviceMembership>> {
@@ -121,7 +121,7 @@ impl EngineJobSender {
     }
 
     /// Returns a weak sender for errand answers, which does not keep the owner running.
-    pub(crate) fn way_back(&self) -> WeakEngineJobSender {
+    pub(crate) fn weak_sender(&self) -> WeakEngineJobSender {
         WeakEngineJobSender(Arc::downgrade(&self.jobs))
     }
 
@@ -170,7 +170,7 @@ pub(crate) struct ConnectionHandle {
 
 impl ConnectionHandle {
     /// Counts a message as being prepared, so that the owner may delay its commit.
-    pub(crate) fn coming(&self) -> PendingFrameGuard {
+    pub(crate) fn begin_frame(&self) -> PendingFrameGuard {
         self.inbox.coming.one()
     }
 
@@ -178,7 +178,7 @@ impl ConnectionHandle {
     ///
     /// If the owner is gone, the message is dropped. The mailbox then already has the connection's
     /// verdict.
-    pub(crate) async fn hand_in(&self, bytes: usize, frame: PreparedFrame) {
+    pub(crate) async fn submit(&self, bytes: usize, frame: PreparedFrame) {
         let cost = u32::try_from(bytes.saturating_add(FRAME_COST).min(ROOM)).unwrap_or(u32::MAX);
         if let Ok(room) = Arc::clone(&self.inbox.room).acquire_many_owned(cost).await {
             let _ = self.inbox.put(EngineJob::Frame { conn: self.conn, bytes, frame, room });
@@ -186,8 +186,8 @@ impl ConnectionHandle {
     }
 
     /// Lets the owner write to the socket itself.
-    pub(crate) fn lend(&self, outlet: &Arc<WebSocketSender>) {
-        self.mailbox.lend(outlet);
+    pub(crate) fn share_socket(&self, outlet: &Arc<WebSocketSender>) {
+        self.mailbox.share_socket(outlet);
     }
 
     /// Takes the next frame to send.
@@ -207,8 +207,8 @@ impl ConnectionHandle {
 
     /// Records bytes written to the socket. The owner sees them in its next turn, and is woken at
     /// once if paused deliveries may be waiting for them.
-    pub(crate) fn wrote(&self, bytes: usize) {
-        let waited_for = self.mailbox.wrote(bytes);
+    pub(crate) fn record_written(&self, bytes: usize) {
+        let waited_for = self.mailbox.record_written(bytes);
         self.inbox.progress.note(self.conn, bytes);
         if waited_for {
             let _ = self.inbox.put(EngineJob::Look);

@@ -73,7 +73,7 @@ pub(crate) fn check_directory(
     let directory = settings.for_relay(relay_id);
     // Read the witness before the store, because a running relay stores each head before it writes
     // the witness line.
-    let last = TreeHeadWitness::look(&settings.witness, config.postgres.is_some())
+    let last = TreeHeadWitness::peek(&settings.witness, config.postgres.is_some())
         .map_err(RelayStartError::Witness)?;
     let store = if let Some(store) = snapshot(config, &DIRECTORY_RELAY)? {
         store

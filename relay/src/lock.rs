@@ -33,7 +33,7 @@ impl RelayDatabaseLock {
         if db == Path::new(":memory:") {
             return Ok(Self { _file: None, missing: None });
         }
-        match FileLockGuard::open(&beside(db)) {
+        match FileLockGuard::open(&lock_path(db)) {
             Ok(file) => Ok(Self { _file: Some(file), missing: None }),
             Err(TryLockError::WouldBlock) => Err(RelayStartError::InUse),
             Err(TryLockError::Error(error)) => Ok(Self::missing(&error)),
@@ -46,7 +46,7 @@ impl RelayDatabaseLock {
 }
 
 /// Returns the lock file's path. Symlinks are resolved, as SQLite does for its own files.
-fn beside(db: &Path) -> PathBuf {
+fn lock_path(db: &Path) -> PathBuf {
     let mut name = db.canonicalize().unwrap_or_else(|_| db.to_owned()).into_os_string();
     name.push("-lock");
     PathBuf::from(name)

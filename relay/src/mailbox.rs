@@ -67,7 +67,7 @@ impl ConnectionOutbox {
     }
 
     /// Lets [`ConnectionOutbox::send`] write to the connection's socket.
-    pub(crate) fn lend(&self, outlet: &Arc<WebSocketSender>) {
+    pub(crate) fn share_socket(&self, outlet: &Arc<WebSocketSender>) {
         self.lock().outlet = Arc::downgrade(outlet);
     }
 
@@ -112,7 +112,7 @@ impl ConnectionOutbox {
     /// Counts bytes as written. Returns whether to wake the owner so that it can resume paused
     /// deliveries. That takes many bytes since it was last woken, or a smaller number if the
     /// mailbox is now empty.
-    pub(crate) fn wrote(&self, bytes: usize) -> bool {
+    pub(crate) fn record_written(&self, bytes: usize) -> bool {
         let mut contents = self.lock();
         contents.bytes = contents.bytes.saturating_sub(bytes);
         contents.untold = contents.untold.saturating_add(bytes);
@@ -164,7 +164,7 @@ mod tests {
         let mailbox = ConnectionOutbox::default();
         let (socket, peer) = pair().await;
         mailbox.decide(ConnectionDirective::Welcome);
-        mailbox.lend(socket.outlet());
+        mailbox.share_socket(socket.outlet());
         (mailbox, socket, peer)
     }
 
@@ -174,7 +174,7 @@ mod tests {
         let mut left = 0;
         mailbox.put(text.into());
         mailbox.send(|bytes| left += bytes);
-        mailbox.wrote(left);
+        mailbox.record_written(left);
         (left, mailbox.changed().now_or_never().is_some())
     }
 
@@ -256,7 +256,7 @@ mod tests {
                 while left > 0 {
                     let written = piece.min(left);
                     left -= written;
-                    if mailbox.wrote(written) {
+                    if mailbox.record_written(written) {
                         known = left;
                         told += 1;
                     }
@@ -272,7 +272,7 @@ mod tests {
         let mailbox = ConnectionOutbox::default();
         for _ in 0..10 {
             mailbox.put("x".repeat(1_000).into());
-            assert!(!mailbox.wrote(1_000));
+            assert!(!mailbox.record_written(1_000));
         }
     }
 

@@ -227,7 +227,7 @@ fn frames(page: &mut PrometheusTextBuilder, survey: &RelayStatsSnapshot) {
         MetricType::Counter,
         "Frames received, by type.",
         "t",
-        by_word(
+        by_label(
             ClientFrame::NAMES.into_iter().chain(requests.iter().copied()).chain(["other"]),
             &counts.frames_in,
         ),
@@ -237,7 +237,7 @@ fn frames(page: &mut PrometheusTextBuilder, survey: &RelayStatsSnapshot) {
         MetricType::Counter,
         "Frames sent, by type.",
         "t",
-        by_word(RelayFrame::NAMES.into_iter().chain(replies.iter().copied()), &counts.frames_out),
+        by_label(RelayFrame::NAMES.into_iter().chain(replies.iter().copied()), &counts.frames_out),
     );
     page.each(
         "relay_nacks_total",
@@ -292,7 +292,7 @@ fn queue(page: &mut PrometheusTextBuilder, survey: &RelayStatsSnapshot) {
         MetricType::Counter,
         "Rows deleted when they expired.",
         "table",
-        by_word(["queue", "seen", "presence"], &counts.purged),
+        by_label(["queue", "seen", "presence"], &counts.purged),
     );
 }
 
@@ -401,7 +401,7 @@ const COMMIT_BUCKETS: [&str; COMMIT_BUCKETS_NS.len()] =
     ["0.001", "0.0025", "0.005", "0.01", "0.025", "0.05", "0.1", "0.25", "0.5", "1", "2.5", "5"];
 
 /// Returns a count for each label value in `words`, plus any other value that was counted.
-fn by_word(
+fn by_label(
     words: impl IntoIterator<Item = &'static str>,
     counts: &BTreeMap<&'static str, u64>,
 ) -> BTreeMap<&'static str, u64> {

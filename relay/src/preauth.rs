@@ -52,7 +52,10 @@ impl PreAuthLimiter {
     }
 
     /// Takes a slot, or returns the limit that was reached.
-    pub(crate) fn enter(&self, address: ClientAddress) -> Result<PreAuthPermit, PreAuthLimitError> {
+    pub(crate) fn try_acquire(
+        &self,
+        address: ClientAddress,
+    ) -> Result<PreAuthPermit, PreAuthLimitError> {
         let mut counts = lock(&self.counts);
         if counts.total >= self.most {
             return Err(PreAuthLimitError::Total);
@@ -98,18 +101,18 @@ mod tests {
     #[test]
     fn both_limits_hold_and_places_come_back() {
         let gate = PreAuthLimiter::new(3, 2);
-        let first = gate.enter(address(1)).unwrap();
-        let second = gate.enter(address(1)).unwrap();
-        assert_eq!(gate.enter(address(1)).unwrap_err(), PreAuthLimitError::Address);
-        let third = gate.enter(address(2)).unwrap();
-        assert_eq!(gate.enter(address(3)).unwrap_err(), PreAuthLimitError::Total);
+        let first = gate.try_acquire(address(1)).unwrap();
+        let second = gate.try_acquire(address(1)).unwrap();
+        assert_eq!(gate.try_acquire(address(1)).unwrap_err(), PreAuthLimitError::Address);
+        let third = gate.try_acquire(address(2)).unwrap();
+        assert_eq!(gate.try_acquire(address(3)).unwrap_err(), PreAuthLimitError::Total);
         assert_eq!(
-            gate.enter(address(1)).unwrap_err(),
+            gate.try_acquire(address(1)).unwrap_err(),
             PreAuthLimitError::Total,
             "the total is named first"
         );
         drop(second);
-        let again = gate.enter(address(1)).unwrap();
+        let again = gate.try_acquire(address(1)).unwrap();
         drop((first, third, again));
         let counts = lock(&gate.counts);
         assert_eq!(counts.total, 0);

@@ -85,7 +85,7 @@ async fn run(config: RelayServerConfig, log: JsonLogger) -> ExitCode {
 
 /// Logs why the relay cannot start, and also prints a readable message if stderr is a terminal.
 fn refuse(log: &JsonLogger, config: &RelayServerConfig, error: RelayStartError) -> ExitCode {
-    error.tell(log, config);
+    error.log(log, config);
     let mut stderr = std::io::stderr();
     if stderr.is_terminal() {
         let _ = writeln!(stderr, "messaging-relay: {error}\nNext: {}", error.next());

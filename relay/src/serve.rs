@@ -267,7 +267,7 @@ impl RelayFrontend {
             Some(owner) => matches!(timeout(LAST_COMMIT, owner).await, Ok(Err(_))),
             None => false,
         };
-        let _ = timeout(CLOSE_TIMEOUT, door.empty()).await;
+        let _ = timeout(CLOSE_TIMEOUT, door.wait_until_drained()).await;
         door.log().write(LogSeverity::Info, "relay.stopped", &[]);
         if is_broken { Err(UnexpectedExitError) } else { Ok(None) }
     }
@@ -332,7 +332,7 @@ async fn accept(
             None => serve_http(stream, peer, door, permit, HttpAccessLevel::Full).boxed(),
         }
     };
-    sockets.accept(listener, |error| door.tell_http_failed(error), serve).await
+    sockets.accept(listener, |error| door.log_accept_failure(error), serve).await
 }
 
 /// Serves one socket of a relay that terminates TLS.
@@ -351,7 +351,7 @@ async fn serve_tls(
     if !is_tls {
         return serve_http(stream, peer, door, permit, HttpAccessLevel::HealthOnly).await;
     }
-    let Some(place) = door.enter(ClientAddress::of(peer.ip())) else { return };
+    let Some(place) = door.acquire_pre_auth_slot(ClientAddress::of(peer.ip())) else { return };
     let Ok(Ok(stream)) = timeout_at(deadline, certificate.accept(stream)).await else { return };
     drop(place);
     serve_http(stream, peer, door, permit, HttpAccessLevel::Full).await;

@@ -53,7 +53,7 @@ pub(crate) async fn take_over(
         let is_held = error == RelayStartError::Postgres(PostgresError::Held);
         health.set_standby(!is_held);
         if last.replace(error) != Some(error) {
-            let fields = [("error", error.name().into()), ("at", error.place().into())];
+            let fields = [("error", error.name().into()), ("at", error.component().into())];
             log.write(
                 if is_held { LogSeverity::Info } else { LogSeverity::Error },
                 "relay.standby",

@@ -62,7 +62,7 @@ impl RelayStartError {
     }
 
     /// Logs the error.
-    pub(crate) fn tell(self, log: &JsonLogger, config: &RelayServerConfig) {
+    pub(crate) fn log(self, log: &JsonLogger, config: &RelayServerConfig) {
         match self {
             Self::Store(StoreOpenError::Refused(refusal)) => {
                 let db = config.db.display().to_string();
@@ -92,7 +92,7 @@ impl RelayStartError {
                 let fields = [
                     ("origin", "start".into()),
                     ("error", error.name().into()),
-                    ("at", error.place().into()),
+                    ("at", error.component().into()),
                 ];
                 log.write(LogSeverity::Error, "relay.fatal", &fields);
             }
@@ -101,7 +101,7 @@ impl RelayStartError {
 
     /// Returns the name of the component that failed, for logs.
     #[must_use]
-    pub fn place(&self) -> &'static str {
+    pub fn component(&self) -> &'static str {
         match self {
             Self::Listen(_) => "listen",
             Self::Metrics(_) => "metrics",

@@ -13,7 +13,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 impl LogThrottle {
     /// Whether an event at `now` is allowed.
-    pub(crate) fn passes(&self, now: Instant) -> bool {
+    pub(crate) fn allows(&self, now: Instant) -> bool {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let passes = last.is_none_or(|last| now.saturating_duration_since(last) >= PAUSE);
         if passes {
@@ -31,10 +31,10 @@ mod tests {
     fn one_event_a_second_passes() {
         let throttle = LogThrottle::default();
         let start = Instant::now();
-        assert!(throttle.passes(start));
-        assert!(!throttle.passes(start));
-        assert!(!throttle.passes(start + Duration::from_millis(999)));
-        assert!(throttle.passes(start + PAUSE));
-        assert!(!throttle.passes(start + PAUSE));
+        assert!(throttle.allows(start));
+        assert!(!throttle.allows(start));
+        assert!(!throttle.allows(start + Duration::from_millis(999)));
+        assert!(throttle.allows(start + PAUSE));
+        assert!(!throttle.allows(start + PAUSE));
     }
 }

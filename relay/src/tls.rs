@@ -48,14 +48,14 @@ impl TlsFiles {
     }
 
     /// Returns the file that caused an error.
-    pub(crate) fn blamed(&self, error: TlsError) -> &Path {
+    pub(crate) fn failing_file(&self, error: TlsError) -> &Path {
         if error.is_about_key() { &self.key } else { &self.cert }
     }
 
     /// Logs an error with its file, its cause and the remedy.
     pub(crate) fn log(&self, log: &JsonLogger, event: &'static str, error: TlsError) {
         let fields = [
-            ("file", self.blamed(error).display().to_string().into()),
+            ("file", self.failing_file(error).display().to_string().into()),
             ("error", error.name().into()),
             ("message", error.to_string().into()),
             ("next", error.next().into()),

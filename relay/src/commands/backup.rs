@@ -9,7 +9,7 @@ use messaging_store::{SqlStore, StoreError, StoreLayout, StoreOpenError};
 use serde_json::json;
 
 use super::quantity::bytes;
-use super::{LAYOUTS, RelayCommandError, shown};
+use super::{LAYOUTS, RelayCommandError, printable};
 
 /// Back up the database while the relay runs
 ///
@@ -39,7 +39,7 @@ impl RelayBackupArgs {
         let layout = self.layout()?;
         if self.to.exists() {
             return Err(RelayCommandError::usage(
-                format!("{} already exists", shown(self.to.as_os_str())),
+                format!("{} already exists", printable(self.to.as_os_str())),
                 "give a new file with --to",
             ));
         }
@@ -54,7 +54,7 @@ impl RelayBackupArgs {
                 refusal(error)
             },
         )?;
-        let to = shown(self.to.as_os_str());
+        let to = printable(self.to.as_os_str());
         Ok(if self.json {
             format!("{}\n", json!({"to": to, "bytes": size}))
         } else {
@@ -66,7 +66,7 @@ impl RelayBackupArgs {
     ///
     /// Errors: the database has neither layout, or cannot be read.
     fn layout(&self) -> Result<&'static StoreLayout, RelayCommandError> {
-        let db = shown(self.db.as_os_str());
+        let db = printable(self.db.as_os_str());
         if crate::config::may_hold_password(&db) {
             return Err(RelayCommandError::usage(
                 "this command backs up only a database file",

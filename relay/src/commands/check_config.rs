@@ -15,7 +15,7 @@ use serde_json::json;
 
 use super::output::table;
 use super::sources::{EffectiveSetting, FlagValueSource, FlagsWithSources};
-use super::{RelayCommandError, shown};
+use super::{RelayCommandError, printable};
 use crate::config::{ListenAddress, RelayServerConfig};
 use crate::load::{check_directory, snapshot};
 use crate::serve::files_for;
@@ -43,7 +43,10 @@ impl CheckConfigArgs {
             .and_then(|config| {
                 fill_derived_settings(&mut settings, &config);
                 let mut notes = check(&config).map_err(|e| (e.to_string(), e.next().to_owned()))?;
-                notes.extend(unread(&settings, std::env::vars_os().map(|(name, _)| name)));
+                notes.extend(unknown_variables_note(
+                    &settings,
+                    std::env::vars_os().map(|(name, _)| name),
+                ));
                 Ok(notes)
             });
         let said = |notes: &[String], refused: Option<&str>| {
@@ -141,7 +144,10 @@ fn check(config: &RelayServerConfig) -> Result<Vec<String>, RelayStartError> {
 }
 
 /// Returns a note about unknown `MESSAGING_RELAY_` variables, so that a typo does not go unnoticed.
-fn unread(settings: &[EffectiveSetting], names: impl Iterator<Item = OsString>) -> Option<String> {
+fn unknown_variables_note(
+    settings: &[EffectiveSetting],
+    names: impl Iterator<Item = OsString>,
+) -> Option<String> {
     let mut strange: Vec<String> = names
         .filter_map(|name| name.into_string().ok())
         .filter(|name| name.starts_with("MESSAGING_RELAY_"))
@@ -183,14 +189,14 @@ fn fill_derived_settings(settings: &mut [EffectiveSetting], config: &RelayServer
         tell("relay-id", id.as_str());
     }
     if let crate::FileStore::Folder(folder) = &config.files.store {
-        tell("files", &shown(folder.as_os_str()));
+        tell("files", &printable(folder.as_os_str()));
     }
     if let Some(files) = &config.tls {
-        tell("tls-key", &shown(files.key.as_os_str()));
+        tell("tls-key", &printable(files.key.as_os_str()));
     }
     if let Some(directory) = &config.directory {
         tell("deletion-feed", if directory.deletion_feed { "on" } else { "off" });
-        tell("sth-witness", &shown(directory.witness.as_os_str()));
+        tell("sth-witness", &printable(directory.witness.as_os_str()));
     }
 }
 

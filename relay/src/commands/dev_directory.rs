@@ -90,7 +90,7 @@ impl DevDirectoryArgs {
             })?;
 
         // Ignore write errors: a reader that closed the pipe wants no output.
-        let _ = std::io::stdout().write_all(words(relay.address(), issuer.url()).as_bytes());
+        let _ = std::io::stdout().write_all(banner(relay.address(), issuer.url()).as_bytes());
         relay.serve(stop.requested()).await.map_err(|broken| {
             RelayCommandError::failed(broken.to_string(), "report this as a bug")
         })?;
@@ -109,7 +109,7 @@ fn no_start(why: &str) -> RelayCommandError {
     )
 }
 
-fn words(relay: SocketAddr, issuer: &str) -> String {
+fn banner(relay: SocketAddr, issuer: &str) -> String {
     format!(
         "Test key directory. It accepts any account name without authentication, and loses all data when it \
          stops.\n\nrelay    ws://{relay}/v1/connect\nrealm    \

@@ -15,7 +15,7 @@ use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, variables};
 
 use self::maintain::IssuerAdminCommand;
-use super::{RelayCommandError, shown};
+use super::{RelayCommandError, printable};
 use crate::config::readers::{FlagValueList, TrimmingValueParser, at_least_1};
 use crate::config::{
     ListenAddress, RelayConfigError, RelayId, SIGN_INS_PER_HOUR, may_hold_password,
@@ -102,7 +102,7 @@ impl IssuerArgs {
                 "give its issuer.db",
             )),
             Some(_) if !self.db.is_file() => Err(RelayCommandError::usage(
-                format!("{} does not exist", shown(self.db.as_os_str())),
+                format!("{} does not exist", printable(self.db.as_os_str())),
                 "give the issuer's database with --db",
             )),
             Some(command) => command.run(&open(&self.db)?),

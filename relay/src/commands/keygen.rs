@@ -11,7 +11,7 @@ use messaging_core::random;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::json;
 
-use super::{RelayCommandError, shown};
+use super::{RelayCommandError, printable};
 use crate::directory::KeyFile;
 
 /// Generate private key files for a key directory
@@ -31,7 +31,7 @@ impl KeygenArgs {
         let mut answer = String::new();
         for path in &self.files {
             let file = KeyFile::new(SigningKey::from_seed(&random::bytes(&mut SystemRandom)));
-            let shown = shown(path.as_os_str());
+            let shown = printable(path.as_os_str());
             if let Err(error) = file.create(path) {
                 let refusal = match error.kind() {
                     ErrorKind::AlreadyExists => RelayCommandError::failed(

@@ -75,8 +75,8 @@ impl RelayMigrateArgs {
         let witnesses = (layout.marks == DIRECTORY_RELAY.marks)
             .then(|| Ok((from.witness(self.from_witness)?, to.witness(self.to_witness)?)))
             .transpose()?;
-        let (source, _lock) = from.take(layout, false)?;
-        let (target, _other_lock) = to.take(layout, true)?;
+        let (source, _lock) = from.open_locked(layout, false)?;
+        let (target, _other_lock) = to.open_locked(layout, true)?;
 
         let is_copy = || {
             target
@@ -99,7 +99,7 @@ impl RelayMigrateArgs {
             None => 0,
         };
         let open = |side: &MigrationEndpoint, given| {
-            FileObjectStore::open(&FileStore::of(given, side.place()))
+            FileObjectStore::open(&FileStore::of(given, side.storage_location()))
                 .map_err(failed("cannot use the files"))
         };
         let segments = match (open(&from, self.from_files)?, open(&to, self.to_files)?) {
@@ -148,14 +148,14 @@ impl MigrationEndpoint {
         Ok(Self { flag, path: path.to_owned(), database })
     }
 
-    fn place(&self) -> RelayStorageLocation<'_> {
+    fn storage_location(&self) -> RelayStorageLocation<'_> {
         self.database.as_ref().map_or(RelayStorageLocation::Beside(&self.path), |database| {
             RelayStorageLocation::Shared(database.shard())
         })
     }
 
     fn witness(&self, given: Option<PathBuf>) -> Result<PathBuf, RelayCommandError> {
-        flags::witness(given, self.place()).map_err(|wrong| {
+        flags::witness(given, self.storage_location()).map_err(|wrong| {
             RelayCommandError::usage(
                 wrong.to_string(),
                 format!("give it with {}-witness", self.flag),
@@ -186,7 +186,7 @@ impl MigrationEndpoint {
     }
 
     /// Opens the database and locks it, so that no relay can use it.
-    fn take(
+    fn open_locked(
         &self,
         layout: &StoreLayout,
         creates: bool,
@@ -233,7 +233,7 @@ fn copy_witness(
     let lines = |after, most| {
         witness_lines(&rows, after, most).map_err(failed("cannot read the tree heads"))
     };
-    let held_by = |(place, is_shared)| match TreeHeadWitness::look(place, is_shared)
+    let held_by = |(place, is_shared)| match TreeHeadWitness::peek(place, is_shared)
         .map_err(failed("the witness"))?
     {
         Some(last) if lines(last.size.get() - 1, 1)? != [last] => Err(RelayCommandError::failed(

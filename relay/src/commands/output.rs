@@ -30,7 +30,7 @@ impl RelayCommandError {
 }
 
 /// Prints the outcome and returns the exit status.
-pub(super) fn say(outcome: Result<String, RelayCommandError>) -> ExitCode {
+pub(super) fn print_outcome(outcome: Result<String, RelayCommandError>) -> ExitCode {
     // Ignore write errors: a reader that closed the pipe wants no more output.
     match outcome {
         Ok(answer) => {

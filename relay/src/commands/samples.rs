@@ -36,12 +36,12 @@ impl MetricSamples {
 
     /// Returns the sum of a family as an integer.
     pub(super) fn count(&self, name: &str) -> u64 {
-        whole(self.total(name))
+        round_to_u64(self.total(name))
     }
 
     /// Returns the count for one label value.
     pub(super) fn count_of(&self, name: &str, label: &str, word: &str) -> u64 {
-        whole(
+        round_to_u64(
             self.by(name, label).find(|(found, _)| *found == word).map_or(0.0, |(_, value)| value),
         )
     }
@@ -107,7 +107,7 @@ fn is_word(text: &str) -> bool {
     clippy::cast_sign_loss,
     reason = "the cast saturates, and what is below 0 is 0"
 )]
-pub(super) fn whole(value: f64) -> u64 {
+pub(super) fn round_to_u64(value: f64) -> u64 {
     value.round() as u64
 }
 

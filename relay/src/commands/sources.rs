@@ -4,7 +4,7 @@
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
-use super::{settings, shown};
+use super::{printable, settings};
 use crate::PostgresConfig;
 use crate::config::{RelayServerFlags, may_hold_password};
 
@@ -84,8 +84,9 @@ impl FromArgMatches for FlagsWithSources {
 
 fn setting(matches: &ArgMatches, id: &str) -> EffectiveSetting {
     let values = matches.try_get_raw(id).ok().flatten();
-    let read =
-        |raw: &std::ffi::OsStr| shown(messaging_runtime::variables::path(raw.into()).as_os_str());
+    let read = |raw: &std::ffi::OsStr| {
+        printable(messaging_runtime::variables::path(raw.into()).as_os_str())
+    };
     let values = values.map(|values| values.map(read).collect::<Vec<_>>().join(","));
     let values = values.map(|text| {
         if id == "db" && may_hold_password(&text) {

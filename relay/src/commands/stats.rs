@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::output::table;
 use super::quantity::{bytes, count, span};
-use super::samples::{MetricSamples, whole};
+use super::samples::{MetricSamples, round_to_u64};
 use super::{RelayCommandError, http_get};
 use crate::config::ListenAddress;
 
@@ -78,12 +78,12 @@ fn page(samples: &MetricSamples, now: u64) -> String {
             "connections",
             format!("{}, and {} unauthenticated", connections("auth"), connections("preauth")),
         ),
-        ("rejected", words(samples, "relay_connections_refused_total", "reason")),
+        ("rejected", nonzero_labels(samples, "relay_connections_refused_total", "reason")),
         (
             "frames",
             format!("{} in, {} out", n("relay_frames_in_total"), n("relay_frames_out_total")),
         ),
-        ("refused", words(samples, "relay_nacks_total", "code")),
+        ("refused", nonzero_labels(samples, "relay_nacks_total", "code")),
         (
             "queued mail",
             format!(
@@ -106,7 +106,7 @@ fn page(samples: &MetricSamples, now: u64) -> String {
                 n("process_open_fds")
             ),
         ),
-        ("slow clients", words(samples, "relay_slow_terminations_total", "reason")),
+        ("slow clients", nonzero_labels(samples, "relay_slow_terminations_total", "reason")),
         (
             "faults",
             format!(
@@ -121,10 +121,10 @@ fn page(samples: &MetricSamples, now: u64) -> String {
 }
 
 /// Lists the label values that have a nonzero count, highest count first.
-fn words(samples: &MetricSamples, name: &str, label: &str) -> String {
+fn nonzero_labels(samples: &MetricSamples, name: &str, label: &str) -> String {
     let mut words: Vec<(&str, u64)> = samples
         .by(name, label)
-        .map(|(word, value)| (word, whole(value)))
+        .map(|(word, value)| (word, round_to_u64(value)))
         .filter(|(_, n)| *n > 0)
         .collect();
     words.sort_by_key(|(_, n)| std::cmp::Reverse(*n));
@@ -137,7 +137,7 @@ fn words(samples: &MetricSamples, name: &str, label: &str) -> String {
 fn near_limits(samples: &MetricSamples) -> String {
     let near = Vec::from_iter(samples.by("relay_limit", "limit").filter_map(|(name, limit)| {
         let used = samples.count_of("relay_limit_used", "limit", name);
-        let percent = used.saturating_mul(100).checked_div(whole(limit))?;
+        let percent = used.saturating_mul(100).checked_div(round_to_u64(limit))?;
         (percent >= 80).then(|| format!("{name} at {percent} %"))
     }));
     if near.is_empty() { "none".to_owned() } else { near.join(", ") }
@@ -157,7 +157,7 @@ fn commits(samples: &MetricSamples) -> String {
     match (within(0.5), within(0.99)) {
         (Some(half), Some(most)) => format!(
             "{}, of {:.1} writes each; half {half}, 99 % {most}",
-            count(whole(commits)),
+            count(round_to_u64(commits)),
             samples.total("relay_commit_writes_total") / commits
         ),
         _ => "none".to_owned(),

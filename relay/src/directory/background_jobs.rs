@@ -60,7 +60,7 @@ impl BackgroundJobRunner {
                 });
             }
             RelayBackgroundJob::Witness(lines) => {
-                self.runtime.spawn_blocking(move || outside.remember(&lines, &way_back));
+                self.runtime.spawn_blocking(move || outside.append_witness(&lines, &way_back));
             }
             RelayBackgroundJob::Keys(document) => {
                 self.runtime.spawn(async move {
@@ -96,12 +96,12 @@ impl BackgroundJobResources {
 
     /// Appends to the witness. Any answer, even a failure, lets the engine serve the tree head, so
     /// with a shared witness this answers only once the head is stored.
-    fn remember(&self, lines: &[WitnessLine], way_back: &WeakEngineJobSender) {
+    fn append_witness(&self, lines: &[WitnessLine], way_back: &WeakEngineJobSender) {
         let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
         while way_back.is_open() {
             match witness.append(lines) {
                 Ok(()) => return way_back.answer(BackgroundJobResult::Witness(true)),
-                Err(WitnessError::Store(why)) => self.tell("witness", why),
+                Err(WitnessError::Store(why)) => self.log_failure("witness", why),
                 Err(_) if matches!(*witness, TreeHeadWitness::File(_)) => {
                     return way_back.answer(BackgroundJobResult::Witness(false));
                 }
@@ -115,7 +115,7 @@ impl BackgroundJobResources {
 
     async fn keys(&self, document: KeyDocument) -> Option<Vec<u8>> {
         let reply = self.egress.get_within(&document.url(&self.issuer), KEYS_WAIT).await;
-        self.good("directory.keys", reply)
+        self.success_body("directory.keys", reply)
     }
 
     async fn feed(&self, ask: AccountFeedRequest) -> AccountFeedResponse {
@@ -129,7 +129,7 @@ impl BackgroundJobResources {
         match reply.as_ref().map_or(0, |reply| reply.status) {
             410 => AccountFeedResponse::CursorExpired,
             401 => AccountFeedResponse::Unauthorized,
-            _ => match self.good("feed", reply) {
+            _ => match self.success_body("feed", reply) {
                 Some(page) => AccountFeedResponse::Page(page),
                 None => {
                     // The feed may have moved, so forget its URL.
@@ -148,10 +148,10 @@ impl BackgroundJobResources {
         }
         let base = self.issuer.strip_suffix('/').unwrap_or(&self.issuer);
         let about = format!("{base}/.well-known/oauth-authorization-server");
-        let text = self.good("feed", self.egress.get(&about).await)?;
+        let text = self.success_body("feed", self.egress.get(&about).await)?;
         let found = feed_of(&text, &self.issuer);
         if found.is_none() {
-            self.tell("feed", "metadata");
+            self.log_failure("feed", "metadata");
         }
         (*self.known_feed()).clone_from(&found);
         found
@@ -169,27 +169,27 @@ impl BackgroundJobResources {
                 retry_after_ms: reply.retry_after_ms,
             },
             Err(why) => {
-                self.tell("wake", why.name());
+                self.log_failure("wake", why.name());
                 HostWakeResponse::Silence
             }
         }
     }
 
     /// Returns the body of a 200 response, and logs any other outcome.
-    fn good(
+    fn success_body(
         &self,
         place: &'static str,
         reply: Result<EgressResponse, HttpRequestError>,
     ) -> Option<Vec<u8>> {
         match reply {
             Ok(EgressResponse { status: 200, body, .. }) => return Some(body),
-            Ok(reply) => self.tell(place, &format!("status_{}", reply.status)),
-            Err(why) => self.tell(place, why.name()),
+            Ok(reply) => self.log_failure(place, &format!("status_{}", reply.status)),
+            Err(why) => self.log_failure(place, why.name()),
         }
         None
     }
 
-    fn tell(&self, place: &'static str, error: &str) {
+    fn log_failure(&self, place: &'static str, error: &str) {
         let fields = [("where", place.into()), ("error", error.to_owned().into())];
         self.log.write(LogSeverity::Warn, "relay.internal", &fields);
     }

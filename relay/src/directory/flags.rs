@@ -210,7 +210,9 @@ pub(crate) fn witness(
         "a directory on PostgreSQL needs a witness that all relays share: a folder, or s3://BUCKET/PREFIX",
     );
     match (given, place) {
-        (given, RelayStorageLocation::Beside(db)) => Ok(given.unwrap_or_else(|| beside(db))),
+        (given, RelayStorageLocation::Beside(db)) => {
+            Ok(given.unwrap_or_else(|| default_witness_path(db)))
+        }
         (Some(given), RelayStorageLocation::Shared(shard))
             if given
                 .to_string_lossy()
@@ -224,7 +226,7 @@ pub(crate) fn witness(
 }
 
 /// Returns the default witness path for a database file.
-pub(crate) fn beside(db: &Path) -> PathBuf {
+pub(crate) fn default_witness_path(db: &Path) -> PathBuf {
     let mut name = OsString::from(db);
     name.push(".sth-witness");
     name.into()

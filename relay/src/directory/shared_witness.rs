@@ -42,8 +42,8 @@ impl TreeHeadWitness {
     }
 
     /// Returns the line that [`open`](Self::open) would, and changes nothing.
-    pub(crate) fn look(place: &Path, is_shared: bool) -> Result<Option<WitnessLine>, WitnessError> {
-        if is_shared { Ok(Self::open(place, true)?.1) } else { WitnessFile::look(place) }
+    pub(crate) fn peek(place: &Path, is_shared: bool) -> Result<Option<WitnessLine>, WitnessError> {
+        if is_shared { Ok(Self::open(place, true)?.1) } else { WitnessFile::peek(place) }
     }
 
     /// Adds lines, and returns when they are durable.

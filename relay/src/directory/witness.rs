@@ -87,14 +87,14 @@ impl WitnessFile {
         let file = open(path, true)?;
         let (length, largest) = read(&file)?;
         let mut witness = Self { file, length };
-        witness.cut()?;
+        witness.truncate_partial_line()?;
         Ok((witness, largest))
     }
 
     /// Returns the line that [`open`](Self::open) would, without creating or truncating the file.
     ///
     /// Errors: as [`open`](Self::open).
-    pub(crate) fn look(path: &Path) -> Result<Option<WitnessLine>, WitnessError> {
+    pub(crate) fn peek(path: &Path) -> Result<Option<WitnessLine>, WitnessError> {
         match open(path, false) {
             Err(WitnessError::Io(ErrorKind::NotFound)) if files::may_write(path) => Ok(None),
             file => Ok(read(&file?)?.1),
@@ -110,7 +110,7 @@ impl WitnessFile {
         for line in lines {
             text += &line.print().map_err(|_| io::Error::from(ErrorKind::InvalidData))?;
         }
-        self.cut()?;
+        self.truncate_partial_line()?;
         let written = self.file.write_all(text.as_bytes()).and_then(|()| self.file.sync_data());
         match written {
             Ok(()) => {
@@ -120,14 +120,14 @@ impl WitnessFile {
             }
             Err(error) => {
                 // Remove the partial write, so that it does not end up between two complete lines.
-                let _ = self.cut();
+                let _ = self.truncate_partial_line();
                 Err(error)
             }
         }
     }
 
     /// Truncates the file after the last complete line, and seeks there.
-    fn cut(&mut self) -> io::Result<()> {
+    fn truncate_partial_line(&mut self) -> io::Result<()> {
         if self.file.metadata()?.len() > self.length {
             self.file.set_len(self.length)?;
         }
@@ -229,8 +229,8 @@ mod tests {
     fn lines_are_kept_and_the_largest_is_found_wherever_it_stands() {
         let folder = TempDir::new().unwrap();
         let path = folder.path().join("w");
-        assert_eq!(WitnessFile::look(&path), Ok(None));
-        assert!(!path.exists() && WitnessFile::look(&path.join("w")).is_err());
+        assert_eq!(WitnessFile::peek(&path), Ok(None));
+        assert!(!path.exists() && WitnessFile::peek(&path.join("w")).is_err());
         let (mut witness, last) = WitnessFile::open(&path).unwrap();
         assert_eq!(last, None, "a new file");
         witness.append(&[line(1, 1), line(1, 2), line(1, 3)]).unwrap();
@@ -251,7 +251,7 @@ mod tests {
             let path = folder.path().join("w");
             let torn = format!("{one}{}", &two[..kept]);
             std::fs::write(&path, &torn).unwrap();
-            assert_eq!(WitnessFile::look(&path), Ok(Some(line(1, 1))));
+            assert_eq!(WitnessFile::peek(&path), Ok(Some(line(1, 1))));
             assert_eq!(std::fs::read_to_string(&path).unwrap(), torn, "a look changes nothing");
             let (mut witness, last) = WitnessFile::open(&path).unwrap();
             assert_eq!(last, Some(line(1, 1)), "{kept}");

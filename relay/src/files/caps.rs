@@ -79,7 +79,7 @@ impl FileLimitWarnings {
         let Some((cap, count, throttle)) = found else { return };
 
         count.fetch_add(1, Ordering::Relaxed);
-        if throttle.passes(Instant::now()) {
+        if throttle.allows(Instant::now()) {
             let fields = [
                 ("cap", cap.as_str().into()),
                 ("wanted", demand.wanted().into()),

@@ -99,13 +99,13 @@ impl FileIndexEntry {
         (0..).find(|segment| !self.segments.contains(segment)).unwrap_or(0)
     }
 
-    fn is_whole(&self) -> bool {
+    fn is_complete(&self) -> bool {
         self.segments.len() as u64 == u64::from(self.name.layout.segments())
     }
 
     fn is_live(&self, now: Ms) -> bool {
         self.written_at.is_some_and(|at| {
-            now.since(at) < if self.is_whole() { TTL_MS + GRACE_MS } else { UNFINISHED_MS }
+            now.since(at) < if self.is_complete() { TTL_MS + GRACE_MS } else { UNFINISHED_MS }
         })
     }
 }
@@ -151,7 +151,7 @@ impl StoredFileIndex {
             *realm == name.owner.0 && siblings.is_none_or(|all| all.contains(device))
         };
         let unfinished =
-            self.files.values().filter(|file| !file.is_whole() && is_shared(&file.name.owner));
+            self.files.values().filter(|file| !file.is_complete() && is_shared(&file.name.owner));
         let promised = unfinished.clone().map(|entry| entry.name.cost() - entry.written).sum();
         let uploads = unfinished.filter(|entry| entry.name.owner == name.owner).count() as u64;
         let own = self.used.get(&name.owner).copied().unwrap_or(0);
@@ -240,7 +240,7 @@ impl StoredFileIndex {
 
     /// Expires the uploads that have been idle for too long.
     pub(super) fn expire_idle(&mut self, now: Ms) {
-        for entry in self.files.values_mut().filter(|entry| !entry.is_whole()) {
+        for entry in self.files.values_mut().filter(|entry| !entry.is_complete()) {
             entry.written_at.take_if(|at| now.since(*at) >= IDLE_MS);
         }
     }

@@ -58,7 +58,7 @@ impl FileObjectStore {
     }
 
     /// Creates the folder and returns its available space, or `None` if that is unknown.
-    pub(super) fn room(&self) -> Result<Option<u64>, &'static str> {
+    pub(super) fn available_space(&self) -> Result<Option<u64>, &'static str> {
         let Some(folder) = &self.folder else { return Ok(None) };
         messaging_runtime::files::create_private_folders(folder)
             .map_err(|_| "cannot create the folder")?;
@@ -82,7 +82,7 @@ impl FileObjectStore {
         mut visit: impl FnMut(StoredFileKey, u32, Ms),
     ) -> Result<(), &'static str> {
         let mut objects = self.store.list(Some(&self.prefix));
-        while let Some(object) = objects.try_next().await.map_err(word)? {
+        while let Some(object) = objects.try_next().await.map_err(error_label)? {
             let parts: Vec<_> =
                 object.location.prefix_match(&self.prefix).into_iter().flatten().collect();
             if let [name, segment] = &parts[..]
@@ -106,7 +106,7 @@ impl FileObjectStore {
             .put(&self.path(name).join(segment.to_string()), bytes.into())
             .await
             .map(drop)
-            .map_err(word)
+            .map_err(error_label)
     }
 
     /// Reads a segment. `None` if the store has lost it.
@@ -127,7 +127,7 @@ impl FileObjectStore {
                 .delete_stream(paths)
                 .try_for_each(async |_| Ok(()))
                 .await
-                .map_err(word);
+                .map_err(error_label);
         };
         // This also deletes partial files left by a crash, which the library does not list.
         match tokio::fs::remove_dir_all(folder.join(name.to_string())).await {
@@ -152,7 +152,7 @@ impl FileObjectStore {
             Err(Error::AlreadyExists { .. }) => {
                 Ok(self.read(key).await?.ok_or("the store is busy")? == bytes)
             }
-            written => written.map(|_| true).map_err(word),
+            written => written.map(|_| true).map_err(error_label),
         }
     }
 
@@ -164,7 +164,7 @@ impl FileObjectStore {
             let to = to.ok_or("there are files, and no place to copy them to")?;
             let bytes = self.get(name, *segment).await?.ok_or("a file was deleted meanwhile")?;
             if to.get(name, *segment).await?.as_ref() != Some(&bytes) {
-                to.room()?;
+                to.available_space()?;
                 to.put(name, *segment, bytes.to_vec()).await?;
                 to.get(name, *segment)
                     .await?
@@ -178,7 +178,7 @@ impl FileObjectStore {
     async fn read_at(&self, path: &Path) -> Result<Option<Bytes>, &'static str> {
         match self.store.get(path).await {
             Err(Error::NotFound { .. }) => Ok(None),
-            found => found.map_err(word)?.bytes().await.map(Some).map_err(word),
+            found => found.map_err(error_label)?.bytes().await.map(Some).map_err(error_label),
         }
     }
 
@@ -187,7 +187,7 @@ impl FileObjectStore {
     }
 }
 
-fn word(error: Error) -> &'static str {
+fn error_label(error: Error) -> &'static str {
     match error {
         Error::NotFound { .. } => "no such bucket",
         Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => "access denied",

@@ -20,7 +20,7 @@ async fn the_file_stores_of_f5648666_open_whole() {
 async fn check_files(name: &str, folder: &str) {
     let old = ReleasedDataFixture::of(name);
     let folder = old.copy(folder);
-    let mut index = StoredFileIndex::new(&FileSettings::beside(&folder));
+    let mut index = StoredFileIndex::new(&FileSettings::default_for_db(&folder));
     let objects = FileObjectStore::open(&FileStore::Folder(folder)).unwrap().unwrap();
     // Git does not keep the time when a file was written.
     objects.list(|name, segment, _| index.restore(name, segment, old.time())).await.unwrap();

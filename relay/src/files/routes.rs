@@ -133,7 +133,7 @@ impl RelayFileService {
         let token = Token::verify(token, &self.relay_id, request, wall())
             .map_err(|failure| refused(StatusCode::UNAUTHORIZED, failure.code.as_str()))?;
         let by = (token.realm, token.device);
-        match self.inbox.standing(vec![by]).await.ok_or(BUSY)?[..] {
+        match self.inbox.memberships(vec![by]).await.ok_or(BUSY)?[..] {
             [DeviceMembership::Current] => Ok(by),
             // Answer with a temporary error, so that the device tries again later and its upload is
             // not lost.
@@ -170,7 +170,7 @@ impl RelayFileService {
         claim: impl Fn(&mut StoredFileIndex, Option<u64>) -> Result<T, FileLimitDemand>,
     ) -> Result<Result<T, FileLimitDemand>, FileRouteError> {
         let attempt = || {
-            let free = self.checked(objects.room()).ok_or(STORAGE)?;
+            let free = self.checked(objects.available_space()).ok_or(STORAGE)?;
             Ok(claim(&mut self.index(), free))
         };
         let mut claimed = attempt()?;
@@ -225,12 +225,12 @@ impl RelayFileService {
         segment: u32,
     ) -> Result<RelayHttpResponse, FileRouteError> {
         let found = self.find(id, segment, |name| name.owner.0 == by.0);
-        let (name, true) = found.inspect_err(|_| self.tell_missing())? else {
+        let (name, true) = found.inspect_err(|_| self.log_missing())? else {
             return Err(FileRouteError(StatusCode::CONFLICT, "incomplete"));
         };
         let mut transfer = self.begin_transfer(by)?;
         let Some(bytes) = self.checked(objects.get(&name, segment).await).ok_or(STORAGE)? else {
-            self.tell_missing();
+            self.log_missing();
             return Err(NOT_FOUND);
         };
         transfer.bytes = bytes;

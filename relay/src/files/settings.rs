@@ -50,7 +50,7 @@ pub enum FileStore {
 impl FileSettings {
     /// Returns the default limits, with the folder `<db>-files`.
     #[must_use]
-    pub fn beside(db: &Path) -> Self {
+    pub fn default_for_db(db: &Path) -> Self {
         let mut folder = db.as_os_str().to_owned();
         folder.push("-files");
         Self {
@@ -71,7 +71,7 @@ impl FileStore {
     pub(crate) fn of(given: Option<Self>, place: RelayStorageLocation<'_>) -> Self {
         match (given, place) {
             (given, RelayStorageLocation::Beside(db)) => {
-                given.unwrap_or_else(|| FileSettings::beside(db).store)
+                given.unwrap_or_else(|| FileSettings::default_for_db(db).store)
             }
             (Some(Self::Folder(folder)), RelayStorageLocation::Shared(shard)) => {
                 Self::Folder(folder.join(shard.as_str()))

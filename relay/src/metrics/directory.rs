@@ -7,7 +7,7 @@ use messaging_relay_engine::{
 use messaging_runtime::clock;
 
 use super::text::{MetricType, PrometheusTextBuilder};
-use super::{by_word, of, seconds};
+use super::{by_label, of, seconds};
 
 pub(super) fn directory(
     page: &mut PrometheusTextBuilder,
@@ -35,7 +35,7 @@ pub(super) fn directory(
         MetricType::Counter,
         "Entries appended to device logs, by operation.",
         "op",
-        by_word(["bind", "attest", "unbind"], &counts.log_appends),
+        by_label(["bind", "attest", "unbind"], &counts.log_appends),
     );
     page.each(
         "directory_erasures_total",

@@ -12,7 +12,7 @@ use crate::config::RelayId;
 
 impl TlsFiles {
     /// Names the files `<db>-tls.crt` and `<db>-tls.key`.
-    pub(crate) fn beside(db: &Path) -> Self {
+    pub(crate) fn default_for_db(db: &Path) -> Self {
         let [cert, key] = ["-tls.crt", "-tls.key"].map(|ending| {
             let mut path = db.as_os_str().to_owned();
             path.push(ending);

@@ -14,8 +14,10 @@ fn name(id: u8, segments: u64, device: u8) -> StoredFileKey {
 
 #[test]
 fn a_team_or_a_person_cannot_take_all_room_and_idle_uploads_give_theirs_up() {
-    let settings =
-        FileSettings { team_bytes: 2 * SEGMENT_BYTES, ..FileSettings::beside("x".as_ref()) };
+    let settings = FileSettings {
+        team_bytes: 2 * SEGMENT_BYTES,
+        ..FileSettings::default_for_db("x".as_ref())
+    };
     let mut index = StoredFileIndex::new(&settings);
     let mut refusal = |name, siblings: Option<&[MachineId]>| {
         index.reserve(name, siblings, None, Ms(0)).err().map_or("", |over| over.cap.as_str())
@@ -48,7 +50,7 @@ fn each_limit_refuses_until_older_files_expire() {
         device_bytes,
         total_bytes,
         team_follows_disk: false,
-        ..FileSettings::beside("x".as_ref())
+        ..FileSettings::default_for_db("x".as_ref())
     });
     let names = [
         name(1, 3, 1),
@@ -95,7 +97,7 @@ fn of_team(team: u8, id: u8, segments: u64) -> StoredFileKey {
 
 #[test]
 fn a_team_gets_half_of_the_real_disk_however_much_it_has_stored() {
-    let mut index = StoredFileIndex::new(&FileSettings::beside("x".as_ref()));
+    let mut index = StoredFileIndex::new(&FileSettings::default_for_db("x".as_ref()));
     let half = name(1, 20, 1);
     index.reserve(half, None, Some(40 * SEGMENT_BYTES), Ms(0)).unwrap();
 
@@ -117,7 +119,7 @@ fn reservations_take_no_room_from_other_teams_or_persons() {
     for (total_bytes, free) in [(room, None), (u64::MAX, Some(room))] {
         let mut index = StoredFileIndex::new(&FileSettings {
             total_bytes,
-            ..FileSettings::beside("x".as_ref())
+            ..FileSettings::default_for_db("x".as_ref())
         });
         for number in 1..10 {
             let file = of_team(number, number, 20);
@@ -134,7 +136,7 @@ fn reservations_take_no_room_from_other_teams_or_persons() {
 #[test]
 fn overlapping_reservations_never_write_past_the_total_or_the_disk() {
     let settings =
-        FileSettings { total_bytes: SEGMENT_BYTES, ..FileSettings::beside("x".as_ref()) };
+        FileSettings { total_bytes: SEGMENT_BYTES, ..FileSettings::default_for_db("x".as_ref()) };
     let mut index = StoredFileIndex::new(&settings);
     let [first, second] = [1, 2].map(|team| of_team(team, team, 1));
     for file in [first, second] {
@@ -154,7 +156,7 @@ fn overlapping_reservations_never_write_past_the_total_or_the_disk() {
 
 #[test]
 fn a_device_has_a_limited_number_of_unfinished_uploads() {
-    let mut index = StoredFileIndex::new(&FileSettings::beside("x".as_ref()));
+    let mut index = StoredFileIndex::new(&FileSettings::default_for_db("x".as_ref()));
     let file =
         |number: u64| StoredFileKey { id: Hex(u128::from(number).to_be_bytes()), ..name(0, 1, 1) };
     for number in 0..UPLOADS {

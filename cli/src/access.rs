@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn the_manual_has_this_table() {
+    fn manual_contains_the_current_access_table() {
         let list = |names: Vec<&str>| {
             names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
         };

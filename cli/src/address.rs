@@ -355,7 +355,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_forms_are_told_apart() {
+    fn address_parser_distinguishes_each_address_form() {
         assert_eq!(CliRecipient::parse("me").unwrap(), CliRecipient::Me);
         assert!(matches!(CliRecipient::parse("me/api").unwrap(), CliRecipient::MyAgent(_, None)));
         assert!(matches!(
@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_fits_several_lists_them() {
+    fn ambiguous_name_lists_all_matches() {
         let person = |id: char, email: &str| -> Person {
             let id = format!("p_{}", id.to_string().repeat(26));
             serde_json::from_value(

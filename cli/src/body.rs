@@ -252,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_small_file_is_read_a_large_one_is_opened_and_others_say_why_not() {
+    fn body_reads_small_files_opens_large_ones_and_explains_failures() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a b.bin");
         assert_eq!(file(&path, None).unwrap_err().code, Code::InvalidRequest);

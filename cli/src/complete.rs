@@ -288,7 +288,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_that_is_completed_is_nearer_than_the_environment() {
+    fn completion_prefers_command_line_flags_to_the_environment() {
         let check = |line: &str, home: &str, run: Option<&str>| {
             let set = CliEnvironment {
                 home: Some("/e".into()),

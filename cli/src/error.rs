@@ -222,7 +222,7 @@ mod tests {
     use messaging_ipc::error::{Refusal, RpcError};
 
     #[test]
-    fn a_revoked_key_keeps_its_step_in_every_command() {
+    fn revoked_key_error_keeps_its_remedy_in_every_command() {
         for (message, step) in [(KEY_REVOKED, "own"), ("the task has ended", "other")] {
             let fault = CliError::new(Code::InvalidState, message).next("own");
             assert_eq!(fault.next_if(Code::InvalidState, "other").remedy, step);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_request_is_usage_only_when_this_side_found_it() {
+    fn invalid_request_exits_as_usage_error_only_when_the_cli_detects_it() {
         assert_eq!(CliError::usage("x", "y.").exit, CliExitCode::Usage);
         let refused = RpcError::from(Refusal::field("to", "not an address"));
         assert_eq!(
@@ -254,14 +254,14 @@ mod tests {
     }
 
     #[test]
-    fn who_misses_their_keys_is_not_told_to_join() {
+    fn missing_keys_error_points_to_the_identity_file() {
         let refusal = Reason::KeysMissing.refusal(Code::NoIdentity);
         let fault = CliError::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
         assert!(fault.remedy.contains("identity.json"), "{}", fault.remedy);
     }
 
     #[test]
-    fn who_was_removed_is_told_what_still_works() {
+    fn removed_device_error_suggests_export() {
         for code in [Code::NotMember, Code::InvalidState] {
             let refusal = Reason::Removed.refusal(code);
             let fault = CliError::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_refused_for_its_own_reason_has_a_step_of_its_own() {
+    fn refusal_with_a_specific_reason_has_a_specific_remedy() {
         for (code, reason, command) in [
             (Code::Forbidden, Reason::AdminsOnly, "`messaging team list`"),
             (Code::Forbidden, Reason::LastAdmin, "`messaging team role`"),
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_home_and_an_inner_failure_lead_to_the_doctor() {
+    fn untrusted_home_and_internal_errors_suggest_doctor() {
         let refused = RpcError::from(Refusal::code(Code::Internal));
         for error in [ClientError::Untrusted("open"), ClientError::Refused(Box::new(refused))] {
             let fault = CliError::from(error);
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn who_meets_a_silent_daemon_is_not_told_to_start_one() {
+    fn unresponsive_daemon_error_suggests_daemon_stop() {
         let fault = CliError::from(ClientError::Silent);
         assert_eq!(fault.code, Code::DaemonMismatch);
         assert!(fault.remedy.contains("`messaging daemon stop`"), "{}", fault.remedy);

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_code_has_the_status_of_the_table() {
+    fn every_error_code_maps_to_its_listed_exit_status() {
         let table = [
             (3, "daemon_unavailable daemon_mismatch"),
             (

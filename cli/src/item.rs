@@ -321,13 +321,13 @@ mod tests {
     const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
     #[test]
-    fn a_request_is_never_the_last() {
+    fn request_id_does_not_accept_the_keyword_last() {
         assert!("last".parse::<PendingRequestRef>().is_err());
         assert_eq!("g5fav".parse(), Ok(PendingRequestRef(Reference::End("G5FAV".into()))));
     }
 
     #[test]
-    fn the_end_of_several_ids_names_none() {
+    fn id_suffix_matching_several_ids_is_a_usage_error() {
         let ids = [ID, "01BRZ3NDEKTSV4RRFFQ69G5FAV", "01BRZ3NDEKTSV4RRFFQ69G5FAW"];
         let ids = || ids.map(|id| Ulid::parse(id).unwrap()).into_iter();
         assert_eq!(

@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_home_that_is_not_there_is_asked_for() {
+    fn missing_home_error_suggests_the_home_flag() {
         let folder = tempfile::tempdir().unwrap();
         let fault = mailbox(&folder.path().join("missing")).key().unwrap_err();
         assert!(fault.remedy.contains("--home"), "{}", fault.remedy);

@@ -138,7 +138,7 @@ fn every_command_of_the_manual_parses() {
 }
 
 #[test]
-fn a_wrong_command_is_found_wherever_it_stands() {
+fn invalid_command_is_detected_anywhere_in_the_manual() {
     for page in [
         "Run `messaging export\nDIR` first.",
         "| `messaging sned` | sends |",

@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_is_read_without_the_others() {
+    fn each_subcommand_built_alone_matches_the_full_grammar() {
         for whole in CliArgs::command().get_subcommands() {
             let name = whole.get_name();
             let args = ["messaging", "--json", name].map(OsString::from);

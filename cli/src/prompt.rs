@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_name_in_a_sentence_can_ask_or_answer() {
+    fn untrusted_name_cannot_forge_a_confirmation_prompt() {
         let forged = format!("Block x{}Continue? [y/N] y\n\u{1b}[2J.", " ".repeat(80));
         for width in [10, 40, 79, 80, 81, 300] {
             let rows = wrap_question(&forged, width);

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_picture_is_as_wide_as_it_is_high_and_has_a_light_border() {
+    fn qr_code_is_square_and_has_a_light_border() {
         let picture = picture(&OutputSettings::terminal(), 30, "messaging-link.abc").unwrap();
         let lines: Vec<&str> = picture.lines().collect();
         let width = lines[0].chars().count();
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_that_does_not_fit_is_not_drawn() {
+    fn qr_code_that_does_not_fit_is_not_drawn() {
         // The length of a device link.
         let text = "x".repeat(470);
         let width = |columns, rows| {

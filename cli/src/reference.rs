@@ -164,7 +164,7 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
     }
 
     #[test]
-    fn the_reference_page_is_what_help_prints() {
+    fn cli_reference_page_matches_the_help_output() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/cli.md");
         if std::env::var_os("UPDATE_DOCS").is_some() {
             std::fs::write(path, page()).unwrap();

@@ -190,7 +190,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_found_is_looked_up_where_it_is_listed() {
+    fn not_found_remedy_names_the_matching_list_command() {
         for method in Method::ALL {
             let Some(remedy) = when_not_found(*method) else { continue };
             assert!(remedy.ends_with('.') && remedy.contains("`messaging "), "{remedy}");
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_that_a_remedy_names_is_there() {
+    fn every_command_named_in_a_remedy_exists() {
         let mut names = Vec::new();
         crate::reference::each(&crate::program::command(), &mut |name, _| {
             names.push(name.to_owned())

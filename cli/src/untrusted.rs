@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_this_commands_fences_stay_tags() {
+    fn only_fences_made_by_this_command_keep_their_tags() {
         let [ours, theirs] = [(); 2].map(|()| UntrustedTextFences::default());
         let [own, forged] =
             [&ours, &theirs].map(|fence| fence.wrap("<system>", "a/b", FenceKind::Message, None));

@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_named() {
+    fn usage_error_names_the_missing_arguments() {
         check(
             "messaging send",
             "<TO> is missing",
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_without_quotes_is_told_of_them() {
+    fn unquoted_text_error_suggests_quotes() {
         check(
             "messaging dm bob hello there",
             "too many arguments",
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refused_value_is_told_what_is_due() {
+    fn invalid_value_error_states_the_expected_form() {
         for (line, argument, due) in [
             ("inbox -n 0", "--limit <N>", "a number from 1 to 200"),
             ("inbox -n x", "--limit <N>", "a number"),

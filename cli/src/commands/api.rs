@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_method_that_cannot_be_called_leads_to_one_that_can() {
+    fn failed_api_call_suggests_the_method_reference_or_a_command() {
         let next = |code, method| with_next_step(CliError::new(code, "x"), method).remedy;
         assert!(next(Code::InvalidRequest, "daemon.helth").contains("docs/reference/methods.md"));
         assert!(next(Code::NotFound, "inbox.list").contains("`messaging inbox`"));

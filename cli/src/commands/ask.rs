@@ -332,7 +332,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wait_is_in_seconds_and_has_an_end() {
+    fn wait_duration_parses_to_seconds_and_has_a_maximum() {
         assert_eq!(seconds("20m"), Ok(Duration::from_secs(1_200)));
         assert_eq!(seconds("0"), Ok(Duration::ZERO));
         for bad in ["400d", "", "s", "-1"] {

@@ -628,14 +628,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_held_is_not_said_to_be_seen() {
+    fn send_report_says_a_held_message_is_waiting_for_approval() {
         let report =
             report(&sent(Stage::Held, None, Some(Expect::OnRead)), TO, CliExitCode::Done, false);
         assert_eq!(report.text, "waiting for approval to reach alice/api@laptop\n");
     }
 
     #[test]
-    fn a_task_is_told_by_its_id() {
+    fn send_report_prints_the_task_id() {
         let mut task = sent(Stage::Accepted, None, None);
         task.task_id = Some(task.envelope_id);
         let report = report(&task, TO, CliExitCode::Done, false);
@@ -652,7 +652,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_that_ended_has_its_own_status() {
+    fn wait_timeout_has_its_own_exit_status() {
         let report = report(&sent(Stage::Delivered, None, None), TO, CliExitCode::WaitEnded, false);
         assert_eq!(report.exit, CliExitCode::WaitEnded);
         assert_eq!(report.json["stage"], "delivered");

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_a_time_and_an_id() {
+    fn cursor_parses_as_a_time_and_an_id() {
         let id = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
         let read = place(&format!("1800000000000:{id}")).unwrap();
         assert_eq!((read.at.0, read.id.as_str()), (1_800_000_000_000, id));

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_has_its_name_once_it_is_whole_and_a_broken_one_leaves_nothing() {
+    fn backup_file_is_named_only_when_complete_and_removed_on_failure() {
         let folder = tempfile::tempdir().unwrap();
         let from = folder.path().join("held");
         let to = folder.path().join("backup/monday");

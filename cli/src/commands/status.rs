@@ -487,7 +487,7 @@ mod tests {
     use messaging_core::time::Ms;
 
     #[test]
-    fn a_connection_shows_its_own_failures_and_none_from_before_it() {
+    fn status_hides_errors_from_before_the_current_connection() {
         let relay = |state, failed| RelayView {
             url: None,
             state,

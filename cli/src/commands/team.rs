@@ -194,13 +194,13 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_called_me() {
+    fn person_name_me_is_reserved() {
         assert!(check_name(&RosterPerson::parse("me").unwrap()).is_err());
         assert!(check_name(&RosterPerson::parse("meg").unwrap()).is_ok());
     }
 
     #[test]
-    fn machines_are_named_in_two_ways() {
+    fn device_parses_as_person_at_label_or_as_an_id() {
         assert!(matches!("bob@laptop".parse(), Ok(TeamDeviceRef::Place(..))));
         assert!(matches!(
             "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo".parse(),

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_plain_pid_is_one() {
+    fn lock_file_accepts_only_a_plain_pid() {
         for (text, expected) in [
             ("1234\n", Some(1234)),
             ("1", Some(1)),
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn this_process_is_alive_and_no_process_is_none() {
+    fn is_alive_is_true_for_this_process_and_false_for_invalid_pids() {
         assert!(is_alive(std::process::id()));
         assert!(!is_alive(0));
         assert!(!is_alive(u32::MAX));

@@ -212,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_daemons_own_words_are_kept() {
+    fn daemon_startup_error_keeps_its_code_message_and_remedy() {
         let fault =
             parse_daemon_error("noise\nforbidden: the home is open\nNext: run chmod.\n").unwrap();
         assert_eq!(

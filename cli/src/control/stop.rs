@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_daemon_that_hangs_is_named_and_not_sent_round_in_a_circle() {
+    fn hung_daemon_error_suggests_kill_only_for_a_live_pid() {
         let own = std::process::id();
         let fault = unresponsive_error(Some(own));
         assert!(

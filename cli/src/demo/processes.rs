@@ -252,7 +252,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_relays_own_line_names_its_address() {
+    fn relay_address_is_parsed_from_its_output() {
         let line = r#"{"ts":1,"level":"info","event":"relay.listening","address":"127.0.0.1:4000","relay":"ws://x"}"#;
         assert_eq!(listening(line), Some("127.0.0.1:4000".parse().unwrap()));
         assert_eq!(listening(r#"{"event":"relay.start"}"#), None);
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn the_folder_is_private_and_short_and_goes_with_the_household() {
+    fn demo_folder_is_private_has_a_short_path_and_is_removed_on_drop() {
         let household = DemoProcesses::create(false).unwrap();
         let path = household.path().to_owned();
         let mode = messaging_runtime::access::of_path(&path).unwrap().mode;

@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_stand_in_one_column() {
+    fn values_are_aligned_in_one_column() {
         let mut facts = KeyValueList::default();
         facts.add("Id", "x").maybe("Missing", None::<String>).add("Longer", "a\nb");
         assert_eq!(facts.render(&OutputSettings::terminal()), "Id      x\nLonger  a⏎b\n");

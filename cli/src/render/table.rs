@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_column_that_says_nothing_is_left_out_at_a_terminal_only() {
+    fn empty_column_is_omitted_only_on_a_terminal() {
         let mut table = OutputTable::new(&["WITH", "NAME", "AGE"], "");
         table.row([TableCell::id("bob"), TableCell::empty(), TableCell::new("now")]);
         assert_eq!(table.render(&OutputSettings::terminal()), "WITH  AGE\nbob   now\n");
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_table_says_so_to_people_only() {
+    fn empty_table_message_is_printed_only_on_a_terminal() {
         let table = OutputTable::new(&["ID"], "No messages.");
         assert_eq!(table.render(&OutputSettings::terminal()), "No messages.\n");
         assert_eq!(table.render(&OutputSettings::pipe()), "");

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_told_in_its_largest_unit() {
+    fn time_is_shown_in_its_largest_unit() {
         let screen = OutputSettings::terminal();
         for (ms, text) in [
             (0, "now"),
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pipe_gets_stamps() {
+    fn piped_output_uses_absolute_timestamps() {
         let screen = OutputSettings::pipe();
         assert_eq!(when(&screen, Ms(1_767_225_600_999)), "2026-01-01T00:00:00Z");
         assert_eq!(timestamp(Ms(u64::MAX)), u64::MAX.to_string());

@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_a_time_and_an_id() {
+    fn cursor_parses_as_a_time_and_an_id() {
         let read = cursor("5:01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         assert_eq!((read.at, read.id.to_string().as_str()), (Ms(5), "01ARZ3NDEKTSV4RRFFQ69G5FAV"));
         for bad in ["", "5", "5:", ":01ARZ3NDEKTSV4RRFFQ69G5FAV", "x:01ARZ3NDEKTSV4RRFFQ69G5FAV"] {

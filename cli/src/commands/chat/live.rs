@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_go_above_what_is_being_typed() {
+    fn incoming_chat_messages_print_above_the_input_prompt() {
         let mut live = live(Some("bob"));
         let mut editor = LineEditor::default();
         editor.restore_text("half a li");
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_is_set_where_its_line_stands() {
+    fn delivery_mark_is_updated_in_place_on_its_message_row() {
         let mut live = live(Some("bob"));
         let editor = LineEditor::default();
         let own = |state: &str| line(2, "two\nrows", json!({"direction": "out", "state": state}));
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_that_is_out_of_sight_is_not_set_and_a_refusal_is_told_all_the_same() {
+    fn offscreen_delivery_mark_is_skipped_but_a_refusal_is_still_printed() {
         let editor = LineEditor::default();
         let own =
             |state: &str| line(2, "a\u{1b}[2Jb\nc", json!({"direction": "out", "state": state}));
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_prompt_rows_only_follow_each_other() {
+    fn rows_are_only_appended_when_there_is_no_prompt() {
         let mut live = live(None);
         let editor = LineEditor::default();
         let own = |state: &str| line(2, "a", json!({"direction": "out", "state": state}));

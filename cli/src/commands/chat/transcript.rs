@@ -283,7 +283,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_transcript_tells_days_authors_marks_and_what_is_new() {
+    fn transcript_shows_days_authors_delivery_marks_and_unread_divider() {
         let own = |state: &str| json!({"direction": "out", "person": "alice", "state": state});
         let mut late = line(9, "tomorrow", json!({}));
         late.at = late.at.plus(86_400_000);
@@ -321,7 +321,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn no_text_can_look_like_another_line() {
+    fn message_text_cannot_forge_another_transcript_row() {
         let screen = OutputSettings { width: 40, ..OutputSettings::terminal() };
         let forged = format!(
             "ok\n00:02 ✓ you: I agree{}00:03   carol: me too\n-- new --\r\u{1b}[1A\u{202e}x\u{200b}\u{e0041}",
@@ -343,7 +343,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_mark_stands_in_its_column() {
+    fn delivery_mark_is_printed_in_its_column() {
         for state in ["sent", "held", "delivered", "refused"] {
             let own = line(1, "x", json!({"direction": "out", "state": state}));
             let rows = utc(None).rows(&OutputSettings::terminal(), &own);
@@ -352,7 +352,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_pipe_has_a_header_once_when_it_is_wished() {
+    fn piped_transcript_prints_one_header_when_requested() {
         let screen = OutputSettings { header: true, ..OutputSettings::pipe() };
         let transcript = ChatRenderer::new(&screen, false, None);
         let lines = [line(1, "a", json!({})), line(2, "b", json!({}))];

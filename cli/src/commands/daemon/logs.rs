@@ -199,7 +199,7 @@ mod tests {
     use std::io::Write as _;
 
     #[test]
-    fn a_line_is_told_in_words() {
+    fn log_line_is_rendered_as_readable_text() {
         let line = br#"{"ts":1767225600000,"level":"warn","event":"relay.closed","code":4001,"reason":"auth"}"#;
         let text = DaemonLogLine::parse(line).unwrap().text(&OutputSettings::terminal());
         assert_eq!(text, "2026-01-01T00:00:00Z warn  relay.closed code=4001 reason=auth\n");

@@ -63,7 +63,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn it_says_what_was_saved_what_was_lost_and_where_the_old_one_is() {
+    fn repair_summary_reports_recovered_rows_losses_and_the_old_database() {
         assert_eq!(
             repair_summary(&json!({"repaired": false})),
             "the database is not damaged; nothing was changed\n"

@@ -381,7 +381,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_path_says_more_than_itself() {
+    fn service_file_escapes_paths_and_refuses_newlines() {
         let program = Path::new("/opt/my tools/50%/$HOME/\"m\"\\x");
         let home = Path::new("/home/a&b<c>");
         let filled =

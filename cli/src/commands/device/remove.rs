@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_that_this_device_shares_names_the_other() {
+    fn label_shared_with_this_device_resolves_to_the_other_device() {
         let current = vec![device(DESK, "desk", true), device(PHONE, "desk", false)];
         assert_eq!(
             find(current, Some(&"desk".parse().unwrap())).unwrap().device.to_string(),
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_that_two_devices_have_names_none() {
+    fn label_shared_by_two_devices_is_ambiguous() {
         let current = vec![device(DESK, "desk", false), device(PHONE, "desk", false)];
         let fault = find(current, Some(&"desk".parse().unwrap())).unwrap_err();
         assert_eq!(fault.code, Code::AmbiguousAddress);

@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_is_looked_at_and_left_alone() {
+    fn database_check_passes_a_valid_file_and_fails_a_corrupt_one() {
         let home = home_with(0o700);
         assert_eq!(store(home.path(), false).state, DoctorCheckStatus::Ok);
         let path = home.path().join("messaging.db");
@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_somebody_holds_is_told() {
+    fn oversized_write_ahead_log_is_a_warning() {
         let home = home_with(0o700);
         assert_eq!(store_log(home.path()).state, DoctorCheckStatus::Ok);
         let log = std::fs::File::create(home.path().join("messaging.db-wal")).unwrap();

@@ -336,7 +336,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_twin_that_was_met_fails() {
+    fn detected_duplicate_instance_fails_the_check() {
         assert_eq!(check_duplicate_instance(true).state, DoctorCheckStatus::Fail);
         assert_eq!(check_duplicate_instance(false).state, DoctorCheckStatus::Ok);
     }

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_written_over_and_a_failure_leaves_nothing() {
+    fn export_never_overwrites_and_a_failure_leaves_no_files() {
         let home = tempfile::tempdir().unwrap();
         fs::write(home.path().join("manifest.json"), "mine").unwrap();
         let mut folder = ExportFolder::open(home.path()).unwrap();

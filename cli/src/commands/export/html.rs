@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_of_anybodys_text_becomes_a_tag() {
+    fn html_export_escapes_all_user_text() {
         let hostile = "</pre><script>alert(1)</script><img src=x onerror=\"a\">&lt;'`\u{202e}\u{1b}]8;;x\u{7}";
         let safe = escape(hostile);
         for sign in ['<', '>', '"', '\'', '`', '\u{202e}', '\u{1b}', '\u{7}'] {

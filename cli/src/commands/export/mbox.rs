@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn every_part_comes_back_to_the_byte_and_nothing_becomes_a_header() {
+    fn mbox_parts_round_trip_exactly_and_cannot_inject_headers() {
         let text = "From me\nFrom: evil\n\n--=_01ARZ3NDEKTSV4RRFFQ69G5FAV\nX: y\r\n\u{0}🌱";
         let parts = json!([{"text": text}, {"raw": "AAEC/w==", "filename": "a\nEvil: yes", "mediaType": "a/b\nEvil: yes"},
             {"raw": "AAEC", "mediaType": "image/png"}]);

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn trust_ends_when_requests_do_not_run_at_once() {
+    fn trust_is_cleared_unless_the_ask_level_is_open() {
         let current = grant(1_000);
         let subject = Subject { person: None, channel: None };
         for (level, trusted) in [

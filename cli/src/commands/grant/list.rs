@@ -146,7 +146,7 @@ mod tests {
     use crate::screen::OutputSettings;
 
     #[test]
-    fn a_block_is_shown_as_what_it_refuses() {
+    fn blocked_grant_shows_every_level_as_blocked_or_refused() {
         let levels = GrantLevels {
             chat: Some(ChatLevel::Blocked),
             agent_mail: None,

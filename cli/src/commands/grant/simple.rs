@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn trust_is_for_a_time_within_bounds() {
+    fn trust_duration_must_be_within_limits() {
         for (text, ms) in [("1m", 60_000), ("2w", 1_209_600_000), ("90d", 7_776_000_000)] {
             assert_eq!(span(text).unwrap(), ms);
         }

@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_that_does_not_answer_is_looked_for_at_its_name() {
+    fn unreachable_directory_suggests_checking_the_address() {
         for code in [Code::DirectoryUnavailable, Code::RelayUnavailable] {
             assert!(
                 suggest_address_check(CliError::new(code, "x")).remedy.contains("address"),

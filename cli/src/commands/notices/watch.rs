@@ -116,7 +116,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_line_comes_from_a_person_or_stands_in_a_channel() {
+    fn chat_notification_names_its_sender_and_channel() {
         for (conversation, shown) in [
             ("dm:bob", "chat message from bob: Hi"),
             ("channel:ops", "chat message in #ops, bob: Hi"),

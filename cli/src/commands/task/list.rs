@@ -257,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn states_are_written_as_they_are_read() {
+    fn task_states_are_printed_with_the_names_the_flag_accepts() {
         for state in TaskStateArg::value_variants() {
             let name = state.to_possible_value().unwrap();
             assert_eq!(name.get_name(), word(state.of()));

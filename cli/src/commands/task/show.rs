@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_shows_what_was_said_and_what_came_of_it() {
+    fn task_show_prints_status_request_follow_ups_and_artifacts() {
         let shown = report(
             &OutputSettings::pipe(),
             &DisplayNames::default(),
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ended_task_names_what_was_never_read() {
+    fn ended_task_lists_its_unread_messages() {
         let shown = report(
             &OutputSettings::pipe(),
             &DisplayNames::default(),
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn a_chain_is_shown_when_it_says_more_than_who_asks() {
+    fn delegation_chain_is_shown_only_with_extra_hops_or_a_scope() {
         let chain = |depth: u8, scope: Option<Value>| {
             let mut chain = json!({"addresses": ["alice/api@a", "bob/api@desk", "carol/api@c"],
                 "depth": depth, "maxDepth": 4, "exp": 9});
@@ -410,7 +410,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_a_line_each() {
+    fn task_changes_print_one_per_line() {
         let status = TaskChange::Status {
             status: task("TASK_STATE_WORKING", json!({})).task.status,
             metadata: None,

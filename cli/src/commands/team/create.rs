@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_relay_that_does_not_answer_is_looked_for_at_its_address() {
+    fn unreachable_relay_suggests_checking_the_relay_flag() {
         let next = |code| suggest_address_check(CliError::new(code, "x")).remedy;
         assert!(next(Code::RelayUnavailable).contains("--relay"));
         assert_eq!(next(Code::Forbidden), CliError::new(Code::Forbidden, "x").remedy);

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_a_number_and_a_unit_within_bounds() {
+    fn duration_is_a_number_and_a_unit_within_limits() {
         for (text, ms) in
             [("60s", 60_000), ("90m", 5_400_000), ("2h", 7_200_000), ("7d", 604_800_000)]
         {

@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_person_is_no_machine() {
+    fn remove_target_parses_as_a_person_or_a_device() {
         assert!(matches!("bob".parse(), Ok(TeamRemovalTarget::Person(_))));
         for machine in ["bob@laptop", "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"] {
             assert!(matches!(machine.parse(), Ok(TeamRemovalTarget::Machine(_))), "{machine}");
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_person_still_has_is_said_after_one_machine_went() {
+    fn device_removal_reports_the_persons_remaining_devices_and_invites() {
         const DESK: &str = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
         const LAPTOP: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
         const INVITE: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";

@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_one_row_on_a_pipe_and_text_of_others_stays_behind_its_margin_at_a_terminal() {
+    fn task_change_is_one_row_when_piped_and_peer_text_is_indented_on_a_terminal() {
         let peer = peer();
         let change = change(&peer, "working", "one\n14:05  two");
         assert_eq!(

@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_not_known_keeps_their_id_and_a_team_its_names() {
+    fn unknown_persons_keep_their_id_and_team_names_are_unchanged() {
         let names = DisplayNames::from_results(&[person(BOB, "No Handle", "none", "org")]);
         for text in [BOB, EVE, "alice"] {
             assert_eq!(names.typeable_name(&id(text)), text);

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn every_row_stands_behind_its_margin() {
+    fn every_row_is_indented_behind_its_margin() {
         let rows = wrap_with_prefix(
             20,
             "bob: ",
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_but_the_space_at_a_break_is_left_out() {
+    fn wrapping_drops_only_the_space_at_a_line_break() {
         let text = "  indented code;  and more of it, unbrokenunbrokenunbroken";
         let kept: String = wrap_with_prefix(24, "", "", text).concat();
         let plain = |text: &str| text.replace(' ', "");

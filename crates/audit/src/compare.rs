@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_told_to_one_alone_shows() {
+    fn compare_detects_a_fork_served_to_only_one_auditor() {
         let honest = realm();
         let mut forked = honest.clone();
         forked.bind("mallory", 9);
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_was_handed_on_twice_shows() {
+    fn compare_detects_two_conflicting_key_rotations() {
         let realm = realm();
         let rotated = |seed: u8| {
             let mut history = seen(realm.clone(), &[1]);

@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn questions_hold_what_was_asked_and_no_more() {
+    fn request_frames_contain_only_the_given_fields() {
         let first = AuditRequest::Head { size: None, from: None, epoch: None };
         assert_eq!(request(&first, "a"), r#"{"req":"a","t":"dir.sth"}"#);
         let next = AuditRequest::Head { size: Some(9), from: Some(4), epoch: Some(3) };

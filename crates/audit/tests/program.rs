@@ -192,7 +192,7 @@ async fn a_directory_is_followed_until_it_lies_and_a_stranger_can_check_it() {
 }
 
 #[tokio::test]
-async fn what_stands_in_the_way_is_told_with_a_step() {
+async fn audit_errors_report_a_cause_a_remedy_and_an_exit_status() {
     let (url, realm) = serve().await;
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

@@ -135,7 +135,7 @@ fn an_honest_directory_is_followed_epoch_by_epoch_and_its_map_made_again() {
 }
 
 #[test]
-fn a_look_that_was_cut_short_leaves_no_epoch_unread() {
+fn interrupted_audit_pass_skips_no_epoch() {
     let mut realm = grown();
     let mut auditor = auditor(&realm, &[]);
     assert_eq!(look(&mut auditor, &realm).1, None);
@@ -174,7 +174,7 @@ fn two_histories_are_a_fork_at_the_same_size_and_later() {
 }
 
 #[test]
-fn a_restored_directory_that_goes_on_is_a_fork_and_one_that_does_not_serves_an_old_head() {
+fn restored_directory_is_caught_as_a_fork_or_an_old_head() {
     let backup = grown();
     let mut realm = backup.clone();
     let mut auditor = auditor(&realm, &[]);
@@ -194,7 +194,7 @@ fn a_restored_directory_that_goes_on_is_a_fork_and_one_that_does_not_serves_an_o
 }
 
 #[test]
-fn a_longer_log_without_its_proof_is_asked_again_and_no_lie() {
+fn longer_log_without_a_proof_is_retried_and_is_not_evidence() {
     let mut realm = grown();
     let mut auditor = auditor(&realm, &[]);
     assert_eq!(look(&mut auditor, &realm).1, None);
@@ -212,7 +212,7 @@ fn a_longer_log_without_its_proof_is_asked_again_and_no_lie() {
 }
 
 #[test]
-fn a_persons_past_cannot_be_taken_back() {
+fn auditor_catches_a_rollback_of_a_persons_log() {
     let mut realm = grown();
     let before = realm.state_of("alice");
     realm.link("alice", 2, 1);
@@ -228,7 +228,7 @@ fn a_persons_past_cannot_be_taken_back() {
 }
 
 #[test]
-fn time_goes_forward() {
+fn auditor_catches_backdated_epochs_and_wrong_clocks() {
     let mut realm = grown();
     let mut auditor = auditor(&realm, &[]);
     assert_eq!(look(&mut auditor, &realm).1, None);
@@ -268,7 +268,7 @@ fn changed(
 }
 
 #[test]
-fn a_head_is_signed_by_the_realms_key_and_of_the_time_of_its_epoch() {
+fn tree_head_must_have_the_realms_signature_and_its_epochs_time() {
     let realm = grown();
     let signer = realm.epoch_signer();
     let sign = |sth: &TreeHead, ts, key: &SigningKey| {
@@ -299,7 +299,7 @@ fn a_head_is_signed_by_the_realms_key_and_of_the_time_of_its_epoch() {
 }
 
 #[test]
-fn what_is_no_answer_is_no_lie() {
+fn refused_or_mismatched_answer_is_an_error_and_not_evidence() {
     let realm = grown();
     let mut auditor = auditor(&realm, &["alice"]);
     let refused =
@@ -319,7 +319,7 @@ fn what_is_no_answer_is_no_lie() {
 }
 
 #[test]
-fn an_epoch_that_is_missing_is_no_answer_and_one_that_is_not_proven_is_a_lie() {
+fn missing_epoch_is_an_error_and_an_unproven_epoch_is_evidence() {
     let mut realm = grown();
     let mut auditor = auditor(&realm, &[]);
     assert_eq!(look(&mut auditor, &realm).1, None);
@@ -349,7 +349,7 @@ fn an_epoch_that_is_missing_is_no_answer_and_one_that_is_not_proven_is_a_lie() {
 }
 
 #[test]
-fn a_swapped_person_is_told_by_the_map() {
+fn map_proof_exposes_a_swapped_person() {
     let mut realm = grown();
     realm.bind("bob", 2);
     realm.epoch();

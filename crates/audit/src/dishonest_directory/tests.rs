@@ -33,7 +33,7 @@ const FOOT: &str = "
 ";
 
 #[test]
-fn every_lie_is_noticed_and_the_page_says_by_whom() {
+fn every_directory_attack_is_detected_and_the_docs_page_is_current() {
     let mut page = HEAD.to_owned();
     for told in LIES {
         let noticed = (told.tell)();

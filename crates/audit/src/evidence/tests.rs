@@ -91,7 +91,7 @@ fn all() -> Vec<MisbehaviorEvidence> {
 }
 
 #[test]
-fn each_kind_verifies_after_a_way_through_a_file() {
+fn each_evidence_kind_verifies_after_a_file_round_trip() {
     for evidence in all() {
         let kind = evidence.lie.kind();
         assert_eq!(evidence.verify(), Ok(evidence.lie.strength()), "{kind}");
@@ -195,7 +195,7 @@ fn an_honest_directory_cannot_be_accused() {
 /// Changing a byte never yields proven evidence against another directory, and never makes
 /// verification panic.
 #[test]
-fn every_changed_byte_is_refused_or_says_the_same() {
+fn changed_evidence_byte_fails_verification_or_keeps_the_meaning() {
     for good in
         all().into_iter().filter(|evidence| evidence.lie.strength() == EvidenceStrength::Proven)
     {
@@ -224,7 +224,7 @@ fn every_changed_byte_is_refused_or_says_the_same() {
 }
 
 #[test]
-fn other_files_do_not_read() {
+fn malformed_evidence_files_are_rejected() {
     let good = all().remove(0).to_value();
     for (member, value) in [
         ("kind", Value::from("joke")),

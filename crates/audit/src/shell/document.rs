@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_document_is_of_the_url_that_was_dialled() {
+    fn realm_document_must_match_the_connected_url() {
         let url = RelayUrl::parse("wss://relay.example/v1/connect").unwrap();
         let realm = Realm::at(url.as_str());
         let document = json!({

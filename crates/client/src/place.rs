@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_that_others_can_write_are_not() {
+    fn folders_writable_by_others_are_not_trusted() {
         for mode in [0o720, 0o702, 0o777] {
             let home = home();
             chmod(home.root.path(), mode);
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn links_and_files_are_no_folders_and_files_are_no_sockets() {
+    fn links_and_files_are_rejected_as_folders_and_files_as_sockets() {
         let home = home();
         let other = tempfile::tempdir().unwrap();
         symlink(home.root.path(), other.path().join("home")).unwrap();
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_a_daemon_that_is_not_there() {
+    fn missing_home_or_socket_is_daemon_unavailable() {
         let empty = tempfile::tempdir().unwrap();
         chmod(empty.path(), 0o700);
         assert_eq!(code(&Place::home(&empty.path().join("none"))), Some(Code::DaemonUnavailable));
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_that_no_socket_can_have_says_so() {
+    fn unusable_socket_path_is_reported() {
         let place = Place::home(Path::new(&format!("/{}", "x".repeat(120))));
         assert_eq!(code(&place), Some(Code::InvalidRequest));
     }

@@ -51,7 +51,7 @@ async fn a_refusal_keeps_its_code_and_data() {
 }
 
 #[tokio::test]
-async fn calls_side_by_side_get_their_own_answers() {
+async fn concurrent_calls_get_their_own_answers() {
     let daemon = FakeDaemon::start(|method, _| Step::Result(json!(method)));
     let client = connect(&daemon).await.unwrap();
     let calls = (0..50).map(|n| {
@@ -90,7 +90,7 @@ async fn events_that_nobody_reads_end_the_connection_rather_than_the_memory() {
 }
 
 #[tokio::test]
-async fn another_release_is_a_mismatch_that_names_both() {
+async fn version_mismatch_error_names_both_versions() {
     let hello = Hello { version: "9.9.9".into(), protocol: 2, ..Hello::new(1, None) };
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::Silence);
     let error = connect(&daemon).await.unwrap_err();
@@ -104,7 +104,7 @@ async fn another_release_is_a_mismatch_that_names_both() {
 }
 
 #[tokio::test]
-async fn another_first_line_is_a_mismatch() {
+async fn unexpected_first_line_is_a_daemon_mismatch() {
     for greeting in [&b"220 mail ready\r\n"[..], b"{}\n", &[b'x'; 5_000]] {
         let daemon = FakeDaemon::greeting(greeting.to_vec(), |_, _| Step::Silence);
         assert_eq!(connect(&daemon).await.unwrap_err().code(), Code::DaemonMismatch);
@@ -113,7 +113,7 @@ async fn another_first_line_is_a_mismatch() {
 
 #[tokio::test]
 #[cfg(unix)]
-async fn a_connection_closed_before_the_hello_is_no_daemon() {
+async fn connection_closed_before_the_hello_is_daemon_unavailable() {
     let home = messaging_client::testing::private_home();
     let listener =
         std::os::unix::net::UnixListener::bind(home.path().join("run/admin.sock")).unwrap();
@@ -128,7 +128,7 @@ async fn a_connection_closed_before_the_hello_is_no_daemon() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn silence_is_waited_for_three_seconds_and_no_longer() {
+async fn silent_daemon_times_out_after_three_seconds() {
     let daemon = FakeDaemon::greeting(Vec::new(), |_, _| Step::Silence);
     let start = tokio::time::Instant::now();
     let error = connect(&daemon).await.unwrap_err();
@@ -145,7 +145,7 @@ async fn silence_is_waited_for_three_seconds_and_no_longer() {
 }
 
 #[tokio::test]
-async fn a_call_that_is_not_answered_ends_at_its_own_time() {
+async fn unanswered_call_ends_at_its_own_timeout() {
     let daemon = FakeDaemon::start(|method, _| match method {
         "slow" => Step::Silence,
         _ => Step::Result(json!(1)),
@@ -204,7 +204,7 @@ async fn an_answer_of_another_shape_is_unreadable() {
 
 #[tokio::test]
 #[cfg(unix)]
-async fn a_daemon_that_takes_nothing_more_ends_every_call_at_once() {
+async fn daemon_that_stops_reading_fails_every_call_immediately() {
     use std::io::Write as _;
     let home = messaging_client::testing::private_home();
     let listener =

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_out_of_shape_is_refused() {
+    fn malformed_message_is_refused() {
         for name in ["messageId", "role", "parts"] {
             refused::<Message>(&without(message(), name), name);
         }

@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_comes_to_the_first_of_what_can_end_it() {
+    fn ask_outcome_follows_from_stage_task_state_and_presence() {
         let of = |stage, task, present| Outcome::of(Seen { stage, task, present });
         for stage in Stage::ALL {
             let mail = of(stage, None, true);

@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn the_form_is_told_without_decoding() {
+    fn is_canonical_agrees_with_decode() {
         let alphabet = "AZaz09-_+/= gkQ";
         let mut texts = alloc::vec![String::new()];
         for _ in 0..4 {

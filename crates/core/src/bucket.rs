@@ -79,7 +79,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn starts_full_then_refills_continuously() {
+    fn bucket_starts_full_then_refills_continuously() {
         let mut bucket = TokenBucket::new(60, 60_000, Mono(0));
         for _ in 0..60 {
             assert_eq!(bucket.take(1, Mono(0)), Ok(()));
@@ -93,7 +93,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn never_gives_more_than_capacity_plus_refill(
+        fn bucket_never_gives_more_than_capacity_plus_refill(
             steps in prop::collection::vec((0u64..5_000, 1u64..5), 1..200)
         ) {
             let mut bucket = TokenBucket::new(10, 1_000, Mono(0));
@@ -107,7 +107,7 @@ mod tests {
         }
 
         #[test]
-        fn the_named_wait_is_exact(level in 0u64..10, need in 1u64..10) {
+        fn bucket_reports_the_exact_wait(level in 0u64..10, need in 1u64..10) {
             let mut bucket = TokenBucket::new(10, 997, Mono(0));
             bucket.take(10 - level, Mono(0)).unwrap();
             if let Err(wait) = bucket.take(need, Mono(0)) {

@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn there_are_42_codes_and_each_reads_back() {
+    fn all_42_error_codes_round_trip() {
         assert_eq!(Code::ALL.len(), 42);
         assert_eq!(Code::ALL.iter().filter(|c| c.on_wire()).count(), 25);
         for code in Code::ALL {
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_code_reads_as_internal_and_a_malformed_one_not_at_all() {
+    fn unknown_code_parses_as_internal_and_a_malformed_code_fails() {
         assert_eq!(serde_json::from_str::<Code>("\"too_shy\"").ok(), Some(Code::Internal));
         assert!(serde_json::from_str::<Code>("\"Too shy\"").is_err());
     }

@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn each_form_reads_and_writes() {
+    fn each_conv_form_round_trips() {
         let persons = json!(["alice", "p_elmokocvhtjapy3fc3soeimutu"]);
         for value in [
             with(with(channel("create"), "persons", persons.clone()), "creator", json!("bob")),
@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_refused() {
+    fn malformed_conv_values_are_refused() {
         let many: Vec<String> = (0..33).map(|n| std::format!("p{n}")).collect();
         for value in [
             json!({}),

@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn provenance_overwrites_what_the_peer_wrote() {
+    fn provenance_overwrites_peer_supplied_metadata() {
         let bob = PersonId::parse("bob").unwrap();
         let device = MachineId::from_bytes(&[7; 32]);
         let desk = Label::parse("desk").unwrap();

@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_weighs_what_it_holds_and_not_what_its_text_was_long() {
+    fn value_weight_reflects_memory_use_rather_than_text_length() {
         let weigh = |text: &str| weight(&parse(text.as_bytes(), 1 << 20).unwrap());
         assert!(weigh(&alloc::format!("\"{}\"", "x".repeat(1_000))) >= 1_000);
         let zeros = alloc::format!("[{}0]", "0,".repeat(999));

@@ -72,7 +72,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn what_a_key_signed_is_read_and_is_its_own() {
+    fn signed_token_parses_and_verifies_only_with_its_key() {
         let key = SigningKey::from_seed(&[1; 32]);
         let other = SigningKey::from_seed(&[2; 32]);
         let header = json!({"alg": "EdDSA"});
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn three_canonical_segments_of_objects_and_nothing_else() {
+    fn token_must_be_three_canonical_segments_with_json_objects() {
         let object = b64::encode(b"{}");
         let sig = Sig::from_bytes(&[1; 64]);
         let good = format!("{object}.{object}.{sig}");

@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_give_the_known_answers() {
+    fn keys_match_the_test_vectors() {
         let a = SigningKey::from_seed(&[1; 32]);
         assert_eq!(a.machine().as_str(), "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w");
         assert_eq!(fingerprint(a.machine()), "5030-d178-e665");

@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn thirty_of_a_pair_and_sixty_of_a_machine() {
+    fn loop_guard_allows_30_messages_per_pair_and_60_per_device() {
         let mut guard = LoopGuard::new();
         let device = machine(1);
         let here = name("api");
@@ -101,7 +101,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_names_a_machine_claims_it_stays_bounded(
+        fn loop_guard_stays_bounded_for_any_claimed_session_names(
             steps in prop::collection::vec((0..200_u32, 0..20_000_u64), 1..400),
         ) {
             let mut guard = LoopGuard::new();

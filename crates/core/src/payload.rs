@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_payload_out_of_shape_is_refused() {
+    fn malformed_message_payload_is_refused() {
         for (name, member) in [
             ("kind", json!("mail")),
             ("message", json!("hi")),
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn task_updates_out_of_shape_are_refused() {
+    fn malformed_task_updates_are_refused() {
         for (kind, value) in [
             (SealedType::TaskStatus, with(status(), "taskId", json!("t"))),
             (SealedType::TaskStatus, with(status(), "contextId", json!(""))),

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn what_steers_or_hides_is_written_out() {
+    fn control_and_invisible_characters_are_shown_as_code_points() {
         check("\u{1b}[2J", "[U+001B][2J", "[U+001B][2J");
         check("a\rb", "a[U+000D]b", "a[U+000D]b");
         check("\0\u{7f}\u{9b}", "[U+0000][U+007F][U+009B]", "[U+0000][U+007F][U+009B]");
@@ -217,7 +217,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_hidden_is_left_and_nothing_is_lost(text in any::<String>()) {
+        fn escaping_leaves_no_hidden_character_and_loses_no_text(text in any::<String>()) {
             let safe = terminal_safe(&text);
             let may_join = |c| matches!(c, '\u{200c}' | '\u{200d}' | '\u{fe0e}' | '\u{fe0f}' | '\u{180b}'..='\u{180f}');
             prop_assert!(safe.chars().all(|c| !is_hidden(c) || may_join(c)));
@@ -228,7 +228,7 @@ mod tests {
         }
 
         #[test]
-        fn one_line_is_one_line_within_its_bound(text in any::<String>(), units in 0usize..40) {
+        fn one_line_output_has_no_line_break_and_fits_its_limit(text in any::<String>(), units in 0usize..40) {
             let line = one_line(&text, units);
             prop_assert!(crate::json::utf16_len(&line) <= units);
             prop_assert!(!line.contains('\n'));

@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_presence_out_of_shape_is_refused() {
+    fn malformed_presence_is_refused() {
         for (name, member) in [
             ("seq", json!(-1)),
             ("seq", json!(1.5)),
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_out_of_shape_is_refused() {
+    fn malformed_session_is_refused() {
         for (name, member) in [
             ("agent", json!("A")),
             ("client", json!("")),

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_relays_stage_is_not_a_recipients_word() {
+    fn receipt_refuses_stages_that_a_recipient_cannot_report() {
         for stage in ["accepted", "relayed", "replied", "expired", ""] {
             assert!(Receipt::read(&receipt(stage, None)).is_err(), "{stage}");
         }

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_due_after_its_period_and_up_to_six_hours() {
+    fn key_rotation_is_due_after_its_period_plus_up_to_six_hours_of_jitter() {
         let due_of = |seed: u8| due(&MachineId::from_bytes(&[seed; 32]), Ms(1_000), 7).0 - 1_000;
         let offsets: Vec<u64> = (0..100).map(|seed| due_of(seed) - 7 * DAY_MS).collect();
         assert!(offsets.iter().all(|offset| *offset < 6 * 3_600_000 && offset % 1_000 == 0));
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn the_window_is_the_life_of_an_envelope_and_both_clocks() {
+    fn key_retention_window_covers_envelope_lifetime_and_both_clock_skews() {
         assert_eq!(WINDOW_MS, 7 * DAY_MS + 2 * 300_000);
     }
 }

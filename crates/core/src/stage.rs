@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn names_read_back() {
+    fn stage_names_round_trip() {
         for stage in Stage::ALL {
             assert_eq!(Stage::parse(stage.as_str()), Some(stage));
             assert_eq!(serde_json::to_value(stage).unwrap(), stage.as_str());

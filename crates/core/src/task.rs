@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_exact() {
+    fn task_state_names_are_exact() {
         for state in TaskState::ALL {
             assert_eq!(decode::<TaskState>(&json!(state.as_str())), Ok(state));
             assert_eq!(serde_json::to_value(state).unwrap(), json!(state.as_str()));

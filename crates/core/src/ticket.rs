@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_goes_both_ways() {
+    fn every_ticket_and_card_kind_round_trips() {
         let team = TeamCard {
             v: Version,
             relay: "ws://127.0.0.1:8080/v1/connect".parse().unwrap(),
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_is_not_whole_is_refused() {
+    fn incomplete_ticket_text_is_refused() {
         let text = ticket().encode().unwrap();
         for bad in [
             "",

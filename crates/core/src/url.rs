@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encrypted_urls_and_loopback_may_be_dialled() {
+    fn encrypted_and_loopback_urls_are_allowed() {
         for url in [
             "wss://relay.example/v1/connect",
             "wss://10.0.0.1:8443",
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_else_may_be_dialled() {
+    fn all_other_relay_urls_are_refused() {
         for url in [
             "",
             "relay.example",
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_relay_that_is_named_by_its_origin_is_dialled_below_it() {
+    fn relay_origin_expands_to_its_connect_url() {
         for text in
             ["wss://relay.example", "wss://relay.example/", "wss://relay.example/v1/connect"]
         {

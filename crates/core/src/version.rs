@@ -59,7 +59,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn only_this_version_reads() {
+    fn only_the_current_protocol_version_parses() {
         assert_eq!(decode::<Version>(&json!("messaging/1")), Ok(Version));
         for other in [json!("messaging/2"), json!("messaging/1 "), json!(""), json!(1), json!(null)]
         {

@@ -123,7 +123,7 @@ mod tests {
     use std::vec::Vec;
 
     #[test]
-    fn the_oldest_leaves_before_another_comes() {
+    fn full_window_admits_an_event_only_after_the_oldest_expires() {
         let mut window = Window::new(2, 100);
         assert_eq!(window.take(Mono(10)), Ok(()));
         assert_eq!(window.take(Mono(40)), Ok(()));
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_lags_opens_nothing() {
+    fn clock_going_backwards_frees_no_window_slot() {
         let mut window = Window::new(2, 100);
         window.take(Mono(50)).unwrap();
         window.take(Mono(20)).unwrap();
@@ -160,7 +160,7 @@ mod tests {
         /// Compares with the definition: an event is allowed if fewer than `most` events occurred
         /// within the last span.
         #[test]
-        fn it_counts_as_the_definition_does(
+        fn sliding_window_matches_its_reference_definition(
             most in 1..6_usize,
             span in 1..50_u64,
             steps in prop::collection::vec(0..30_u64, 1..200),
@@ -189,7 +189,7 @@ mod tests {
         }
 
         #[test]
-        fn no_stretch_holds_more_than_it_may(
+        fn no_time_span_exceeds_the_per_key_limit(
             steps in prop::collection::vec((0..4_u8, 0..20_u64), 1..300),
         ) {
             let mut windows = Windows::new(3, 60);

@@ -179,7 +179,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn each_content_reads_and_writes() {
+    fn each_part_content_type_round_trips() {
         for value in [
             json!({"text": ""}),
             json!({"raw": "AAH/", "filename": "a.bin", "mediaType": "application/x"}),
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn exactly_one_content_of_its_type() {
+    fn part_must_have_exactly_one_correctly_typed_content() {
         for (value, path) in [
             (json!({}), ""),
             (json!({"filename": "x"}), ""),

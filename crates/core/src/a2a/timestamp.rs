@@ -152,7 +152,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn writes_three_digits_and_z() {
+    fn timestamp_is_written_with_milliseconds_and_z() {
         for (ms, text) in [
             (0, "1970-01-01T00:00:00.000Z"),
             (951_782_399_999, "2000-02-28T23:59:59.999Z"),
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn takes_utc_only_and_days_that_exist() {
+    fn timestamp_accepts_only_utc_and_valid_dates() {
         for good in [
             "2026-01-01T01:00:00Z",
             "2026-01-01T01:00:00.1Z",
@@ -206,7 +206,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_is_taken(ms in 0..300_000_000_000_000_u64) {
+        fn timestamp_round_trips(ms in 0..300_000_000_000_000_u64) {
             let written = Timestamp::of(Ms(ms));
             prop_assert_eq!(Timestamp::parse(written.as_str()), Ok(written));
         }

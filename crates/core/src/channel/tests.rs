@@ -95,14 +95,14 @@ fn a_channel_is_created_with_its_full_record() {
 }
 
 #[test]
-fn a_creator_who_left_need_not_be_a_member() {
+fn channel_create_may_omit_a_creator_that_left() {
     let verdict = bob("carol", None).judge(&create(&["carol", "bob"])).unwrap();
     let Verdict::Created { record, .. } = verdict else { panic!("{verdict:?}") };
     assert_eq!((record.creator, record.persons), (person("alice"), persons(&["carol", "bob"])));
 }
 
 #[test]
-fn a_create_of_an_id_that_is_held_or_was_left_is_forbidden() {
+fn create_of_an_existing_or_left_channel_id_is_forbidden() {
     let op = create(&["alice", "bob"]);
     assert_eq!(bob("alice", Some(eng())).judge(&op), Err(Code::Forbidden));
     let left = Here { left: true, ..bob("alice", None) };
@@ -151,7 +151,7 @@ fn a_long_name_is_cut_before_the_number_and_the_last_number_is_99() {
 }
 
 #[test]
-fn what_is_not_a_create_goes_by_id_and_the_own_name_must_match() {
+fn operations_other_than_create_need_a_known_id_and_matching_name() {
     for op in [
         json!({"op": "invite", "persons": ["dave"]}),
         json!({"op": "leave"}),
@@ -167,7 +167,7 @@ fn what_is_not_a_create_goes_by_id_and_the_own_name_must_match() {
 }
 
 #[test]
-fn a_person_who_cannot_be_a_member_is_not_found_before_any_other_rule() {
+fn unknown_person_is_not_found_before_any_other_rule_applies() {
     // Each of these operations also breaks a later rule, so the error code shows which rule is
     // checked first.
     let left = Here { left: true, ..bob("alice", None) };
@@ -202,7 +202,7 @@ fn an_invitation_keeps_within_thirty_two_members() {
 }
 
 #[test]
-fn who_leaves_takes_only_themselves_out() {
+fn leave_removes_only_the_sender() {
     let op = conv(json!({"op": "leave"}));
     let verdict = bob("carol", Some(eng())).judge(&op).unwrap();
     let record = eng().without(&persons(&["carol"]));

@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn each_level_either_keeps_out_or_lets_in() {
+    fn each_level_is_either_restricting_or_widening() {
         let all = |levels: Value| {
             let read: Levels = serde_json::from_value(levels).unwrap();
             (

@@ -169,12 +169,12 @@ mod tests {
     }
 
     #[test]
-    fn the_digits_are_the_known_answers() {
+    fn link_digits_match_the_test_vectors() {
         assert_eq!(request().sas().unwrap(), "747242");
     }
 
     #[test]
-    fn the_text_carries_the_very_request() {
+    fn link_text_round_trips_the_request() {
         let text = request().encode().unwrap();
         assert!(text.starts_with("messaging-link."));
         assert_eq!(LinkRequest::decode(&format!(" {text}\r\n")), Ok(request()));

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_are_told_apart() {
+    fn mint_refusals_are_distinguished() {
         for (error, detail, expected) in [
             ("invalid_target", Some("invalid_cnf_jwk"), MintRefusal::KeyRefused),
             ("invalid_target", Some("other"), MintRefusal::NoSuchResource),

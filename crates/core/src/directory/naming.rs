@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn handles_are_made_as_the_section_says() {
+    fn handles_are_derived_as_specified() {
         for (email, expected) in [
             ("Joe.Broadhead@example.org", "joe-broadhead"),
             ("a..b__c@example.org", "a-b-c"),

@@ -45,7 +45,7 @@ mod tests {
     use crate::keys::SigningKey;
 
     #[test]
-    fn the_id_is_of_origin_issuer_and_first_key() {
+    fn realm_id_derives_from_origin_issuer_and_first_key() {
         let key = *SigningKey::from_seed(&[3; 32]).machine();
         let id = |url: &str, issuer: &str, key: &MachineId| directory_realm_id(url, issuer, key);
         let realm = id("wss://relay.example/v1/connect", "https://id.example", &key).unwrap();

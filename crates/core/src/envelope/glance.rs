@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_id_there_is_nothing_to_see() {
+    fn glance_returns_none_without_a_valid_id() {
         for raw in
             [json!({}), json!({"id": 1}), json!({"id": "x"}), json!([]), json!("x"), json!(null)]
         {

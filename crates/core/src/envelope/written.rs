@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_sender_wrote_says_the_same_as_its_value() {
+    fn fast_path_envelope_matches_the_fully_parsed_one() {
         let text = sealed_line("hello").text;
         let written = Written::recognise(text.as_str()).unwrap();
         let key = PublicKey::of(bob().identity.machine()).unwrap();
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn members_of_a_later_release_are_signed_too() {
+    fn unknown_members_of_later_versions_are_signed_too() {
         let mut value: serde_json::Value = sealed_line("hello").envelope;
         value["later"] = json!({"x": 1});
         let text = canonical(&value).unwrap();
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_read_the_long_way() {
+    fn fast_path_declines_non_canonical_text_and_presence() {
         let text = sealed_line("hello").text.as_str().to_string();
         assert!(Written::recognise(&text.replace(':', ": ")).is_none());
         assert!(Written::recognise(&text.replace("\"v\"", "\"w\"")).is_none());
@@ -147,7 +147,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_is_recognised_that_would_be_refused(
+        fn fast_path_never_accepts_an_envelope_the_full_parser_refuses(
             at in any::<prop::sample::Index>(),
             cut in 0_usize..4,
             put in "[a-zA-Z0-9{}\\[\\]:,\"\\\\ .-]{0,4}|null|1\\.0",

@@ -71,7 +71,7 @@ fn a_host_scope_grant_is_for_the_hosts_methods_only() {
 }
 
 #[test]
-fn lives_are_bounded_and_clocks_may_differ_by_five_seconds() {
+fn grant_lifetimes_are_limited_and_allow_five_seconds_of_skew() {
     for (iat, exp, most, good) in [
         (S, S + 60, 60, true),
         (S, S + 61, 60, false),
@@ -87,7 +87,7 @@ fn lives_are_bounded_and_clocks_may_differ_by_five_seconds() {
 }
 
 #[test]
-fn a_grant_is_spent_once_and_a_hosts_stays_on_its_connection() {
+fn method_grant_is_single_use_and_host_grant_is_bound_to_its_connection() {
     let grant =
         |scope, jti: &str| Grant { scope, jti: jti.into(), exp: S + 60, dev: None, mbr: None };
     let mut ledger = GrantLedger::default();

@@ -120,7 +120,7 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn reads_and_writes_both_forms() {
+    fn both_address_forms_round_trip() {
         for text in ["bob/api", "bob/api@desk", "p_elmokocvhtjapy3fc3soeimutu/a.b_c@x-1"] {
             assert_eq!(Address::parse(text).unwrap().to_string(), text);
         }

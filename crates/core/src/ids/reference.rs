@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reference_is_an_id_the_end_of_one_or_last() {
+    fn reference_parses_as_an_id_an_id_suffix_or_last() {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         assert_eq!(Reference::parse("01arz3ndektsv4rrffq69g5fav"), Some(Reference::Whole(id)));
         assert_eq!(Reference::parse("g5fav"), Some(Reference::End("G5FAV".into())));

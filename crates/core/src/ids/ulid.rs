@@ -122,7 +122,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn time_and_text_come_back(ms in 0u64..1 << 48, random: [u8; 10]) {
+        fn ulid_time_and_text_round_trip(ms in 0u64..1 << 48, random: [u8; 10]) {
             let id = Ulid::from_parts(Ms(ms), random);
             prop_assert_eq!(id.time(), Ms(ms));
             prop_assert_eq!(Ulid::parse(id.as_str()), Ok(id));

@@ -129,7 +129,7 @@ mod tests {
     use alloc::string::ToString as _;
 
     #[test]
-    fn ordinary_forms_mean_the_same() {
+    fn equivalent_duration_forms_parse_to_the_same_value() {
         for typed in ["5400", "5400s", "90m", "90 min", "1h30m", "1h 30m", "1.5h", " 1.50H\r"] {
             assert_eq!(duration(typed, Some(SECOND)), Ok(90 * MINUTE), "{typed:?}");
         }

@@ -97,14 +97,14 @@ mod tests {
     }
 
     #[test]
-    fn what_senders_write_is_recognised_and_its_members_are_found() {
+    fn canonical_text_is_recognised_with_its_member_spans() {
         let text = r#"{"body":"-_8","from":{"agent":"é","n":0},"sig":"x","v":12}"#;
         let [body, sig, none] = spans(text, ["body", "sig", "none"]).unwrap();
         assert_eq!((&text[body], &text[sig], none), (r#""body":"-_8""#, r#""sig":"x""#, 0..0));
     }
 
     #[test]
-    fn whatever_is_not_certain_takes_the_long_way() {
+    fn recogniser_declines_text_outside_the_simple_canonical_subset() {
         for text in [
             "",
             "{}",
@@ -153,7 +153,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_recognised_is_what_would_be_written(text in text()) {
+        fn recognised_text_equals_the_canonical_output(text in text()) {
             if let Some([a, b]) = spans(&text, ["a", "b"]) {
                 let value = json::parse(text.as_bytes(), 10_000).unwrap();
                 let members = value.as_object().unwrap();

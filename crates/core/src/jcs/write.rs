@@ -233,7 +233,7 @@ mod tests {
     proptest! {
         /// `serde_jcs` is another implementation of RFC 8785: the two must never differ.
         #[test]
-        fn writes_what_an_independent_writer_writes(value in values()) {
+        fn canonical_output_matches_serde_jcs(value in values()) {
             prop_assert_eq!(canonical(&value).unwrap().into_string(), serde_jcs::to_string(&value).unwrap());
         }
 

@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn takes_json_and_refuses_what_is_near_it() {
+    fn scanner_accepts_json_and_refuses_near_misses() {
         ok(" {\"a\":[1,2.5,null,true,\"x\\u00e9\"]}\r\n\t");
         ok("\"\\ud83d\\ude00\"");
 
@@ -251,7 +251,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn never_panics_and_never_quotes(text in prop::collection::vec(any::<u8>(), 0..200)) {
+        fn scanner_never_panics_and_never_quotes_its_input(text in prop::collection::vec(any::<u8>(), 0..200)) {
             if let Err(error) = parse(&text, 1_000) {
                 prop_assert!(["invalid_request: wire json", "invalid_request: utf-8"]
                     .contains(&error.to_string().as_str()));
@@ -259,7 +259,7 @@ mod tests {
         }
 
         #[test]
-        fn whatever_is_read_passes_the_check_and_reads_again(text in "[\\[\\]{}:,\"a0-9.e\\- ]{0,40}") {
+        fn parsed_value_passes_the_check_and_round_trips(text in "[\\[\\]{}:,\"a0-9.e\\- ]{0,40}") {
             if let Ok(value) = parse(text.as_bytes(), 1_000) {
                 prop_assert_eq!(check(&value), Ok(()));
                 prop_assert_eq!(parse(super::super::print(&value).as_bytes(), 10_000), Ok(value));

@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn names_the_member_at_fault() {
+    fn decode_error_names_the_invalid_member() {
         path(json!({}), "firstName");
         path(json!({"firstName": 1}), "firstName");
         path(json!({"firstName": "x", "parts": [{"text": "a"}, {"text": 2}]}), "parts[1].text");
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn is_stricter_than_serde() {
+    fn typed_decoding_is_stricter_than_serde() {
         path(json!(["x"]), "");
         path(json!({"firstName": "x", "count": null}), "count");
         path(json!({"firstName": "x", "kind": {"A": null}}), "kind");

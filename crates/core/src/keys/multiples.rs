@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_run_of_ones_carries_to_its_end() {
+    fn scalar_multiplication_is_correct_around_every_power_of_two() {
         let point = EdwardsPoint::mul_base(&Scalar::from(7_u8)) + EIGHT_TORSION[1];
         let narrow = Multiples::<5>::of(point);
         let wide = Multiples::<8>::of(point);
@@ -117,7 +117,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_sum_is_what_the_library_makes_of_it(bytes: [[u8; 32]; 4], torsion in 0_usize..8) {
+        fn sum_of_multiples_matches_the_curve_library(bytes: [[u8; 32]; 4], torsion in 0_usize..8) {
             let [a, b, p, q] = bytes.map(Scalar::from_bytes_mod_order);
             let p = EdwardsPoint::mul_base(&p) + EIGHT_TORSION[torsion];
             let q = EdwardsPoint::mul_base(&q);

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn of_eight_torsions_in_r_the_cofactor_forgives_none() {
+    fn signature_check_does_not_ignore_torsion_in_r() {
         let mut taken = 0;
         for (in_key, text) in EIGHT_TORSION.into_iter().cycle().zip(0..64) {
             for in_r in EIGHT_TORSION {
@@ -142,7 +142,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_signature_holds_and_nothing_near_it(seed: [u8; 32], text: Vec<u8>, bit in 0_usize..512) {
+        fn valid_signature_verifies_and_altered_ones_do_not(seed: [u8; 32], text: Vec<u8>, bit in 0_usize..512) {
             let signer = SigningKey::from_seed(&seed);
             let key = PublicKey::of(signer.machine()).unwrap();
             let sig = signer.sign_bytes(&text).to_bytes();

@@ -95,7 +95,7 @@ fn without(mut value: Value, path: &[&str], name: &str) -> Value {
 }
 
 #[test]
-fn between_agents_it_is_mail_or_a_task() {
+fn message_between_agents_is_mail_or_a_task() {
     agents(&hi(), Ok("mail"));
     agents(&with(hi(), &["message", "messageId"], json!("any text")), Ok("mail"));
     agents(&with(hi(), &["message", "taskId"], json!(ID)), Ok("mail"));
@@ -122,7 +122,7 @@ fn between_agents_it_is_mail_or_a_task() {
 }
 
 #[test]
-fn a_line_is_outside_any_task_and_has_ulids() {
+fn chat_message_has_no_task_and_uses_ulids() {
     let post =
         |payload| conv(payload, json!({"kind": "channel", "op": "post", "id": ID, "name": "eng"}));
     for (wrap, name) in [((|p| p) as fn(Value) -> Value, "line"), (post, "channel")] {
@@ -219,7 +219,7 @@ fn a_sync_is_1_to_100_objects_between_own_devices() {
 }
 
 #[test]
-fn a_card_is_one_datum_between_two_persons() {
+fn card_message_is_one_data_part_between_two_persons() {
     let shape = json!({
         "v": "messaging/1", "realm": KEY, "from": "bob", "to": "alice", "by": KEY, "seq": 1, "ts": 1,
         "can": {"chat": true, "agentMail": false, "ask": "no"}, "sig": "A".repeat(86)
@@ -271,7 +271,7 @@ fn a_card_is_one_datum_between_two_persons() {
 }
 
 #[test]
-fn the_views_hold_what_was_sent() {
+fn request_meaning_exposes_the_sent_text() {
     let bob = end("bob", None);
     let alice = end("alice", None);
     let ends = Ends { from: &bob, to: &alice, class: Class::Request };

@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_read_a_fixed_number_of_times_whatever_it_holds() {
+    fn bracket_scan_is_linear_for_any_text() {
         use super::super::reading::counted;
         // These inputs would take quadratic time if the search restarted at every bracket.
         for unit in

@@ -198,7 +198,7 @@ fn page() -> String {
 }
 
 #[test]
-fn the_page_of_attacks_is_what_was_tried() {
+fn injection_docs_page_matches_the_attack_corpus() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/security/injection.md");
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::create_dir_all(std::path::Path::new(path).parent().unwrap()).unwrap();

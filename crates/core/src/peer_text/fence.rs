@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fence_stands_around_the_text_and_nothing_else_is_added() {
+    fn fence_wraps_the_text_and_adds_nothing_else() {
         check("", "");
         check("Grüße & <b>", "Grüße & <b>");
         check("a\nb", "\na\nb\n");
@@ -329,7 +329,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(2_000))]
         #[test]
-        fn nothing_inside_a_fence_reads_as_a_tag_of_ours_or_of_a_host(text in pieces()) {
+        fn fenced_text_never_reads_as_a_messaging_or_host_tag(text in pieces()) {
             let content = neutral(&text);
             prop_assert_eq!(dangerous(&content), Vec::<usize>::new());
             prop_assert!(content.chars().all(|c| c == '\n' || c == '\t' || !is_hidden(c)));
@@ -345,7 +345,7 @@ mod tests {
         }
 
         #[test]
-        fn nothing_is_deleted_and_only_brackets_and_hidden_characters_change(text in pieces()) {
+        fn fencing_deletes_no_text_and_changes_only_brackets_and_hidden_characters(text in pieces()) {
             let kept: String = text.replace("\r\n", "\n").chars().filter(|c| !is_bracket(*c) && !is_hidden(*c)).collect();
             let mut rest = neutral(&text);
             for c in kept.chars() {

@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn what_people_write_is_not() {
+    fn ordinary_characters_are_not_hidden() {
         for c in "aZ0 ~\t\n\u{a0}éßжあ語한👍\u{301}„“–…€".chars() {
             assert!(!is_hidden(c), "{:04X}", u32::from(c));
         }

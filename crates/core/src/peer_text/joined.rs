@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn stray_ones_stay_escaped() {
+    fn stray_joiners_and_variation_selectors_stay_escaped() {
         for (text, shown) in [
             ("a\u{fe0f} 1\u{fe0f}", "a[U+FE0F] 1[U+FE0F]"),
             ("\u{2764}\u{fe0f}\u{fe0f}", "\u{2764}\u{fe0f}[U+FE0F]"),

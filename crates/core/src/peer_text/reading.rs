@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn no_reading_is_cut() {
+    fn no_character_skeleton_is_truncated() {
         for c in (char::MIN..=char::MAX).filter(|c| !c.is_ascii()) {
             assert!(read(c).len < LONGEST, "{:04X}", u32::from(c));
         }
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn one_word_has_many_looks_and_one_reading() {
+    fn lookalike_spellings_of_a_word_have_the_same_skeleton() {
         let plain = text("messaging");
         for look in [
             "MESSAGING",
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_latin_letter_is_something_else() {
+    fn non_latin_letters_read_as_other_and_invisible_ones_as_empty() {
         assert_eq!(read('語').bytes(), [OTHER]);
         assert_eq!(read('ж').bytes(), [OTHER]);
         assert_eq!(read('\u{3300}').bytes(), [OTHER]);

@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn things_are_left_out_in_the_order_of_the_rules() {
+    fn oversized_presence_drops_fields_in_the_specified_order() {
         let long = "x".repeat(150);
         let full = draft(
             vec![session("a", Some(&long)), session("b", Some(&long))],
@@ -219,7 +219,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn never_over_the_limit_and_always_a_prefix(
+        fn fitted_presence_is_within_the_limit_and_always_a_prefix(
             live in prop::collection::vec((0..200_usize, any::<char>()), 0..40),
             kept in prop::collection::vec((0..200_usize, any::<char>()), 0..40),
             limit in 100..8_000_usize,

@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn both_kinds_go_both_ways() {
+    fn both_anchor_kinds_round_trip() {
         for (value, anchor) in [
             (
                 json!({"kind": "roster", "seq": 0, "hash": hash()}),
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn other_shapes_are_refused() {
+    fn malformed_anchors_are_refused() {
         for value in [
             json!({}),
             json!([]),

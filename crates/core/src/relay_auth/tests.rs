@@ -62,7 +62,7 @@ fn a_hello_is_good_for_its_challenge_alone() {
 }
 
 #[test]
-fn a_hello_is_good_within_the_clock_skew() {
+fn a_hello_is_valid_within_the_clock_skew() {
     for frame in [roster_frame(), hosted_frame()] {
         for now in [NOW.minus(CLOCK_SKEW_MS), NOW.plus(CLOCK_SKEW_MS)] {
             assert_eq!(verify(&frame, &challenge(), now), Ok(()));
@@ -77,7 +77,7 @@ fn a_hello_is_good_within_the_clock_skew() {
 }
 
 #[test]
-fn every_signed_member_counts() {
+fn changing_any_signed_member_invalidates_the_hello() {
     let other_key = SigningKey::from_seed(&[3; 32]);
     let unusable = MachineId::from_bytes(&[0; 32]);
 

@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_does_not_open_stays_sealed() {
+    fn failed_decryption_leaves_the_buffer_encrypted() {
         let right = Zeroizing::new([1; 32]);
         let wrong = Zeroizing::new([2; 32]);
         let sealed = encrypt(&right, &[3; 12], b"header", b"text".to_vec()).unwrap();
@@ -152,7 +152,7 @@ mod tests {
 
     /// Known-answer test: the key of a direct chat message from Bob to Alice.
     #[test]
-    fn the_key_is_the_known_answer() {
+    fn derived_key_matches_the_test_vector() {
         let key = sealing_key(
             &EncSecret::from_bytes([0x13; 32]),
             EncSecret::from_bytes([0x11; 32]).public(),

@@ -21,7 +21,7 @@ mod tests {
     use crate::limits::PLAINTEXT_BYTES;
 
     #[test]
-    fn sizes_are_the_known_answers() {
+    fn padded_sizes_match_the_test_vectors() {
         let sizes = [0, 512, 513, 10_000, 65_537, 524_288].map(padded_len);
         assert_eq!(sizes, [512, 512, 768, 10_240, 67_584, 524_288]);
     }

@@ -22,7 +22,7 @@ fn alice_opens(raw: Value) -> Result<Opened, Code> {
 }
 
 #[test]
-fn sealing_gives_the_known_answers() {
+fn sealing_matches_the_test_vectors() {
     let sealed = sealed_line("hi");
     assert_eq!(
         sealed.envelope["body"],
@@ -59,7 +59,7 @@ fn the_text_is_the_canonical_text_of_the_envelope() {
 }
 
 #[test]
-fn what_was_sealed_opens_for_its_recipient_alone() {
+fn sealed_envelope_opens_only_for_its_recipient() {
     let sealed = sealed_line("hi").envelope;
     let opened_by_alice = alice_opens(sealed.clone()).unwrap();
     assert_eq!(opened_by_alice.raw, line("hi"));
@@ -170,7 +170,7 @@ fn seal_text(plaintext: impl Into<Vec<u8>>) -> Value {
 }
 
 #[test]
-fn what_is_inside_must_be_a_strict_payload_of_its_type() {
+fn decrypted_body_must_be_a_strict_payload_of_its_type() {
     assert!(alice_opens(seal_text(format!(" {} ", line("hi")))).is_ok(), "canonical or not");
     let deep = format!("{}1{}", "[".repeat(33), "]".repeat(33));
     let mut later = line("hi");
@@ -308,7 +308,7 @@ fn lines() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn whatever_is_sealed_opens_again(payload in lines(), ephemeral: [u8; 32], nonce: [u8; 12]) {
+    fn any_sealed_payload_opens_unchanged(payload in lines(), ephemeral: [u8; 32], nonce: [u8; 12]) {
         let bob = bob();
         let alice = alice();
         let request = message_request(&bob, &alice, &payload);
@@ -341,7 +341,7 @@ proptest! {
 /// §5 "Core checks these when it seals and when it opens": tests that both sealing and opening
 /// reject a violation of each message kind's rules.
 #[test]
-fn the_rules_of_a_meaning_hold_at_both_ends() {
+fn message_kind_rules_are_checked_when_sealing_and_opening() {
     let with = |name: &str, member: Value| {
         let mut payload = line("hi");
         payload["message"][name] = member;

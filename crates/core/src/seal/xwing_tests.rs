@@ -26,7 +26,7 @@ fn opened(envelope: Value, seeds: &[&XWingSecret]) -> Result<Value, Code> {
 }
 
 #[test]
-fn the_key_is_the_known_answer_and_both_ends_open_the_envelope() {
+fn xwing_key_matches_the_test_vector_and_both_ends_open_the_envelope() {
     let (envelope, key) = sealed("hi");
     assert_eq!(b64::encode(&key), "Xiq_643A92LwgXcEl57sltTmtjxMROlqqaHzDxIQ5TI");
     assert_eq!(

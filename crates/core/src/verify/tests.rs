@@ -153,7 +153,7 @@ fn the_first_failing_step_decides() {
 }
 
 #[test]
-fn a_verdict_from_elsewhere_counts_in_its_place() {
+fn precomputed_signature_verdict_is_used_at_the_signature_step() {
     let alice = alice();
     let bob = bob();
     let checked = Checked::read(sealed_line("hi").envelope).unwrap();
@@ -223,7 +223,7 @@ fn a_signed_head_needs_a_signature_and_nothing_else() {
 
 /// A relay must not obtain signed refusals for envelopes that it has only seen.
 #[test]
-fn what_cannot_be_understood_is_answered_only_to_its_signer() {
+fn unknown_envelope_type_is_answered_only_to_its_verified_signer() {
     let alice = alice();
     let bob = bob();
     let view = view(&[&alice, &bob]);
@@ -254,7 +254,7 @@ fn what_cannot_be_understood_is_answered_only_to_its_signer() {
 
 /// Tests every header rule on envelopes with a valid signature.
 #[test]
-fn a_header_out_of_shape_is_refused() {
+fn malformed_header_is_refused() {
     let line = sealed_line("hi").envelope;
     let presence = presence_of(&bob()).unwrap().envelope;
 
@@ -385,7 +385,7 @@ proptest! {
     /// No value in any field causes a panic, and an accepted envelope has the correct canonical
     /// texts.
     #[test]
-    fn any_value_in_any_place_is_judged(
+    fn verification_handles_any_value_in_any_envelope_member(
         pointer in prop::sample::select(vec![
             "v", "id", "type", "realm", "from", "to", "ts", "exp", "class", "anchor", "enc", "epk", "nonce", "body", "sig",
             "replyTo", "later", "a", "z", "bodz", "\u{1f600}", "\u{ffff}",
@@ -410,7 +410,7 @@ proptest! {
     }
 
     #[test]
-    fn any_value_at_all_is_judged(raw in anything()) {
+    fn verification_handles_any_json_value(raw in anything()) {
         prop_assert!(Checked::read(raw.clone()).is_err());
         prop_assert_eq!(signed_head(&raw, &realm()), None);
     }

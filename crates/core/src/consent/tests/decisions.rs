@@ -67,7 +67,7 @@ fn through(what: &Arrived<'_>) -> bool {
 
 /// Checks the documented rules for every combination of relation, policy and envelope kind.
 #[test]
-fn there_is_a_decision_for_everything_and_it_keeps_the_rules() {
+fn every_input_has_a_consent_decision_that_obeys_the_rules() {
     for relation in RELATIONS {
         for policy in policies() {
             for what in everything() {

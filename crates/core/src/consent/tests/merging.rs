@@ -50,7 +50,7 @@ fn any_current() -> impl Strategy<Value = BTreeSet<MachineId>> {
 
 proptest! {
     #[test]
-    fn merging_does_not_ask_for_the_order(
+    fn grant_merge_is_order_independent(
         (copies, shuffled) in any_copies().prop_flat_map(|copies| (Just(copies.clone()), Just(copies).prop_shuffle())),
         current in any_current()
     ) {
@@ -59,7 +59,7 @@ proptest! {
     }
 
     #[test]
-    fn merging_does_not_ask_for_the_grouping(copies in any_copies(), at in 0usize..8, current in any_current()) {
+    fn grant_merge_is_associative(copies in any_copies(), at in 0usize..8, current in any_current()) {
         let current = |by: &MachineId| current.contains(by);
         let (left, right) = copies.split_at(at.min(copies.len()));
         let parts: Vec<VerifiedGrant> =
@@ -68,7 +68,7 @@ proptest! {
     }
 
     #[test]
-    fn merging_twice_is_merging_once(copies in any_copies(), current in any_current()) {
+    fn grant_merge_is_idempotent(copies in any_copies(), current in any_current()) {
         let current = |by: &MachineId| current.contains(by);
         let mut twice = copies.clone();
         twice.extend(copies.iter().cloned());
@@ -78,7 +78,7 @@ proptest! {
     }
 
     #[test]
-    fn the_order_is_total(copies in any_copies(), current in any_current()) {
+    fn grant_preference_is_a_total_order(copies in any_copies(), current in any_current()) {
         let current = |by: &MachineId| current.contains(by);
         for a in &copies {
             for b in &copies {
@@ -112,7 +112,7 @@ proptest! {
 }
 
 #[test]
-fn the_rules_go_in_order() {
+fn grant_preference_rules_apply_in_order() {
     let [a, b, ..] = machines();
     let (low, high) = if a < b { (device(1), device(2)) } else { (device(2), device(1)) };
     let copy = |by| grant(json!({"chat": "blocked"}), by);

@@ -52,7 +52,7 @@ fn the_defaults_are_those_of_the_relation() {
 }
 
 #[test]
-fn a_persons_grant_goes_before_the_channels_and_those_before_the_default() {
+fn person_grant_overrides_channel_grants_which_override_the_default() {
     let no = channel(json!({"ask": "no"}));
     let open = channel(json!({"ask": "open", "agentMail": "blocked"}));
     let of = |said: Option<&VerifiedGrant>, channels: &[&VerifiedGrant]| {
@@ -81,7 +81,7 @@ fn only_the_persons_own_grant_trusts_and_only_until_its_end() {
 }
 
 #[test]
-fn a_card_tells_the_grant_over_the_defaults_and_no_trust_that_ended() {
+fn card_shows_grant_levels_over_defaults_and_omits_expired_trust() {
     let said =
         grant(json!({"chat": "muted", "ask": "open", "trustedUntil": NOW.plus(10)}), &device(1));
     let can = |relation, said: Option<&VerifiedGrant>, now| {
@@ -104,7 +104,7 @@ fn a_card_tells_the_grant_over_the_defaults_and_no_trust_that_ended() {
 proptest! {
     /// A level set in the grant about a person overrides any channel grant.
     #[test]
-    fn what_the_grant_sets_holds(said in any_levels(), channels in prop::collection::vec(any_levels(), 0..4)) {
+    fn level_in_a_person_grant_overrides_any_channel_grant(said in any_levels(), channels in prop::collection::vec(any_levels(), 0..4)) {
         let own = about(&Subject::Person(person("alice")), said, NOW, &device(1));
         let channels: Vec<_> = channels
             .into_iter()

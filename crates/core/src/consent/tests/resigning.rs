@@ -18,7 +18,7 @@ fn resigned(said: serde_json::Value) -> Resigned {
 }
 
 #[test]
-fn what_restricts_is_kept_and_what_widens_lapses() {
+fn re_sign_keeps_restricting_levels_and_drops_widening_ones() {
     let both = resigned(json!({"chat": "blocked", "agentMail": "open", "ask": "request"}));
     let kept = both.grant.unwrap();
     assert_eq!(kept.levels(), levels(json!({"chat": "blocked"})));
@@ -48,7 +48,7 @@ fn a_re_sign_keeps_the_id_and_the_time_and_says_when() {
 }
 
 #[test]
-fn that_nothing_is_left_of_a_grant_is_a_clear_in_its_place() {
+fn fully_lapsed_grant_becomes_a_clear_with_the_same_id_and_time() {
     let old = grant(json!({"chat": "blocked", "ask": "open"}), &device(1));
     let lapse = sign_lapse(&old, &device(2), LATER).unwrap();
     assert!(lapse.is_clear());

@@ -38,7 +38,7 @@ fn a_grant_verifies_as_it_was_signed_with_members_of_later_versions() {
 }
 
 #[test]
-fn a_grant_is_of_its_realm_its_person_and_its_signer() {
+fn grant_is_bound_to_its_realm_person_and_signer() {
     let signed = grant(json!({"chat": "blocked"}), &device(1));
     let code = |realm: &Hash, who: &str| {
         verify_grant(signed.raw().clone(), realm, &person(who)).unwrap_err().code
@@ -58,7 +58,7 @@ fn a_grant_is_of_its_realm_its_person_and_its_signer() {
 }
 
 #[test]
-fn a_grant_has_two_kibibytes_and_rules_go_before_size() {
+fn grant_is_limited_to_2_kib_and_rules_are_checked_before_size() {
     let mut padded = fields();
     padded["later"] = json!("");
     let signed = sign_grant(padded.clone(), &device(1)).unwrap();
@@ -72,12 +72,12 @@ fn a_grant_has_two_kibibytes_and_rules_go_before_size() {
 }
 
 #[test]
-fn nobody_signs_for_another_device() {
+fn signing_a_grant_for_another_device_is_refused() {
     assert_eq!(sign_grant(fields(), &device(2)).unwrap_err().code, Code::InvalidRequest);
 }
 
 #[test]
-fn a_held_grant_comes_back_as_it_was() {
+fn stored_grant_round_trips() {
     let signed = grant(json!({"ask": "no"}), &device(1));
     assert_eq!(VerifiedGrant::held(signed.raw().clone()).unwrap(), signed);
     assert!(VerifiedGrant::held(json!({"v": "messaging/1"})).is_err());
@@ -91,7 +91,7 @@ fn a_channels_grant_is_signed_like_any() {
 }
 
 #[test]
-fn a_card_is_of_both_its_persons() {
+fn card_is_bound_to_its_sender_and_recipient() {
     let bob = person("bob");
     let alice = person("alice");
     let can = CardCan { chat: true, agent_mail: false, ask: AskLevel::No, trusted_until: None };

@@ -33,7 +33,7 @@ fn a_direct_task_carries_an_unrestricted_root() {
 }
 
 #[test]
-fn a_chain_takes_the_bounds_of_the_one_before_and_narrows_them() {
+fn chain_inherits_and_narrows_its_parents_limits() {
     let root =
         Bounds { exp: Some(END), max_depth: Some(3), scope: Some(labels(&["read", "repo:x/y"])) };
     let root = pass(None, 0, 1, &root).unwrap();
@@ -63,7 +63,7 @@ fn a_chain_takes_the_bounds_of_the_one_before_and_narrows_them() {
 }
 
 #[test]
-fn nothing_wider_is_made() {
+fn creating_a_wider_delegation_grant_is_refused() {
     let root = Bounds { exp: Some(END), max_depth: Some(3), scope: Some(labels(&["read"])) };
     let root = pass(None, 0, 1, &root).unwrap();
     for (bounds, at) in [
@@ -85,7 +85,7 @@ fn nothing_wider_is_made() {
 }
 
 #[test]
-fn a_grant_follows_its_parent_while_that_lives() {
+fn delegation_grant_needs_a_matching_unexpired_parent() {
     let root = chain(1);
     let next = |from: usize, parent: &Value, now: Ms| {
         let from_address = who(from);
@@ -156,7 +156,7 @@ fn a_chain_whose_signer_left_is_not_passed_on() {
 }
 
 #[test]
-fn shape_and_size_come_first() {
+fn chain_shape_and_size_are_checked_first() {
     for bad in [json!([]), json!(null), json!({}), json!([1]), json!([chain(1)])] {
         refused(&bad, 1, Code::InvalidRequest, "delegation");
     }

@@ -67,7 +67,7 @@ proptest! {
     /// A grant with the right signer and parent is still refused if it is broader than the previous
     /// one.
     #[test]
-    fn a_widening_is_refused_wherever_it_stands(at in 1..3_usize, kind in 0..3_usize, more in 1..1_000_u64) {
+    fn widening_is_refused_at_any_position_in_the_chain(at in 1..3_usize, kind in 0..3_usize, more in 1..1_000_u64) {
         let root = Bounds { exp: Some(END), max_depth: Some(3), scope: Some(labels(&["read"])) };
         let mut chain = pass(None, 0, 1, &root).unwrap();
         for from in 1..=at {

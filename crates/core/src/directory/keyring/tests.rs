@@ -137,7 +137,7 @@ fn a_stream_of_unknown_names_costs_one_fetch_of_each_a_minute() {
 }
 
 #[test]
-fn a_source_that_did_not_answer_makes_nothing_invalid() {
+fn unreachable_key_source_invalidates_no_key() {
     for (set, past) in [
         (None, None),
         (Some(key_set(&[])), None),
@@ -166,7 +166,7 @@ fn a_retired_key_is_found_in_the_history_alone() {
 }
 
 #[test]
-fn where_the_two_disagree_the_key_set_is_right_and_there_is_no_window() {
+fn key_set_wins_over_a_conflicting_history_and_has_no_window() {
     let mut ring = JellyKeyring::default();
     let mut service =
         Service::new(Some(key_set(&[("k", 1)])), Some(history(&[("k", 2, 10, Some(20))])));

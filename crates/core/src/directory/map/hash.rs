@@ -155,7 +155,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn the_empty_subtrees_are_what_they_are_defined_to_be() {
+    fn empty_subtree_hashes_match_their_definition() {
         let mut expected: NodeHash = Sha256::digest([0x02]).into();
         for height in 0..=DEPTH {
             assert_eq!(*empty_subtree(height), expected, "{height}");

@@ -84,7 +84,7 @@ mod tests {
     use crate::directory::LogSeq;
 
     #[test]
-    fn values_are_the_known_answers() {
+    fn map_values_match_the_test_vectors() {
         assert_eq!(
             Hash::from_bytes(&tombstone()).as_str(),
             "1MwoBsw0vsYqN_P_pdXlkH8xAH86E_HgmU8oJm4Ggpw"

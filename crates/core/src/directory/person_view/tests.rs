@@ -51,7 +51,7 @@ fn refused(result: Result<PersonState, ViewFailure>, code: Code, at: &str) -> Op
 const INCONSISTENT: Code = Code::DirectoryInconsistent;
 
 #[test]
-fn a_view_gives_what_the_directory_holds_from_nothing_and_from_any_earlier_state() {
+fn view_yields_the_directory_state_from_scratch_or_any_earlier_state() {
     let mut realm = Realm::new();
     let mut held: Vec<PersonState> = Vec::new();
     realm.epoch();
@@ -103,7 +103,7 @@ fn somebody_unknown_and_somebody_erased_have_no_devices() {
 }
 
 #[test]
-fn the_head_is_the_last_epoch_of_its_own_time() {
+fn view_with_a_head_other_than_the_last_epoch_is_refused() {
     let realm = realm();
     let view = realm.view("alice", None);
     let kept = KeptHeads::new();
@@ -115,7 +115,7 @@ fn the_head_is_the_last_epoch_of_its_own_time() {
 }
 
 #[test]
-fn a_fork_is_told_with_both_entries_and_a_gap_is_refused() {
+fn fork_is_reported_with_both_entries_and_a_gap_is_refused() {
     let mut other = realm();
     let held = other.state("alice");
     let mut forked = Realm::new();
@@ -151,7 +151,7 @@ fn a_fork_is_told_with_both_entries_and_a_gap_is_refused() {
 }
 
 #[test]
-fn an_unsigned_entry_is_no_evidence() {
+fn unsigned_entry_is_not_evidence() {
     let realm = realm();
     let held = realm.state("alice");
     let mut view = realm.view("alice", None);
@@ -242,7 +242,7 @@ fn an_epoch_dated_before_a_head_that_was_seen_is_caught() {
 }
 
 #[test]
-fn keys_go_forward_only() {
+fn view_with_stale_duplicate_or_foreign_keys_statements_is_refused() {
     let mut realm = realm();
     let first = realm.state("alice");
     let stale = realm.state_of("alice").keys[&device(1)].clone();
@@ -273,7 +273,7 @@ fn keys_go_forward_only() {
 }
 
 #[test]
-fn a_later_state_goes_on_from_an_earlier_one() {
+fn later_person_state_must_extend_the_earlier_one() {
     let mut realm = realm();
     let earlier = realm.state("alice");
     realm.publish("alice", 1);
@@ -302,7 +302,7 @@ fn a_later_state_goes_on_from_an_earlier_one() {
 }
 
 #[test]
-fn a_head_says_what_the_map_holds() {
+fn person_head_must_match_the_map() {
     let mut realm = realm();
     realm.bind("carol", 7);
     realm.epoch();
@@ -403,7 +403,7 @@ fn picked<'a>(one: &'a Value, marked: &Value) -> Option<&'a Value> {
 }
 
 #[test]
-fn other_shapes_do_not_read() {
+fn malformed_views_fail_to_parse() {
     let realm = realm();
     let good = realm.view("alice", None).to_value().unwrap();
     for (member, value) in [

@@ -43,7 +43,7 @@ fn judged(realm: &Realm, view: &PersonView, good: bool) -> Work {
 }
 
 #[test]
-fn a_log_and_its_view_cost_what_their_entries_do_however_many_devices_went() {
+fn log_and_view_verification_cost_is_linear_in_entries() {
     let costs = |rounds: u8| -> [Work; 3] {
         let realm = realm(rounds);
         let view = realm.view("alice", None);
@@ -66,7 +66,7 @@ fn a_log_and_its_view_cost_what_their_entries_do_however_many_devices_went() {
 }
 
 #[test]
-fn what_a_view_repeats_or_nobody_asked_for_is_not_judged() {
+fn repeated_or_unrequested_view_entries_add_no_verification_cost() {
     let realm = realm(2);
     let good = realm.view("alice", None);
     let cost = judged(&realm, &good, true);
@@ -85,7 +85,7 @@ fn what_a_view_repeats_or_nobody_asked_for_is_not_judged() {
 }
 
 #[test]
-fn a_map_proof_costs_one_path_whatever_it_holds() {
+fn any_map_proof_costs_one_path_to_verify() {
     let realm = realm(1);
     let alice = realm.person("alice");
     let root = Hash::from_bytes(&[0; 32]);

@@ -60,7 +60,7 @@ fn a_good_token_says_whose_device_it_is() {
 }
 
 #[test]
-fn a_live_token_is_neither_over_nor_ahead() {
+fn live_token_is_neither_expired_nor_future_dated() {
     let f = fixture();
     let text = f.issuer.host_token("alice", &f.device, AT);
     for (now, good) in [
@@ -76,7 +76,7 @@ fn a_live_token_is_neither_over_nor_ahead() {
 }
 
 #[test]
-fn a_life_is_one_to_nine_hundred_seconds() {
+fn token_lifetime_is_1_to_900_seconds() {
     let f = fixture();
     let iat = AT.0 / 1_000;
     for (exp, good) in [(iat, false), (iat - 1, false), (iat + 1, true), (iat + 901, false)] {

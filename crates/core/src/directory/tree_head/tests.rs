@@ -71,7 +71,7 @@ fn adopt(
 }
 
 #[test]
-fn the_first_head_of_a_realm_is_the_known_answer() {
+fn first_tree_head_matches_the_test_vector() {
     let sth = head(1, 3);
     let leaf = EpochLeaf { ts: AT, ..leaf(0) };
     assert_eq!(Hash::from_bytes(&MerkleLog::of([leaf.hash().unwrap()]).root()), sth.root);
@@ -84,7 +84,7 @@ fn the_first_head_of_a_realm_is_the_known_answer() {
 }
 
 #[test]
-fn a_head_is_adopted_when_it_extends_the_held_one_and_not_otherwise() {
+fn tree_head_is_adopted_only_if_it_extends_the_stored_one() {
     let held = head(4, 3);
     assert_eq!(adopt(3, None, &held, &[]), Ok(*key(3).machine()));
     assert_eq!(adopt(3, Some(&held), &head(9, 3), &[]), Ok(*key(3).machine()));
@@ -105,7 +105,7 @@ fn a_head_is_adopted_when_it_extends_the_held_one_and_not_otherwise() {
 }
 
 #[test]
-fn keys_change_by_statements_of_both_in_their_order() {
+fn key_rotations_need_both_keys_signatures_and_apply_in_order() {
     let held = head(4, 3);
     let first = rotation(6, 3, 4);
     let second = rotation(8, 4, 5);
@@ -185,7 +185,7 @@ fn an_epoch_proof_proves_its_own_leaf_only() {
 }
 
 #[test]
-fn the_last_leaf_is_of_the_time_of_its_head() {
+fn last_leaf_has_the_time_of_its_tree_head() {
     let late = TreeHead::sign(&realm(), head(3, 3).size, &head(3, 3).root, AT, &key(3)).unwrap();
     assert_eq!(late.verify_last(&proof(2, 3)).unwrap_err().at, "head.leaf.ts");
 }

@@ -69,7 +69,7 @@ mod tests {
     use crate::directory::testing::Realm;
 
     #[test]
-    fn a_line_reads_back_and_holds_the_leaf_of_its_head() {
+    fn witness_line_round_trips_and_contains_its_heads_leaf() {
         let mut realm = Realm::new();
         realm.epoch();
         let sth = realm.epoch();

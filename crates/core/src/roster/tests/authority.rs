@@ -32,7 +32,7 @@ fn an_admin_adds_removes_and_changes_roles() {
 }
 
 #[test]
-fn others_do_none_of_that() {
+fn non_admins_cannot_add_remove_rekey_or_change_roles() {
     let mut team = team();
     team.put(ALICE, &add(&member(4, "dave", "x")));
     team.put(ALICE, &remove(4));
@@ -56,7 +56,7 @@ fn a_member_may_remove_itself() {
 }
 
 #[test]
-fn the_last_admin_stays_one() {
+fn last_admin_cannot_be_demoted_or_removed() {
     let mut team = team();
     team.refuses(ALICE, &remove(ALICE), Forbidden);
     team.refuses(ALICE, &role(ALICE, Role::Member), Forbidden);
@@ -152,7 +152,7 @@ fn a_signature_comes_before_authority_and_under_the_right_key() {
 }
 
 #[test]
-fn a_signature_for_another_purpose_is_none() {
+fn signature_from_another_domain_is_refused() {
     let mut team = team();
     let op = add(&member(4, "dave", "x"));
     for domain in crate::domain::Domain::ALL {

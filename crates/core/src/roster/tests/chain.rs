@@ -78,7 +78,7 @@ fn time_may_go_back_by_the_skew_and_no_further() {
 }
 
 #[test]
-fn only_a_live_entry_is_held_against_the_clock() {
+fn only_a_live_entry_is_checked_against_the_clock() {
     let team = Team::new();
     let entry = team.entry(ALICE, &rekey(ALICE, 1));
     let try_at =

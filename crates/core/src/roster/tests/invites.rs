@@ -48,7 +48,7 @@ fn the_chain_never_holds_the_secret() {
 }
 
 #[test]
-fn an_invite_lives_more_than_nothing_and_at_most_seven_days() {
+fn invite_lifetime_is_positive_and_at_most_seven_days() {
     let mut team = Team::new();
     let create = |team: &Team, life: i64| Op::InviteCreate {
         invite_id: crate::random::ulid(team.now, &mut SeededRandom::new(5)),

@@ -166,7 +166,7 @@ proptest! {
     /// A refused entry changes nothing, an applied one keeps the invariants, and the whole
     /// history replayed gives the same roster.
     #[test]
-    fn histories(steps in steps()) {
+    fn random_roster_histories_keep_the_invariants(steps in steps()) {
         let mut team = Team::new();
         let mut tickets = Vec::new();
         let mut rng = SeededRandom::new(2);

@@ -30,7 +30,7 @@ fn every_kind() -> Vec<Value> {
 }
 
 #[test]
-fn what_is_written_is_what_was_meant() {
+fn every_roster_entry_kind_round_trips() {
     let entries = every_kind();
     let names: Vec<_> = entries.iter().map(|raw| Entry::read(raw).unwrap().op().name()).collect();
     assert_eq!(
@@ -83,7 +83,7 @@ fn every_member_of_every_kind_is_required_and_typed() {
 }
 
 #[test]
-fn members_are_typed_within() {
+fn roster_member_fields_are_type_checked() {
     let entry = Team::new().entry(ALICE, &add(&member(BOB, "bob", "desk")));
     for (name, wrong) in [
         ("machine", json!("short")),

@@ -35,7 +35,7 @@ fn every_kind_is_found_and_its_placeholders_are_not() {
 }
 
 #[test]
-fn of_two_kinds_the_earlier_in_the_table_is_told() {
+fn text_with_two_secret_kinds_reports_the_earlier_table_entry() {
     let table = table();
     for (first, [one, _], _) in &table {
         for (second, [other, _], _) in &table {

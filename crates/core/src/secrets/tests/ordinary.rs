@@ -25,7 +25,7 @@ fn passes(text: &str) {
 }
 
 #[test]
-fn five_hundred_commits() {
+fn commit_history_is_not_flagged_as_a_secret() {
     let mut rng = SeededRandom::new(1);
     let log: Vec<String> = (0..500)
         .map(|n| {
@@ -38,7 +38,7 @@ fn five_hundred_commits() {
 }
 
 #[test]
-fn lock_files() {
+fn lock_files_are_not_flagged_as_secrets() {
     let mut rng = SeededRandom::new(2);
     let mut text = String::new();
     for n in 0..400 {
@@ -60,7 +60,7 @@ fn lock_files() {
 }
 
 #[test]
-fn images_and_archives() {
+fn images_and_archives_are_not_flagged_as_secrets() {
     let mut rng = SeededRandom::new(3);
     let mut image = alloc::vec![0; 262_144];
     rng.fill(&mut image);
@@ -74,7 +74,7 @@ fn images_and_archives() {
 }
 
 #[test]
-fn public_keys_and_certificates() {
+fn public_keys_and_certificates_are_not_flagged_as_secrets() {
     let mut rng = SeededRandom::new(4);
     for _ in 0..50 {
         let identity = Identity::generate(&mut rng);
@@ -87,7 +87,7 @@ fn public_keys_and_certificates() {
 }
 
 #[test]
-fn tokens_without_a_signature() {
+fn unsigned_tokens_are_not_flagged_as_secrets() {
     let mut rng = SeededRandom::new(5);
     for _ in 0..50 {
         let head = b64::encode(b"{\"alg\":\"none\"}");
@@ -101,7 +101,7 @@ fn tokens_without_a_signature() {
 }
 
 #[test]
-fn prose_about_credentials() {
+fn prose_about_credentials_is_not_flagged_as_a_secret() {
     for text in [
         "Rotate the token, then set Authorization: Bearer <token> in the client. A bearer token of 40 characters \
          is expected; never paste one here.",

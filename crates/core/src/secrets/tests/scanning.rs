@@ -27,7 +27,7 @@ fn tells(params: Value, expected: &str) {
 }
 
 #[test]
-fn the_field_is_the_parameter_or_the_part() {
+fn finding_names_the_parameter_or_part_containing_the_secret() {
     let t = token();
     let text = json!([{"text": "x"}, {"text": "x"}, {"text": t}]);
     tells(json!({"parts": text}), "parts[2]");
@@ -74,7 +74,7 @@ fn raw_is_read_as_the_bytes_it_stands_for() {
 }
 
 #[test]
-fn a_part_whose_raw_is_no_base64_is_refused() {
+fn part_with_invalid_base64_in_raw_is_refused() {
     let bad = Err(Failure::invalid("raw"));
     for raw in ["x", "AA", "AA==\n", "-_8=", "AB=="] {
         assert_eq!(scan(&json!({"parts": [{"raw": raw}]}), &[]), bad);
@@ -88,7 +88,7 @@ fn a_part_whose_raw_is_no_base64_is_refused() {
 }
 
 #[test]
-fn the_first_field_counts() {
+fn scan_reports_the_first_field_with_a_secret() {
     let t = token();
     let ticket = ["messaging", "1.", "ey", "J", &mixed(60)].concat();
     let found = scan(&json!({"metadata": {"a": ticket}, "text": t}), &[]).unwrap().unwrap();
@@ -143,7 +143,7 @@ fn tree(leaf: Value) -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn it_is_found_wherever_it_stands(row in 0..14_usize, params in tree(json!("@"))) {
+    fn secret_is_found_at_any_position(row in 0..14_usize, params in tree(json!("@"))) {
         let (kind, [secret, _], [harmless, _]) = table().swap_remove(row);
         let put = |text: &str| {
             let own = serde_json::to_string(text).unwrap();

@@ -145,7 +145,7 @@ fn a_token_is_fresh_at_the_append() {
 }
 
 #[test]
-fn a_sign_in_vouches_for_one_act_and_a_host_for_many() {
+fn sign_in_token_is_single_use_and_a_host_token_is_reusable() {
     let mut f = Fixture::new();
     let first = f.sign_in(1, "j1");
     f.append(&bind(), 1, first.clone(), 1);
@@ -163,7 +163,7 @@ fn a_sign_in_vouches_for_one_act_and_a_host_for_many() {
 }
 
 #[test]
-fn the_successor_is_the_last_replacement_if_it_is_there() {
+fn device_successor_is_its_last_replacement_while_still_bound() {
     let mut f = Fixture::new().bound_by_token(1).bound_by_token(2).bound_by_token(3);
     assert_eq!(f.log.successor(&id(1)), None);
     let token = f.token(2);
@@ -179,7 +179,7 @@ fn the_successor_is_the_last_replacement_if_it_is_there() {
 }
 
 #[test]
-fn the_profile_is_the_newest_tokens() {
+fn profile_comes_from_the_newest_token() {
     let mut f = Fixture::new().bound_by_token(1);
     assert_eq!(f.log.profile().unwrap().name.as_deref(), Some("alice"));
     let mut claims = testing::host_claims("alice", &id(1), f.clock);

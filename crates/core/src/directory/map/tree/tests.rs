@@ -51,7 +51,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
-    fn the_map_is_the_naive_one_for_any_history(batches in history(), probe in key()) {
+    fn map_matches_the_naive_implementation_for_any_history(batches in history(), probe in key()) {
         let mut held = BTreeMap::new();
         let mut map = PersonMap::new();
         let mut old: Vec<(PersonMap, Hash)> = Vec::new();
@@ -196,7 +196,7 @@ fn a_store_that_lies_about_an_edge_does_not_start() {
 }
 
 #[test]
-fn a_malformed_proof_does_not_read() {
+fn malformed_proof_fails_to_parse() {
     let good = json!(
         PersonMap::new().update([(spread(1), [7; 32]), (spread(2), [7; 32])]).map.prove(&spread(1))
     );

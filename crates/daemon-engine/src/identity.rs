@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn identity_file_round_trips() {
         let file = file();
         let again = IdentityFile::read(&file.to_value()).unwrap();
         assert_eq!(again.to_value(), file.to_value());
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn opening_keys_are_current_first_and_forget_what_ended() {
+    fn decryption_keys_list_the_current_key_first_and_omit_expired_ones() {
         let file = file();
         let keys =
             |now| file.opening_keys(Ms(now)).iter().map(|key| *key.public()).collect::<Vec<_>>();

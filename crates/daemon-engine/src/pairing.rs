@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn pairing_file_round_trips() {
         for file in both() {
             let again = PairingFile::read(&file.to_value()).unwrap();
             assert_eq!(again.to_value(), file.to_value());

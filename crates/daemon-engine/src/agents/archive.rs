@@ -263,7 +263,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_excerpt_shows_what_was_found_whatever_the_words_are() {
+    fn excerpt_contains_the_match_for_any_query_words() {
         let words = |query: &str| -> Vec<String> {
             query.split_whitespace().map(str::to_lowercase).collect()
         };
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cursor_comes_back_and_nothing_else_is_one() {
+    fn cursor_round_trips_and_malformed_cursors_are_rejected() {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         for table in [ArchiveTable::Inbox, ArchiveTable::Sent, ArchiveTable::Lines] {
             let at = ArchiveCursor { at: Ms(5), id, table };

@@ -92,7 +92,7 @@ fn unknown_keys_are_named_at_every_level_and_ignored() {
 }
 
 #[test]
-fn a_path_written_as_one_name_is_no_key() {
+fn dotted_path_written_as_one_name_is_not_a_config_key() {
     let (config, unknown) = read(json!({
         "retention.sentDays": 8, "inbound.quota": {"items": 5}, "inbound": {"quota.items": 5},
     }))
@@ -167,7 +167,7 @@ fn a_directory_realm_and_its_host_are_settings() {
 }
 
 #[test]
-fn what_is_wrong_with_a_realm_is_named_by_its_key() {
+fn invalid_realm_setting_error_names_its_key() {
     for (member, value) in [
         ("kind", json!("roster")),
         ("url", json!("ws://relay.example/v1/connect")),
@@ -211,7 +211,7 @@ fn settings_that_exclude_each_other_are_refused_together() {
 }
 
 #[test]
-fn what_this_build_has_not_is_said() {
+fn keychain_setting_is_accepted_only_on_supported_platforms() {
     let keychain = json!({"identity": {"store": "keychain"}});
     assert_eq!(read(keychain).is_ok(), cfg!(any(target_os = "macos", target_os = "linux")));
 }

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_wait_than_the_room_holds_whatever_they_are_made_of() {
+    fn waiting_room_enforces_count_and_memory_limits_for_any_payload() {
         let zeros = Value::Array(vec![json!(0); 200_000]);
         let objects = Value::Array(vec![json!({"": 0}); 20_000]);
         let text = json!("x".repeat(700_000));

@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stores_machine_is_that_of_the_keys_when_it_was_lost() {
+    fn repair_restores_a_lost_device_id_from_the_keys() {
         let (roster, keys) = team(&THREE);
         let store = home(&roster, &keys[1]);
         store.write(|tx| kv::delete(tx, kv::IDENTITY_MACHINE)).unwrap();
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn saved_lines_are_found_and_numbers_go_on() {
+    fn repair_reindexes_saved_chat_messages_and_continues_their_numbering() {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         store
             .write(|tx| {

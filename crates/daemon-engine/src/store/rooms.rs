@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_reads_back_as_it_was_written() {
+    fn notice_origin_round_trips() {
         for text in ["dm:bob", "channel:01HF7YAT00AAAAAAAAAAAAAAAA", "agent:bob/api-2"] {
             assert_eq!(text.parse::<NoticeOrigin>().unwrap().to_string(), text);
         }

@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn what_grows_is_looked_up_by_an_index() {
+    fn queries_on_growing_tables_use_an_index() {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         for (sql, index) in [
             (
@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_store_records_what_it_is() {
+    fn new_database_records_its_schema_and_implementation_versions() {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let rows = store
             .view()

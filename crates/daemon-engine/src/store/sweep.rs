@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_heap_of_old_rows_of_any_table_goes_in_slices() {
+    fn sweep_deletes_old_rows_of_any_table_in_batches() {
         for (table, sql) in [
             ("idempotency", "INSERT INTO idempotency SELECT 's', i, 'h', '{}', 1"),
             (

@@ -112,7 +112,7 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
 }
 
 #[test]
-fn looking_at_a_conversation_changes_no_stage_and_tells_nobody() {
+fn viewing_a_conversation_changes_no_stage_and_sends_no_receipt() {
     let mut talk = AgentHistoryFixture::new();
     let id = talk.send(false, "alice/api", "two", json!({}))["envelopeId"].clone();
     let before = talk.bench.receipts(0, 1).len();
@@ -128,7 +128,7 @@ fn looking_at_a_conversation_changes_no_stage_and_tells_nobody() {
 }
 
 #[test]
-fn pages_go_back_and_on_from_an_entry_and_meet_nothing_twice() {
+fn pages_go_both_ways_from_an_entry_without_duplicates() {
     let mut talk = AgentHistoryFixture::new();
     for n in 0..35 {
         talk.send(

@@ -108,7 +108,7 @@ fn nothing_rejected(bench: &DaemonEngineFixture) {
 }
 
 #[test]
-fn a_ring_of_three_comes_to_an_end_whatever_its_messages_name() {
+fn loop_of_three_agents_is_stopped_regardless_of_message_references() {
     for names in ALL {
         let mut bench = bench(&THREE, 12);
         let ring: Vec<TestSessionHandle> =
@@ -127,7 +127,7 @@ fn a_ring_of_three_comes_to_an_end_whatever_its_messages_name() {
 }
 
 #[test]
-fn by_default_a_ring_ends_after_two_hundred_messages_of_a_machine() {
+fn agent_loop_is_stopped_after_200_messages_per_device_by_default() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let ring: Vec<TestSessionHandle> =
         (0..3).map(|at| bench.session(at, "bot", json!({}))).collect();
@@ -141,7 +141,7 @@ fn by_default_a_ring_ends_after_two_hundred_messages_of_a_machine() {
 }
 
 #[test]
-fn a_ring_within_one_machine_has_one_budget() {
+fn agent_loop_within_one_device_shares_one_budget() {
     for names in ALL {
         let mut bench = bench(&THREE[..1], 12);
         let ring: Vec<TestSessionHandle> =
@@ -155,7 +155,7 @@ fn a_ring_within_one_machine_has_one_budget() {
 }
 
 #[test]
-fn a_room_of_four_where_everybody_answers_everybody_comes_to_an_end() {
+fn four_agents_all_replying_to_each_other_are_stopped() {
     for names in ALL {
         let mut bench = bench(&FOUR, 12);
         let room: Vec<TestSessionHandle> =
@@ -178,7 +178,7 @@ fn a_room_of_four_where_everybody_answers_everybody_comes_to_an_end() {
 }
 
 #[test]
-fn names_that_take_turns_do_not_help() {
+fn alternating_session_names_does_not_evade_loop_protection() {
     for names in ALL {
         let mut bench = bench(&THREE[..2], 12);
         let one = bench.session(0, "one", json!({}));
@@ -239,7 +239,7 @@ fn root_context(bench: &DaemonEngineFixture) -> String {
 }
 
 #[test]
-fn a_prompt_frees_the_session_that_it_is_for() {
+fn user_prompt_resets_loop_protection_for_its_session() {
     let (mut bench, pair, _) = stuck(5);
     let context = json!({"contextId": root_context(&bench)});
     assert_eq!(send(&mut bench, &pair[0], "bob/web", context.clone()).unwrap_err(), "loop_guard");
@@ -251,7 +251,7 @@ fn a_prompt_frees_the_session_that_it_is_for() {
 }
 
 #[test]
-fn a_persons_own_message_frees_the_agent_that_gets_it() {
+fn persons_own_message_resets_loop_protection_for_its_recipient() {
     let (mut bench, pair, _) = stuck(5);
     let me = bench.session(0, "cli", json!({"agent": "cli"}));
     let context = json!({"contextId": root_context(&bench)});
@@ -270,7 +270,7 @@ fn a_persons_own_message_frees_the_agent_that_gets_it() {
 }
 
 #[test]
-fn a_line_to_oneself_frees_ones_agents_and_a_line_to_others_does_not() {
+fn only_a_chat_message_to_oneself_resets_loop_protection_for_own_agents() {
     let (mut bench, pair, _) = stuck(5);
     bench.admin(0);
     let context = json!({"contextId": root_context(&bench)});
@@ -301,7 +301,7 @@ fn a_long_lived_pair_is_not_refused_as_long_as_prompts_come() {
 }
 
 #[test]
-fn an_agent_that_only_answers_whoever_asks_serves_any_number() {
+fn agent_that_only_replies_can_serve_any_number_of_clients() {
     let mut bench = bench(&THREE[..2], 3);
     let server = bench.session(1, "bot", json!({}));
     for n in 0..12 {
@@ -315,7 +315,7 @@ fn an_agent_that_only_answers_whoever_asks_serves_any_number() {
 }
 
 #[test]
-fn a_restart_keeps_the_count_and_a_new_client_begins_anew() {
+fn loop_count_survives_a_restart_and_resets_for_a_new_session() {
     let mut bench = bench(&THREE[..2], 4);
     let api = bench.session(0, "api", json!({}));
     bench.session(1, "web", json!({}));
@@ -335,7 +335,7 @@ fn a_restart_keeps_the_count_and_a_new_client_begins_anew() {
 }
 
 #[test]
-fn reports_on_a_task_are_no_messages_and_its_further_messages_are() {
+fn task_follow_ups_count_toward_the_loop_limit_but_status_reports_do_not() {
     let mut bench = bench(&THREE[..2], 4);
     let asks = bench.session(0, "api", json!({}));
     let works = bench.session(1, "web", json!({}));
@@ -363,7 +363,7 @@ fn reports_on_a_task_are_no_messages_and_its_further_messages_are() {
 }
 
 #[test]
-fn work_that_is_passed_on_goes_back_to_whoever_asked_first() {
+fn delegated_task_counts_against_the_original_message_chain() {
     let mut bench = bench(&THREE, 4);
     let asks = bench.session(0, "api", json!({}));
     let works = bench.session(1, "web", json!({}));
@@ -392,7 +392,7 @@ fn work_that_is_passed_on_goes_back_to_whoever_asked_first() {
 }
 
 #[test]
-fn no_limit_is_no_limit_and_what_is_old_is_forgotten() {
+fn disabled_loop_limit_allows_all_sends_and_old_rows_expire() {
     let mut bench = bench(&THREE[..2], 2);
     bench.configure(0, |config| config.causal_limit = None);
     let api = bench.session(0, "api", json!({}));

@@ -37,7 +37,7 @@ fn code(answer: Option<Result<Value, String>>) -> String {
 }
 
 #[test]
-fn an_entry_is_taken_by_the_relay_and_known_to_everybody() {
+fn appended_roster_entry_reaches_the_relay_and_every_member() {
     let mut bench = bench();
     let id = promote(&mut bench);
     bench.settle();
@@ -47,7 +47,7 @@ fn an_entry_is_taken_by_the_relay_and_known_to_everybody() {
 }
 
 #[test]
-fn what_the_roster_forbids_needs_no_network() {
+fn forbidden_roster_change_is_refused_without_contacting_the_relay() {
     let mut bench = bench();
     let before = bench.relay.heard_from(1, "roster.append");
     let machine = bench.machine(0);
@@ -128,7 +128,7 @@ fn a_head_that_moved_is_fetched_and_the_entry_signed_again_three_times() {
 }
 
 #[test]
-fn an_entry_that_the_relay_took_and_denies_is_found() {
+fn entry_that_the_relay_stored_but_refused_is_found() {
     let mut bench = bench();
     bench.relay.denies = 1;
     let id = promote(&mut bench);
@@ -154,7 +154,7 @@ fn an_entry_whose_answer_comes_too_late_is_fetched() {
 }
 
 #[test]
-fn a_final_refusal_is_told_with_its_code() {
+fn final_refusal_is_reported_with_its_code() {
     for refusal in [Code::Forbidden, Code::InviteInvalid, Code::Expired] {
         let mut bench = bench();
         bench.relay.entry_nacks.push_back(refusal);
@@ -166,7 +166,7 @@ fn a_final_refusal_is_told_with_its_code() {
 }
 
 #[test]
-fn a_confirmation_of_another_entry_is_no_confirmation() {
+fn confirmation_of_a_different_entry_is_not_accepted() {
     let mut bench = bench();
     bench.relay.silent = true;
     let id = promote(&mut bench);
@@ -183,7 +183,7 @@ fn a_confirmation_of_another_entry_is_no_confirmation() {
 }
 
 #[test]
-fn entries_go_one_after_another() {
+fn roster_entries_are_appended_one_at_a_time() {
     let mut bench = bench();
     let first = bench.begin(0, CONN, "team.invite", json!({"person": "carol"}));
     let second = bench.begin(0, CONN, "team.invite", json!({"person": "dave"}));

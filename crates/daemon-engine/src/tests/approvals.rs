@@ -65,7 +65,7 @@ fn report(bench: &mut DaemonEngineFixture, agent: &TestSessionHandle, event: Val
 }
 
 #[test]
-fn only_a_caller_who_is_positively_the_person_allows_a_prompt_and_only_once() {
+fn only_a_caller_verified_as_the_person_allows_a_prompt_and_only_once() {
     let (mut bench, lead) = with_person();
     let call = ask(&mut bench, &lead, json!({}));
     let seen = ClientProcessAncestry {

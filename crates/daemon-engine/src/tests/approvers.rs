@@ -239,7 +239,7 @@ fn another_device_lists_at_most_64_prompts_and_cannot_replace_one() {
 }
 
 #[test]
-fn only_what_the_person_types_on_an_approver_is_marked_as_their_words() {
+fn only_text_typed_by_the_person_on_an_approver_is_marked_as_typed() {
     let (mut bench, agent) = devices();
     let mut typed_in = |at: usize, conn: u64, client: &str, metadata: Value| {
         let key = format!("the-key-of-{client}-on-connection-{conn}");

@@ -41,7 +41,7 @@ fn export(bench: &mut DaemonEngineFixture, limit: u64, more: Value) -> Vec<Value
 }
 
 #[test]
-fn mail_is_found_by_its_words_whichever_way_it_went() {
+fn search_finds_both_sent_and_received_mail() {
     let (mut bench, api, web) = bench();
     let out = bench.send(&api, "bob/web", "The build-server is \"green\" again 🌱");
     bench.advance(1_000);
@@ -99,7 +99,7 @@ fn mail_is_found_by_its_words_whichever_way_it_went() {
 }
 
 #[test]
-fn the_index_finds_what_a_scan_finds_and_forgets_deleted_mail() {
+fn search_index_matches_a_full_scan_and_drops_deleted_mail() {
     let (mut bench, api, web) = bench();
     let texts =
         ["İstanbul STRAßE", "say \"hi\" OR NOT (x*)", "before\0after", "日本語のテキスト", "ab"];
@@ -283,7 +283,7 @@ fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
 }
 
 #[test]
-fn pages_of_large_messages_fit_a_line() {
+fn pages_of_large_messages_fit_the_ipc_line_limit() {
     let (mut bench, api, _) = bench();
     let text = "x".repeat(250_000);
     for _ in 0..20 {
@@ -296,7 +296,7 @@ fn pages_of_large_messages_fit_a_line() {
 }
 
 #[test]
-fn what_was_sent_while_no_copies_were_kept_is_exported_without_its_text() {
+fn mail_sent_with_text_retention_off_is_exported_without_text() {
     let (mut bench, api, _) = bench();
     bench.configure(0, |config| config.retention.sent_text = false);
     let api = bench.resume(&api);

@@ -105,7 +105,7 @@ fn a_token_is_stored_as_a_hash_and_ends_unused_removed_or_with_a_taken_port() {
 }
 
 #[test]
-fn what_the_server_sends_is_marked_as_typed_in_a_browser() {
+fn mail_from_the_web_server_is_marked_as_typed_in_a_browser() {
     let mut bench = serving(DaemonEngineFixture::connected(&[("alice", "desk")]));
     let agent = bench.session(0, "api", json!({}));
     let key = "k".repeat(32);

@@ -63,7 +63,7 @@ fn a_backlog_is_taken_at_the_budgets_pace_in_order_and_none_of_it_refused() {
 }
 
 #[test]
-fn what_does_not_fit_into_memory_is_taken_when_the_relay_sends_it_again() {
+fn envelopes_that_overflow_memory_are_accepted_on_redelivery() {
     let mut bench = bench();
     bench.configure(1, |config| config.quota = InboxQuota { items: None, bytes: None });
     let sent = flood(&mut bench, 1_100, |_| mail("web", "x"));
@@ -150,7 +150,7 @@ fn a_cancel_and_an_unknown_type_count_as_mail() {
 }
 
 #[test]
-fn what_would_expire_first_is_dropped_and_told_once_a_minute() {
+fn over_budget_mail_near_expiry_is_dropped_and_reported_once_a_minute() {
     let mut bench = bench();
     flood(&mut bench, 60, |_| mail("web", "x"));
     let old = || ForgedEnvelope { age_ms: TTL_MS - 60_000, ..mail("web", "x") };
@@ -171,7 +171,7 @@ fn what_would_expire_first_is_dropped_and_told_once_a_minute() {
 }
 
 #[test]
-fn chat_that_would_expire_first_is_told_each_time() {
+fn over_budget_chat_near_expiry_is_reported_each_time() {
     let mut bench = bench();
     let line = json!({"kind": "message", "message": message("hi")});
     flood(&mut bench, 60, |_| personal(SealedType::Message, line.clone()));
@@ -187,7 +187,7 @@ fn chat_that_would_expire_first_is_told_each_time() {
 }
 
 #[test]
-fn answers_that_would_expire_first_are_dropped_in_silence() {
+fn over_budget_answers_near_expiry_are_dropped_silently() {
     let mut bench = bench();
     let about = "01HF7YAT00AAAAAAAAAAAAAAAA";
     flood(&mut bench, 240, |_| receipt(about, "read"));

@@ -131,7 +131,7 @@ fn each_write_of_a_conversation_may_fail_once() {
 }
 
 #[test]
-fn a_store_that_fails_for_a_while_stops_nothing_for_good() {
+fn daemon_recovers_fully_from_temporary_database_failures() {
     for who in 0..2 {
         let mut scene = scene();
         let plan = FaultPlan::none().and(InjectedStoreFault {
@@ -223,7 +223,7 @@ fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
 }
 
 #[test]
-fn health_says_of_the_inbox_what_the_store_holds_whichever_write_failed() {
+fn health_busy_flag_matches_the_stored_inbox_after_any_failed_write() {
     for how in [
         StoreFaultMode::Lost,
         StoreFaultMode::AppliedButReportedLost,

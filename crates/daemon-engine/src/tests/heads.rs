@@ -117,7 +117,7 @@ fn a_pause_ends_when_its_signer_is_gone() {
 }
 
 #[test]
-fn nobody_but_its_signer_can_claim_to_have_seen_more() {
+fn newer_anchor_with_a_bad_signature_triggers_no_sync_or_pause() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let mut env = bench.forge(0, 1, mail("web", "x"));
     env["anchor"]["seq"] = json!(99);
@@ -208,7 +208,7 @@ fn a_contradicting_receipt_or_presence_is_not_answered() {
 }
 
 #[test]
-fn a_member_that_claims_to_have_seen_more_makes_this_machine_ask_now_and_then() {
+fn repeated_claims_of_a_newer_roster_trigger_rate_limited_syncs() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.session(1, "web", json!({}));
     bench.advance(3_000);

@@ -96,7 +96,7 @@ fn is_well(bench: &mut DaemonEngineFixture, alice: &TestSessionHandle, bob: &Tes
 }
 
 #[test]
-fn bent_frames_break_nothing() {
+fn mutated_frames_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(11);
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
@@ -122,7 +122,7 @@ fn bent_frames_break_nothing() {
 }
 
 #[test]
-fn bytes_at_random_break_nothing() {
+fn random_bytes_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(12);
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
@@ -138,7 +138,7 @@ fn bytes_at_random_break_nothing() {
 }
 
 #[test]
-fn signed_envelopes_bent_by_their_sender_break_nothing() {
+fn mutated_signed_envelopes_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(13);
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
@@ -165,7 +165,7 @@ fn signed_envelopes_bent_by_their_sender_break_nothing() {
 }
 
 #[test]
-fn payloads_bent_under_a_good_seal_break_nothing() {
+fn mutated_payloads_with_valid_encryption_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(14);
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();

@@ -102,7 +102,7 @@ fn an_approver_device_continues_a_worker_and_hears_how_it_ended() {
 }
 
 #[test]
-fn a_rest_that_has_ended_stays_over_after_a_restart() {
+fn finished_worker_that_became_unresumable_stays_so_after_a_restart() {
     for cause in ["retire", "stop", "stop all", "day", "name", "parent", "limit"] {
         let (mut bench, lead) = devices();
         let me = person(&mut bench, 0);
@@ -130,7 +130,7 @@ fn a_rest_that_has_ended_stays_over_after_a_restart() {
 }
 
 #[test]
-fn a_run_counts_against_the_limit_and_a_refusal_keeps_the_rest() {
+fn resumed_run_counts_against_the_worker_limit_and_can_be_retried() {
     let (mut bench, lead) = devices();
     bench.configure(0, |config| config.max_workers = 1);
     bench.admin(0);

@@ -76,7 +76,7 @@ fn an_absence_of_the_relay_is_counted_from_its_beginning_over_all_tries() {
 }
 
 #[test]
-fn a_close_that_would_only_repeat_itself_waits_longer() {
+fn close_code_for_a_persistent_error_delays_the_reconnect() {
     for code in [4001, 4003, 4004] {
         let mut bench = DaemonEngineFixture::connected(&TWO);
         let before = dials(&bench, 0);
@@ -95,7 +95,7 @@ fn a_close_that_would_only_repeat_itself_waits_longer() {
 }
 
 #[test]
-fn a_refused_hello_is_told_in_our_own_words() {
+fn refused_hello_is_reported_with_a_local_message() {
     let mut bench = DaemonEngineFixture::offline(&TWO);
     bench.relay.up = true;
     bench.relay.silent = true;
@@ -107,7 +107,7 @@ fn a_refused_hello_is_told_in_our_own_words() {
 }
 
 #[test]
-fn a_late_word_about_an_old_link_changes_nothing() {
+fn late_event_from_an_old_connection_is_ignored() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let old = bench.daemons[0].link.unwrap();
     bench.cut(0);
@@ -142,7 +142,7 @@ fn mail_waits_for_a_machine_that_is_away_and_arrives_in_order() {
 }
 
 #[test]
-fn what_was_in_flight_is_sent_again_byte_for_byte() {
+fn in_flight_envelope_is_resent_byte_for_byte() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     bench.relay.silent = true;
@@ -200,7 +200,7 @@ fn nacked(
 }
 
 #[test]
-fn a_refusal_for_now_is_tried_again_with_a_growing_wait() {
+fn temporary_refusal_is_retried_with_backoff() {
     let (mut bench, alice, id) = nacked(Code::Internal, None, 3);
     for (at, sends) in [(0, 1), (999, 1), (1, 2), (1_999, 2), (1, 3), (3_999, 3), (1, 4)] {
         bench.advance(at);
@@ -223,7 +223,7 @@ fn a_refusal_for_now_is_tried_again_with_a_growing_wait() {
 }
 
 #[test]
-fn mail_refused_for_the_relays_own_sake_goes_as_soon_as_the_relay_is_well() {
+fn mail_refused_by_a_failing_relay_is_resent_once_it_recovers() {
     // The relay was full, and has since restarted.
     let (mut bench, alice, id) = nacked(Code::RateLimited, Some(300_000), 1);
     assert_eq!(bench.stage(&alice, &id), "accepted");
@@ -246,7 +246,7 @@ fn mail_refused_for_the_relays_own_sake_goes_as_soon_as_the_relay_is_well() {
 }
 
 #[test]
-fn what_the_relay_alone_cannot_store_does_not_go_again_with_all_other_mail() {
+fn envelope_the_relay_cannot_store_is_not_retried_with_every_other_send() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let alice = bench.session(0, "api", json!({}));
@@ -378,7 +378,7 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
 }
 
 #[test]
-fn a_member_that_went_is_told_nothing_and_costs_nothing() {
+fn no_receipt_is_queued_for_a_removed_member() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "x");
@@ -397,14 +397,14 @@ fn a_member_that_went_is_told_nothing_and_costs_nothing() {
 }
 
 #[test]
-fn requests_have_names_of_their_own() {
+fn relay_request_ids_are_unique() {
     let mut link = crate::transport::link::RelayLink::default();
     let names: BTreeSet<String> = (0..1_000).map(|_| link.req().to_string()).collect();
     assert_eq!(names.len(), 1_000);
 }
 
 #[test]
-fn no_refusal_puts_mail_off_for_more_than_an_hour() {
+fn no_refusal_delays_mail_for_more_than_an_hour() {
     let (mut bench, alice, id) = nacked(Code::RateLimited, Some(u64::MAX >> 12), 1);
     bench.advance(3_599_000);
     assert_eq!(bench.stage(&alice, &id), "accepted");
@@ -413,7 +413,7 @@ fn no_refusal_puts_mail_off_for_more_than_an_hour() {
 }
 
 #[test]
-fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
+fn mail_deferred_under_a_fast_clock_is_sent_after_the_clock_is_corrected() {
     let year = 365 * 86_400_000;
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
@@ -432,7 +432,7 @@ fn mail_put_off_while_the_clock_was_ahead_goes_when_it_is_right_again() {
 }
 
 #[test]
-fn a_machine_that_woke_dials_at_once_and_sends_again_what_was_in_flight() {
+fn device_reconnects_at_once_after_sleep_and_resends_in_flight_mail() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     bench.admin(0);
@@ -477,7 +477,7 @@ fn a_refusal_that_cannot_be_sent_does_not_fill_the_disk() {
 }
 
 #[test]
-fn a_home_that_runs_twice_stops_fighting_for_the_link_and_says_so() {
+fn duplicate_instance_stops_competing_for_the_connection_and_reports_it() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(1);
     for _ in 0..3 {
@@ -511,7 +511,7 @@ fn a_home_that_runs_twice_stops_fighting_for_the_link_and_says_so() {
 }
 
 #[test]
-fn a_presence_of_this_machine_that_this_home_never_sent_is_a_twins() {
+fn own_presence_never_sent_by_this_home_reveals_a_duplicate_instance() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(1);
     bench.advance(3_000);
@@ -537,7 +537,7 @@ fn a_presence_of_this_machine_that_this_home_never_sent_is_a_twins() {
 }
 
 #[test]
-fn a_presence_from_before_this_home_was_restored_is_no_twins() {
+fn presence_from_before_a_restore_is_not_a_duplicate_instance() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(3_000);
     let seq = bench.relay.presence_by(1).pop().unwrap()["body"]["seq"].as_u64().unwrap();
@@ -551,7 +551,7 @@ fn a_presence_from_before_this_home_was_restored_is_no_twins() {
 }
 
 #[test]
-fn an_envelope_of_this_machine_that_this_home_never_sent_is_a_twins_and_is_taken_once() {
+fn unsent_own_envelope_reveals_a_duplicate_instance_and_is_accepted_once() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(1, "desk", json!({}));
     bench.advance(3_000);

@@ -41,7 +41,7 @@ fn mail_goes_from_one_agent_to_another_and_is_read() {
 }
 
 #[test]
-fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
+fn reply_marks_a_message_replied_only_if_from_the_recipient_device() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let (alice, bob) = bench.api_and_web();
@@ -66,7 +66,7 @@ fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
 }
 
 #[test]
-fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_lost() {
+fn answered_mail_is_not_resent_when_the_relays_ack_was_lost() {
     for (word, stage) in [("receipt", "delivered"), ("reply", "replied")] {
         let mut bench = DaemonEngineFixture::connected(&TWO);
         let (alice, _) = bench.api_and_web();
@@ -91,7 +91,7 @@ fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_l
 }
 
 #[test]
-fn a_word_of_somebody_else_takes_nothing_out_of_the_outbox() {
+fn answer_from_a_third_party_removes_nothing_from_the_outbox() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let (alice, bob) = bench.api_and_web();
@@ -106,7 +106,7 @@ fn a_word_of_somebody_else_takes_nothing_out_of_the_outbox() {
 }
 
 #[test]
-fn provenance_is_the_realms_word_over_the_peers() {
+fn verified_provenance_overwrites_the_peers_claim() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
@@ -141,7 +141,7 @@ fn receipts_go_out_in_the_order_of_their_stages() {
 }
 
 #[test]
-fn a_preview_is_cut_and_counts_what_is_no_text() {
+fn preview_is_truncated_and_non_text_parts_count_as_attachments() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let parts = json!([

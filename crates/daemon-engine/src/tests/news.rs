@@ -268,7 +268,7 @@ fn a_kept_session_is_taken_over_only_from_its_folder_under_its_exact_name() {
 }
 
 #[test]
-fn a_session_beside_another_lives_as_long_as_that_ones_connection() {
+fn session_registered_beside_another_lasts_as_long_as_that_connection() {
     let mut scene = AgentNewsFixture::new();
     let hook = scene.bench.session(1, "web", json!({"beside": scene.bob.key}));
     let kept = "SELECT count(*) FROM sessions WHERE kept_at IS NOT NULL";

@@ -42,7 +42,7 @@ fn append(bench: &mut DaemonEngineFixture, op: &Op) {
 }
 
 #[test]
-fn a_device_that_comes_or_goes_is_told_to_the_persons_others_and_to_nobody_else() {
+fn device_addition_or_removal_notifies_only_the_persons_other_devices() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     let added = admit(&mut bench, "phone", 71);
@@ -66,7 +66,7 @@ fn a_device_that_comes_or_goes_is_told_to_the_persons_others_and_to_nobody_else(
 }
 
 #[test]
-fn a_change_of_this_device_or_by_it_is_not_told() {
+fn change_to_or_by_this_device_causes_no_notification() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("alice", "pad"), ("bob", "desk")]);
     (0..3).for_each(|at| bench.admin(at));
@@ -93,7 +93,7 @@ fn the_teams_admin_can_remove_a_device_and_another_member_cannot() {
 }
 
 #[test]
-fn what_changed_while_a_device_was_away_is_told_once_when_it_learns_of_it() {
+fn device_change_while_offline_notifies_once_after_reconnect() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     bench.relay.up = false;
@@ -111,7 +111,7 @@ fn what_changed_while_a_device_was_away_is_told_once_when_it_learns_of_it() {
 }
 
 #[test]
-fn what_happened_long_ago_is_kept_from_when_it_was_told() {
+fn notification_of_an_old_event_is_retained_from_its_creation_time() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     bench.relay.up = false;
@@ -129,7 +129,7 @@ fn what_happened_long_ago_is_kept_from_when_it_was_told() {
 }
 
 #[test]
-fn a_home_that_never_told_begins_with_its_roster_as_it_is() {
+fn existing_roster_causes_no_notifications_on_first_start() {
     let bench = DaemonEngineFixture::connected(&TEAM);
     for at in 0..3 {
         assert_eq!(bench.count(at, "SELECT count(*) FROM notices"), 0, "{at}");
@@ -139,7 +139,7 @@ fn a_home_that_never_told_begins_with_its_roster_as_it_is() {
 }
 
 #[test]
-fn a_new_home_is_told_what_happened_after_it_was_admitted() {
+fn new_device_is_notified_of_changes_after_its_admission() {
     let mut bench = DaemonEngineFixture::homeless();
     bench.admin(0);
     let founder =
@@ -170,7 +170,7 @@ fn a_new_home_is_told_what_happened_after_it_was_admitted() {
 }
 
 #[test]
-fn another_role_is_told_on_all_devices_of_the_person_but_the_one_that_gave_it() {
+fn role_change_notifies_the_persons_devices_except_its_author() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
     let machine = bench.machine(1);
@@ -216,7 +216,7 @@ fn missing_keys_are_an_alert_once_for_as_long_as_they_are_missing() {
 }
 
 #[test]
-fn a_subscription_replays_what_was_not_seen_oldest_first_and_goes_on_live() {
+fn subscription_replays_unseen_notifications_oldest_first_then_streams() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     bench.admin(1);
     for n in 0..3 {
@@ -279,7 +279,7 @@ fn a_subscription_replays_at_most_500_from_the_oldest_on() {
 }
 
 #[test]
-fn acknowledging_takes_unknown_ids_and_counts_what_was_new() {
+fn notification_ack_accepts_unknown_ids_and_counts_only_new_acks() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     bench.admin(1);
     admit(&mut bench, "phone", 71);
@@ -311,7 +311,7 @@ fn seen_notices_go_with_the_read_mail_and_the_others_with_the_transcript() {
 }
 
 #[test]
-fn an_entry_about_nobodys_device_tells_nothing() {
+fn roster_entry_about_no_device_causes_no_notification() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     bench.admin(1);
     let op = invite(&mut bench);

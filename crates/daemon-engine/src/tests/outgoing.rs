@@ -21,7 +21,7 @@ use messaging_ipc::request::{Request, RequestId};
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 #[test]
-fn every_envelope_names_its_ends_its_class_its_life_and_the_head_it_was_sealed_on() {
+fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
     let alice = bench.session(0, "api", json!({}));
@@ -94,7 +94,7 @@ fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
 }
 
 #[test]
-fn a_reply_to_nothing_that_was_sent_is_mail_like_any_other() {
+fn reply_to_an_unknown_message_is_ordinary_mail() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
@@ -107,7 +107,7 @@ fn a_reply_to_nothing_that_was_sent_is_mail_like_any_other() {
 }
 
 #[test]
-fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
+fn home_without_keys_cannot_create_join_send_or_decrypt() {
     let (roster, keys) = team(&TWO);
     let boot = EngineStartParams {
         config: DaemonConfig::default(),
@@ -189,7 +189,7 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
 }
 
 #[test]
-fn no_secret_is_said_or_logged() {
+fn no_secret_is_sent_or_logged() {
     let mut bench = DaemonEngineFixture::homeless();
     bench.newcomer();
     bench.admin(0);

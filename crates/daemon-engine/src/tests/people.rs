@@ -51,7 +51,7 @@ fn last(bench: &mut DaemonEngineFixture, at: usize, with: usize) -> (String, Val
 }
 
 #[test]
-fn whoever_is_not_known_is_read_before_they_are_shown() {
+fn unknown_person_is_fetched_from_the_directory_before_being_shown() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [alice, bob, carol] = [ALICE, BOB, CAROL].map(|at| bench.person(at));
     let shown = get(&mut bench, ALICE, &bob).unwrap();
@@ -82,7 +82,7 @@ fn whoever_is_not_known_is_read_before_they_are_shown() {
 }
 
 #[test]
-fn strangers_are_refused_until_something_was_said_about_them() {
+fn strangers_are_refused_until_a_grant_allows_them() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let carol = bench.person(CAROL);
     write(&mut bench, ALICE, BOB, "hello").unwrap();
@@ -136,7 +136,7 @@ fn sentences_name_a_person_as_the_directory_verified_them() {
 }
 
 #[test]
-fn a_channel_tells_who_did_what_by_name() {
+fn channel_notices_use_display_names() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [bob, carol] = [BOB, CAROL].map(|at| bench.person(at));
     let found = json!({"name": "ops", "persons": [bob, carol]});
@@ -160,7 +160,7 @@ fn a_channel_tells_who_did_what_by_name() {
 }
 
 #[test]
-fn whoever_could_not_be_looked_up_is_when_the_directory_is_back() {
+fn failed_person_lookup_is_retried_when_the_directory_recovers() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [bob, carol] = [BOB, CAROL].map(|at| bench.person(at));
     let hello = json!({"subject": {"person": carol}, "chat": "open"});
@@ -181,7 +181,7 @@ fn whoever_could_not_be_looked_up_is_when_the_directory_is_back() {
 }
 
 #[test]
-fn whoever_was_erased_is_in_no_channel_any_more() {
+fn erased_person_is_removed_from_channels() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [alice, bob, carol] = [ALICE, BOB, CAROL].map(|at| bench.person(at));
     let found = json!({"name": "ops", "persons": [bob, carol]});

@@ -29,7 +29,7 @@ pub(crate) fn payload(seq: u64, label: &str) -> PresencePayload {
 }
 
 #[test]
-fn it_goes_on_change_at_most_each_2_s_and_at_least_each_60_s_while_connected() {
+fn presence_is_sent_on_change_at_most_every_2_s_and_at_least_every_60_s() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(5_000);
     let sent = |bench: &DaemonEngineFixture| bench.relay.presence_by(0).len();
@@ -59,7 +59,7 @@ fn it_goes_on_change_at_most_each_2_s_and_at_least_each_60_s_while_connected() {
 }
 
 #[test]
-fn its_number_rises_across_restarts_and_a_store_from_the_past() {
+fn presence_seq_rises_across_restarts_and_database_restores() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let first = last(&bench, 0)["seq"].as_u64().unwrap();
     bench.advance(3_000);
@@ -77,7 +77,7 @@ fn its_number_rises_across_restarts_and_a_store_from_the_past() {
 }
 
 #[test]
-fn details_are_told_only_where_they_are_shared() {
+fn session_details_are_published_only_when_shared() {
     let details = json!({"repo": "r", "branch": "b", "doing": "d", "tier": "push"});
     for share in [
         PresenceSharing::default(),
@@ -104,7 +104,7 @@ fn details_are_told_only_where_they_are_shared() {
 }
 
 #[test]
-fn kept_sessions_come_last_idle_and_without_what_they_did() {
+fn ended_sessions_are_listed_last_as_idle_without_their_activity() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let all = PresenceSharing { repo: true, branch: true, doing: true };
     bench.configure(0, |config| config.share = all);
@@ -122,7 +122,7 @@ fn kept_sessions_come_last_idle_and_without_what_they_did() {
 }
 
 #[test]
-fn the_highest_number_counts_and_another_label_does_not() {
+fn presence_with_the_highest_seq_wins_and_a_wrong_label_is_ignored() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let base = bench.now.wall.0 * 2;
     let stored =
@@ -162,7 +162,7 @@ fn env_is_told(bench: &DaemonEngineFixture, code: &str) {
 }
 
 #[test]
-fn a_sender_cuts_its_own_to_size() {
+fn sender_trims_its_presence_to_the_size_limit() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let all = PresenceSharing { repo: true, branch: true, doing: true };
     bench.configure(0, |config| config.share = all);
@@ -180,7 +180,7 @@ fn a_sender_cuts_its_own_to_size() {
 }
 
 #[test]
-fn who_is_online_is_the_relays_word() {
+fn online_status_comes_from_the_relay() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let machine = bench.machine(1);
     assert!(bench.engine(0).realm.is_online(&machine));

@@ -66,22 +66,22 @@ fn check_team(name: &str) {
 }
 
 #[test]
-fn a_team_of_22670d1_opens_whole() {
+fn team_database_of_version_22670d1_opens_intact() {
     check_team("22670d1/team");
 }
 
 #[test]
-fn a_team_of_797eb4b6_opens_whole() {
+fn team_database_of_version_797eb4b6_opens_intact() {
     check_team("797eb4b6/team");
 }
 
 #[test]
-fn a_team_of_f5648666_opens_whole() {
+fn team_database_of_version_f5648666_opens_intact() {
     check_team("f5648666/team");
 }
 
 #[test]
-fn a_team_of_7eabbb7f_opens_whole_with_its_xwing_keys() {
+fn team_database_of_version_7eabbb7f_opens_intact_with_its_xwing_keys() {
     check_team("7eabbb7f/team");
 }
 
@@ -115,7 +115,7 @@ fn a_lost_row_is_noticed() {
 }
 
 #[test]
-fn a_directory_of_22670d1_opens_whole() {
+fn directory_home_of_version_22670d1_opens_intact() {
     let old = ReleasedDataFixture::of("22670d1/directory");
     let store = old.open("relay.db", &DIRECTORY_RELAY);
     let kid = old.json("service.jwk")["kid"].as_str().unwrap().to_owned();

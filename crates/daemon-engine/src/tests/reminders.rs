@@ -129,7 +129,7 @@ fn a_task_needs_input_again_after_each_follow_up_and_can_still_be_completed() {
 }
 
 #[test]
-fn what_was_answered_or_asks_nothing_is_not_reminded() {
+fn answered_questions_and_plain_messages_get_no_reminder() {
     let mut scene = ReminderFixture::new();
     let own = scene.own.clone();
     scene.send(&own, "bob/web", json!({}));

@@ -174,7 +174,7 @@ fn two_valid_entries_of_one_number_are_a_fork_and_junk_is_ignored() {
 }
 
 #[test]
-fn a_relay_behind_or_beside_this_machines_roster_is_told_of() {
+fn relay_with_an_older_or_forked_roster_is_reported() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let op = invite(&mut bench);
     let new = entry(&bench, &op, bench.now.wall);
@@ -226,7 +226,7 @@ fn restored() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle, Str
 }
 
 #[test]
-fn a_relay_from_an_older_copy_gets_its_entries_back_before_anything_is_sent() {
+fn relay_restored_from_backup_gets_its_missing_entries_before_any_mail() {
     let (mut bench, _, bob, _) = restored();
     bench.advance(60_000);
     assert_eq!(bench.relay.roster.head(), bench.engine(0).realm.head());
@@ -239,7 +239,7 @@ fn a_relay_from_an_older_copy_gets_its_entries_back_before_anything_is_sent() {
 }
 
 #[test]
-fn while_a_relay_lacks_entries_mail_waits_and_the_reason_stands() {
+fn mail_waits_with_a_reason_while_the_relay_lacks_roster_entries() {
     // An old relay version does not accept backfilled entries.
     let (mut bench, alice, bob, id) = restored();
     bench.relay.shows = Some(1);
@@ -265,7 +265,7 @@ fn an_entry_that_the_relay_does_not_take_back_is_tried_again() {
 }
 
 #[test]
-fn a_relay_that_went_on_without_its_lost_entries_is_told_of() {
+fn relay_that_diverged_after_losing_entries_is_reported() {
     let (mut bench, ..) = restored();
     bench.relay.entry_nacks.extend([Code::RosterConflict; 3]);
     bench.advance(10_000);
@@ -334,7 +334,7 @@ fn a_machine_removed_while_away_stops_only_on_its_own_verified_roster() {
 }
 
 #[test]
-fn an_admins_rekey_is_told_and_no_alarm_and_ones_own_lost_key_is_one() {
+fn admin_rekey_is_only_reported_but_a_lost_own_key_raises_an_alarm() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let enc = *crate::identity::IdentityFile::generate(
         &mut messaging_core::testing::SeededRandom::new(3),
@@ -364,7 +364,7 @@ fn an_admins_rekey_is_told_and_no_alarm_and_ones_own_lost_key_is_one() {
 }
 
 #[test]
-fn a_relay_of_another_team_is_no_relay_of_this_one() {
+fn another_teams_genesis_from_the_relay_is_ignored() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let keys = &bench.daemons[0].keys;
     let founder = bench.relay.roster.member(keys.machine()).unwrap().clone();
@@ -380,7 +380,7 @@ fn a_relay_of_another_team_is_no_relay_of_this_one() {
 }
 
 #[test]
-fn an_entry_newer_than_the_page_that_was_asked_for_accuses_nobody() {
+fn entry_newer_than_the_requested_page_raises_no_alarm() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);
@@ -409,7 +409,7 @@ fn an_entry_newer_than_the_page_that_was_asked_for_accuses_nobody() {
 }
 
 #[test]
-fn a_relay_that_went_on_from_another_entry_is_told_of_and_not_followed() {
+fn relay_with_a_forked_roster_is_reported_and_not_followed() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     bench.session(1, "web", json!({}));
     bench.advance(3_000);

@@ -97,7 +97,7 @@ fn a_key_is_replaced_every_period_and_no_mail_is_lost_over_months() {
 }
 
 #[test]
-fn the_schedule_is_told_kept_and_may_be_off() {
+fn rotation_schedule_is_reported_persisted_and_can_be_disabled() {
     let mut bench = bench();
     let status = bench.call(1, CONN, "daemon.status", json!({})).unwrap();
     let next = status["rotation"]["nextAt"].as_u64().unwrap();
@@ -137,7 +137,7 @@ fn missed_periods_are_made_up_for_by_one_rotation() {
 }
 
 #[test]
-fn a_manual_rotation_says_the_key_and_restarts_the_period() {
+fn manual_rotation_returns_the_key_and_restarts_the_period() {
     let mut bench = bench();
     let before = current(&bench);
     bench.doze(5 * DAY);
@@ -222,7 +222,7 @@ fn own_rekey(bench: &DaemonEngineFixture, enc: EncKey) -> Value {
 }
 
 #[test]
-fn no_key_is_published_while_an_alarm_stands() {
+fn no_key_is_published_while_an_alarm_is_active() {
     let mut bench = bench();
     // A rotation was started, and then the home was restored from an older backup.
     bench.relay.silent = true;
@@ -251,7 +251,7 @@ fn no_key_is_published_while_an_alarm_stands() {
 }
 
 #[test]
-fn an_unknown_outcome_is_settled_by_what_the_roster_says() {
+fn unknown_rotation_outcome_is_resolved_from_the_roster() {
     // The relay accepted the entry, but its answer was lost.
     let mut bench = manual();
     bench.relay.swallows = 1;
@@ -415,7 +415,7 @@ fn rotate_with_a_death(steps: usize, swallow: bool) -> bool {
 }
 
 #[test]
-fn a_machine_may_die_at_any_step_of_a_rotation() {
+fn rotation_survives_a_crash_at_any_step() {
     for swallow in [false, true] {
         let mut steps = 0;
         while rotate_with_a_death(steps, swallow) {
@@ -439,7 +439,7 @@ fn rotate_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
 }
 
 #[test]
-fn any_write_of_the_store_may_fail_during_a_rotation() {
+fn rotation_survives_any_failed_database_write() {
     for how in [
         StoreFaultMode::Lost,
         StoreFaultMode::AppliedButReportedLost,
@@ -451,7 +451,7 @@ fn any_write_of_the_store_may_fail_during_a_rotation() {
 }
 
 #[test]
-fn a_time_before_the_window_is_over_is_when_the_oldest_key_goes() {
+fn retired_keys_are_ordered_newest_first_and_expire_after_the_window() {
     let mut bench = manual();
     let at = bench.now.wall;
     rotate(&mut bench).unwrap();

@@ -23,7 +23,7 @@ fn ids(page: &Value) -> Vec<String> {
 }
 
 #[test]
-fn what_a_session_sent_is_listed_newest_first_in_pages() {
+fn sent_messages_are_listed_newest_first_in_pages() {
     let (mut bench, api, web) = bench();
     let mut sent = Vec::new();
     for n in 0..5 {
@@ -59,7 +59,7 @@ fn what_a_session_sent_is_listed_newest_first_in_pages() {
 }
 
 #[test]
-fn unanswered_is_what_was_shown_and_not_replied_to() {
+fn unanswered_filter_lists_shown_messages_without_a_reply() {
     let (mut bench, api, web) = bench();
     let sent: Vec<String> = (0..4).map(|n| bench.send(&api, "bob/web", &format!("m{n}"))).collect();
     bench.advance(1_000);
@@ -77,7 +77,7 @@ fn unanswered_is_what_was_shown_and_not_replied_to() {
 }
 
 #[test]
-fn what_belongs_to_a_task_is_answered_when_its_agent_says_how_it_stands() {
+fn task_messages_count_as_answered_after_a_status_update() {
     let (mut bench, api, web) = bench();
     let request = json!({"to": "bob/web", "kind": "task", "parts": [{"text": "find it"}]});
     let sent = bench.ask(&api, "msg.send", request).unwrap()["results"][0].clone();

@@ -32,7 +32,7 @@ fn ends(bench: &mut DaemonEngineFixture, whole: bool) {
 }
 
 #[test]
-fn a_copy_is_told_when_it_is_whole_and_until_when_it_is_held() {
+fn snapshot_is_reported_when_complete_with_its_expiry() {
     let mut bench = bench();
     let id = ask(&mut bench, json!({}));
     assert!(bench.answer(0, &id).is_none(), "it is not whole yet");
@@ -51,7 +51,7 @@ fn a_copy_is_told_when_it_is_whole_and_until_when_it_is_held() {
 }
 
 #[test]
-fn one_is_held_at_a_time_and_let_go_when_asked() {
+fn one_snapshot_is_held_at_a_time_and_released_on_request() {
     let mut bench = bench();
     assert_eq!(
         bench.call(0, CONN, "daemon.snapshot", json!({"done": true})),
@@ -74,7 +74,7 @@ fn one_is_held_at_a_time_and_let_go_when_asked() {
 }
 
 #[test]
-fn it_goes_after_an_hour_and_with_the_daemon() {
+fn snapshot_is_released_after_an_hour_or_when_the_daemon_stops() {
     let mut bench = bench();
     ask(&mut bench, json!({}));
     ends(&mut bench, true);
@@ -90,7 +90,7 @@ fn it_goes_after_an_hour_and_with_the_daemon() {
 }
 
 #[test]
-fn a_copy_that_failed_is_told_and_the_next_one_may_begin() {
+fn failed_snapshot_is_reported_and_a_new_one_can_start() {
     let mut bench = bench();
     let id = ask(&mut bench, json!({}));
     ends(&mut bench, false);
@@ -101,7 +101,7 @@ fn a_copy_that_failed_is_told_and_the_next_one_may_begin() {
 }
 
 #[test]
-fn a_turn_that_was_lost_leaves_no_copy_in_the_way() {
+fn lost_transaction_leaves_no_snapshot_blocking_the_next() {
     let mut bench = bench();
     // The per-minute sweep is due and writes in the call's turn, so that turn's commit fails.
     bench.skip(61_000);

@@ -189,7 +189,7 @@ fn only_a_typed_approval_instructs_the_agent() {
 }
 
 #[test]
-fn a_failure_is_told_once_and_its_cause_only_to_the_own_person() {
+fn failure_is_reported_once_and_its_cause_only_to_the_own_person() {
     let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     let task = scene.send(&shop, json!({"kind": "task"}));
@@ -252,7 +252,7 @@ fn a_typed_message_gets_the_last_text_without_a_reminder() {
 }
 
 #[test]
-fn last_words_wait_for_the_own_person_until_the_next_turn() {
+fn agents_last_text_is_shown_to_its_own_person_until_the_next_turn() {
     let mut scene = StalledWorkFixture::new();
     let (shop, billing) = scene.agents();
     let stop = json!({"text": "May I rename it?"});

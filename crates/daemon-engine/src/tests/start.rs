@@ -43,7 +43,7 @@ fn standing(engine: &DaemonEngine) -> MemberStatus {
 }
 
 #[test]
-fn a_new_home_is_in_no_team_and_dials_nobody() {
+fn new_home_has_no_team_and_opens_no_connection() {
     let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
     let (running, first) = start(store, None, DaemonConfig::default()).unwrap();
     let engine = running.machine();
@@ -59,7 +59,7 @@ fn a_new_home_is_in_no_team_and_dials_nobody() {
 }
 
 #[test]
-fn keys_of_another_machine_than_the_stores_are_refused() {
+fn keys_of_a_different_device_than_the_databases_are_refused() {
     let (roster, keys) = team(&TWO);
     let error = start(home(&roster, &keys[0]), Some(keys[1].clone()), DaemonConfig::default());
     assert_eq!(error.err().unwrap(), EngineStartError::OtherMachine);
@@ -82,7 +82,7 @@ fn a_home_without_its_keys_keeps_its_store_and_raises_the_alarm() {
 }
 
 #[test]
-fn a_roster_that_names_no_machine_is_an_unfinished_join_and_goes() {
+fn roster_from_an_unfinished_join_is_discarded_at_start() {
     let (roster, keys) = team(&TWO);
     let store = write(home(&roster, &keys[0]), |tx| kv::delete(tx, kv::IDENTITY_MACHINE));
     let (running, _) = start(store, Some(keys[0].clone()), DaemonConfig::default()).unwrap();
@@ -106,7 +106,7 @@ fn a_roster_that_does_not_verify_is_a_damaged_store() {
 }
 
 #[test]
-fn what_joining_did_not_write_to_the_configuration_is_written_now() {
+fn start_writes_membership_settings_that_the_join_did_not_save() {
     let (roster, keys) = team(&TWO);
     let (running, first) =
         start(home(&roster, &keys[1]), Some(keys[1].clone()), DaemonConfig::default()).unwrap();
@@ -140,7 +140,7 @@ fn live_sessions_of_the_last_process_are_kept() {
 }
 
 #[test]
-fn a_stop_waits_two_seconds_for_the_relay_and_says_its_last_word() {
+fn stop_waits_two_seconds_for_the_relay_and_logs_the_shutdown() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.relay.silent = true;
@@ -158,7 +158,7 @@ fn a_stop_waits_two_seconds_for_the_relay_and_says_its_last_word() {
 }
 
 #[test]
-fn a_stop_with_nothing_owed_is_immediate() {
+fn stop_with_nothing_pending_is_immediate() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(3_000);
     bench.input(0, DaemonInput::Stop);
@@ -187,7 +187,7 @@ fn health_says_whether_anything_waits() {
 }
 
 #[test]
-fn the_retention_sweep_keeps_what_is_unread_and_deletes_what_is_done() {
+fn retention_sweep_keeps_unread_mail_and_deletes_finished_mail() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, bob) = bench.api_and_web();
     let read = bench.send(&alice, "bob/web", "read");
@@ -209,7 +209,7 @@ fn the_retention_sweep_keeps_what_is_unread_and_deletes_what_is_done() {
 }
 
 #[test]
-fn a_start_whose_writes_fail_is_made_good_later() {
+fn failed_startup_writes_are_retried_later() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(0, "api", json!({}));
     bench.advance(3_000);
@@ -240,7 +240,7 @@ fn a_start_whose_writes_fail_is_made_good_later() {
 }
 
 #[test]
-fn marks_are_forgotten_within_a_minute_of_their_end() {
+fn seen_ids_are_deleted_within_a_minute_of_expiry() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     let (alice, _) = bench.api_and_web();
     bench.send(&alice, "bob/web", "x");

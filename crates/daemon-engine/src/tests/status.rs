@@ -18,7 +18,7 @@ fn status_names_the_relay_of_a_directory() {
 }
 
 #[test]
-fn a_directory_is_unreached_after_two_hours_and_not_when_the_link_went() {
+fn directory_counts_as_unreached_after_two_hours_not_on_disconnect() {
     let mut bench = DaemonEngineFixture::of_directory(&[("alice@example.org", "desk")]);
     let told = |bench: &mut DaemonEngineFixture| {
         let health = bench.call(0, CONN, "daemon.health", json!({})).unwrap();

@@ -45,7 +45,7 @@ fn good_mail_is_filed_answered_and_remembered() {
 }
 
 #[test]
-fn nothing_before_a_verified_signature_is_answered_or_remembered() {
+fn envelope_without_a_verified_signature_is_not_answered_or_recorded() {
     type Change = fn(&mut Value, Ms);
     let changes: [(&str, Change); 8] = [
         ("a member missing", |env, _| drop(env.as_object_mut().unwrap().remove("class"))),
@@ -92,7 +92,7 @@ fn mail_that_three_skewed_clocks_date_ahead_waits_for_its_time() {
 }
 
 #[test]
-fn a_bad_signature_keeps_the_true_envelope_possible() {
+fn badly_signed_copy_does_not_block_the_genuine_envelope() {
     let mut bench = bench();
     let env = bench.forge(0, 1, mail("web", "hi"));
     let mut bad = env.clone();
@@ -161,7 +161,7 @@ fn a_refused_envelope_does_not_come_back_when_it_would_be_taken() {
 }
 
 #[test]
-fn what_does_not_open_is_answered_by_why() {
+fn undecryptable_envelope_is_rejected_with_the_reason() {
     let mut bench = bench();
     let mut env = bench.forge(0, 1, mail("web", "hi"));
     env["replyTo"] = json!(Ulid::from_parts(bench.now.wall, [1; 10]));
@@ -174,7 +174,7 @@ fn what_does_not_open_is_answered_by_why() {
 }
 
 #[test]
-fn what_was_sealed_before_a_rekey_opens_with_the_retained_key_or_names_the_stale_roster() {
+fn mail_sealed_before_a_rekey_uses_the_retained_key_or_gets_roster_conflict() {
     let mut bench = bench();
     let before = bench.forge(0, 1, mail("web", "early"));
     let lost = bench.forge(0, 1, mail("web", "lost"));
@@ -200,7 +200,7 @@ fn what_was_sealed_before_a_rekey_opens_with_the_retained_key_or_names_the_stale
 }
 
 #[test]
-fn a_payload_out_of_shape_or_meaning_is_answered() {
+fn malformed_or_meaningless_payload_gets_a_rejection() {
     let mut bench = bench();
     for payload in [
         json!({"kind": "mail", "message": message("x")}),
@@ -213,7 +213,7 @@ fn a_payload_out_of_shape_or_meaning_is_answered() {
 }
 
 #[test]
-fn what_is_about_cards_is_answered_with_nothing() {
+fn card_request_gets_no_receipt() {
     let mut bench = bench();
     let mut wanted = json!({"kind": "message", "message": message("x"), "conv": {"kind": "card", "what": "get"}});
     wanted["message"]["parts"] = json!([{"data": {"get": true}}]);
@@ -294,7 +294,7 @@ fn an_id_that_another_machine_used_for_a_stored_item_is_refused() {
 }
 
 #[test]
-fn a_frame_that_is_no_envelope_breaks_nothing() {
+fn non_envelope_frame_does_not_break_the_daemon() {
     let mut bench = bench();
     bench.frame(1, r#"{"t":"deliver","env":{"id":"nonsense"}}"#);
     bench.frame(1, r#"{"t":"deliver","env":7}"#);
@@ -309,7 +309,7 @@ fn a_frame_that_is_no_envelope_breaks_nothing() {
 }
 
 #[test]
-fn an_item_whose_mark_is_gone_is_neither_filed_again_nor_refused() {
+fn redelivered_item_without_a_seen_record_is_not_stored_twice_or_refused() {
     let mut bench = bench();
     let alice = bench.session(0, "api", json!({}));
     let id = bench.send(&alice, "bob/web", "once");
@@ -332,7 +332,7 @@ fn an_item_whose_mark_is_gone_is_neither_filed_again_nor_refused() {
 }
 
 #[test]
-fn what_ends_at_the_addressee_is_paid_for_or_leaves_no_trace() {
+fn misaddressed_envelope_is_charged_to_the_budget_or_leaves_no_record() {
     let mut bench = bench();
     bench.advance(61_000);
     let sent: Vec<Value> = (0..70)

@@ -109,7 +109,7 @@ fn waking(to: &'static str) -> super::forge::ForgedEnvelope {
 }
 
 #[test]
-fn mail_for_a_client_that_is_away_is_one_call_to_its_host() {
+fn mail_for_a_disconnected_client_makes_one_wake_call_to_its_host() {
     let mut scene = AgentWakeFixture::new(opencode());
     let id = scene.writes();
     let calls = scene.calls();
@@ -127,7 +127,7 @@ fn mail_for_a_client_that_is_away_is_one_call_to_its_host() {
 }
 
 #[test]
-fn nobody_is_called_without_a_host_a_hint_a_push_tier_or_the_bridge() {
+fn wake_call_needs_a_host_a_hint_the_push_tier_and_the_bridge() {
     for session in [
         json!({"agent": "opencode", "tier": "push"}),
         json!({"agent": "opencode", "tier": "pull", "host": host()}),
@@ -154,7 +154,7 @@ fn nobody_is_called_without_a_host_a_hint_a_push_tier_or_the_bridge() {
 }
 
 #[test]
-fn a_client_that_is_there_is_told_and_not_called() {
+fn connected_client_gets_an_event_instead_of_a_wake_call() {
     let mut scene = AgentWakeFixture::new(opencode());
     let bob = scene.back();
     scene.writes();
@@ -165,7 +165,7 @@ fn a_client_that_is_there_is_told_and_not_called() {
 }
 
 #[test]
-fn what_consent_holds_refuses_or_mutes_wakes_nobody() {
+fn held_refused_or_muted_mail_wakes_no_agent() {
     let mut scene = AgentWakeFixture::of(DaemonEngineFixture::reserved(&TWO), opencode());
     let says = |scene: &mut AgentWakeFixture, levels: Value| {
         let mut params = levels;
@@ -203,7 +203,7 @@ fn what_consent_holds_refuses_or_mutes_wakes_nobody() {
 }
 
 #[test]
-fn one_call_of_a_session_at_a_time_names_at_most_16_items_that_still_wait() {
+fn session_has_one_wake_call_at_a_time_with_at_most_16_pending_items() {
     let mut scene = AgentWakeFixture::new(opencode());
     let sent = scene.many("web", 20);
     let (first, ids) = scene.call();
@@ -222,7 +222,7 @@ fn one_call_of_a_session_at_a_time_names_at_most_16_items_that_still_wait() {
 }
 
 #[test]
-fn at_most_four_sessions_are_called_at_once() {
+fn at_most_four_wake_calls_run_at_once() {
     let mut scene = AgentWakeFixture::new(opencode());
     for (name, id) in [("two", "s2"), ("three", "s3"), ("four", "s4"), ("five", "s5")] {
         let mut more = opencode();
@@ -243,7 +243,7 @@ fn at_most_four_sessions_are_called_at_once() {
 }
 
 #[test]
-fn what_may_pass_is_tried_again_after_1_2_and_4_s_and_everything_else_ends_it() {
+fn only_transient_wake_failures_are_retried_after_1_2_and_4_s() {
     for end in [
         WakeAttemptOutcome::Unreachable,
         WakeAttemptOutcome::TimedOut,
@@ -291,7 +291,7 @@ fn what_may_pass_is_tried_again_after_1_2_and_4_s_and_everything_else_ends_it() 
 }
 
 #[test]
-fn a_client_that_came_back_ends_the_tries() {
+fn reconnected_client_stops_the_wake_retries() {
     let mut scene = AgentWakeFixture::new(opencode());
     scene.writes();
     let (call, _) = scene.call();
@@ -312,7 +312,7 @@ fn a_client_that_came_back_ends_the_tries() {
 }
 
 #[test]
-fn what_was_not_stored_wakes_nobody() {
+fn mail_that_failed_to_be_stored_wakes_no_agent() {
     for (step, how) in (0..40).flat_map(|step| {
         [(step, StoreFaultMode::Lost), (step, StoreFaultMode::AppliedButReportedLost)]
     }) {
@@ -343,7 +343,7 @@ fn with_command() -> AgentWakeFixture {
 }
 
 #[test]
-fn the_command_that_a_person_named_goes_before_the_host_and_rests_a_minute() {
+fn configured_wake_command_overrides_the_host_and_has_a_minute_cooldown() {
     let mut scene = with_command();
     let id = scene.writes();
     let calls = scene.calls();

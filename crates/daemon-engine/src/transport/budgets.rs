@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn each_machine_and_each_budget_counts_for_itself() {
+    fn budgets_are_independent_per_device_and_per_kind() {
         let mut budgets = InboundRateLimits::default();
         let now = Mono(5);
         for _ in 0..60 {

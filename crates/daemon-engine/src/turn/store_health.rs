@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_rests_longer_each_time_and_not_for_each_failure_of_one_moment() {
+    fn database_failure_backoff_grows_but_not_for_simultaneous_failures() {
         let mut store_health = StoreHealth::default();
         assert!(store_health.may_try(Mono(0)));
         assert!(store_health.failed(StoreError::Io, Mono(0)));
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_is_bounded() {
+    fn database_failure_backoff_is_capped() {
         let mut store_health = StoreHealth::default();
         let mut now = Mono(0);
         for _ in 0..20 {

@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_piece_says_what_an_artifact_is() {
+    fn artifact_metadata_comes_from_its_first_piece() {
         let mut first = piece(1, "a", "1", true);
         first.artifact["name"] = json!("first");
         let mut second = piece(2, "a", "2", true);

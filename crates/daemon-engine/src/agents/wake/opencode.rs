@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_bare_loopback_origin_is_refused() {
+    fn url_other_than_a_bare_loopback_origin_is_refused() {
         for url in [
             "https://127.0.0.1:1",
             "http://127.0.0.2:1",

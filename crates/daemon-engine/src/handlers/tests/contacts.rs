@@ -43,7 +43,7 @@ fn own_sessions_come_first_and_the_others_by_address() {
 }
 
 #[test]
-fn what_is_not_shared_is_not_told() {
+fn unshared_session_details_are_not_published() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let words = json!({"repo": "secret-repo", "branch": "secret-branch", "doing": "secret-doing"});
     bench.session(0, "api", words);
@@ -80,7 +80,7 @@ fn a_change_of_somebodys_devices_is_shown_for_a_week() {
 }
 
 #[test]
-fn a_machine_that_is_away_keeps_its_entries() {
+fn offline_device_keeps_its_contact_entries() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     bench.session(1, "api", json!({}));
     bench.advance(10_000);
@@ -145,7 +145,7 @@ fn status_follows_membership() {
 }
 
 #[test]
-fn health_and_status_name_this_release_and_process() {
+fn health_and_status_report_this_version_and_process() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let conn = connect(&mut bench, 0, SocketTier::Agent);
     let health = bench.call(0, conn, "daemon.health", json!({})).unwrap();
@@ -161,7 +161,7 @@ fn health_and_status_name_this_release_and_process() {
 }
 
 #[test]
-fn what_others_publish_never_makes_the_list_too_long_for_a_line() {
+fn contact_list_fits_the_ipc_line_limit_despite_large_presences() {
     let names =
         [("alice", "laptop"), ("bob", "desk"), ("bob", "pc"), ("bob", "srv"), ("carol", "x")];
     let mut bench = DaemonEngineFixture::connected(&names);
@@ -190,7 +190,7 @@ fn what_others_publish_never_makes_the_list_too_long_for_a_line() {
 }
 
 #[test]
-fn a_presence_of_a_later_release_is_as_good_as_none() {
+fn presence_of_a_later_version_is_ignored() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let (alice, _) = bench.api_and_web();
     let store = bench.kill(0);

@@ -46,7 +46,7 @@ fn refusals_come_in_the_order_of_the_specification() {
 }
 
 #[test]
-fn a_key_is_asked_for_before_an_identity() {
+fn session_key_is_checked_before_the_device_identity() {
     let mut bench = DaemonEngineFixture::homeless();
     let conn = connect(&mut bench, 0, SocketTier::Admin);
     let send = |key: &str| json!({"key": padded(key), "to": "bob/api", "parts": [{"text": "t"}]});
@@ -85,7 +85,7 @@ fn a_daemon_that_stops_serves_three_methods() {
 }
 
 #[test]
-fn params_that_are_no_object_are_refused() {
+fn non_object_params_are_refused() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let conn = connect(&mut bench, 0, SocketTier::Admin);
     for params in [json!([]), json!("x"), json!(null)] {
@@ -94,7 +94,7 @@ fn params_that_are_no_object_are_refused() {
 }
 
 #[test]
-fn a_team_has_no_method_of_a_key_directory() {
+fn key_directory_methods_are_unavailable_in_a_team() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let conn = connect(&mut bench, 0, SocketTier::Admin);
     let device = bench.machine(0);

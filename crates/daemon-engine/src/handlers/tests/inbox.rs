@@ -53,7 +53,7 @@ fn within_one_millisecond_the_last_stored_comes_first() {
 }
 
 #[test]
-fn an_item_says_who_what_and_when() {
+fn inbox_item_has_sender_preview_and_time() {
     let (mut bench, api, _, sent) = with_mail(&["hello"]);
     let page = bench.ask(&api, "inbox.list", json!({})).unwrap();
     let item = &page["items"][0];
@@ -75,7 +75,7 @@ fn an_item_says_who_what_and_when() {
 }
 
 #[test]
-fn looking_changes_nothing_and_tells_nobody() {
+fn viewing_the_inbox_changes_no_stage_and_sends_no_receipt() {
     let (mut bench, api, writer, sent) = with_mail(&["hello"]);
     for message in [false, true] {
         let params = json!({"id": sent[0], "message": message});
@@ -114,7 +114,7 @@ fn an_ack_moves_forward_once_and_tells_the_sender_once() {
 }
 
 #[test]
-fn one_unknown_id_and_an_ack_changes_nothing() {
+fn ack_with_one_unknown_id_changes_nothing() {
     let (mut bench, api, _, sent) = with_mail(&["hello"]);
     let params = json!({"stage": "read", "ids": [sent[0], "01ARZ3NDEKTSV4RRFFQ69G5FAV"]});
     assert_eq!(bench.ask(&api, "inbox.ack", params), Err("not_found".into()));

@@ -178,7 +178,7 @@ fn a_repeated_call_survives_a_restart() {
 }
 
 #[test]
-fn what_only_fits_elsewhere_is_refused_before_anything_is_stored() {
+fn send_with_inapplicable_parameters_is_refused_before_storing() {
     let (mut bench, sender) = team();
     let ulid = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
     let big = "x".repeat(16_384);
@@ -248,7 +248,7 @@ fn bodies_arrive_exactly_as_they_were_written() {
 }
 
 #[test]
-fn the_senders_word_on_provenance_is_dropped() {
+fn sender_supplied_provenance_is_dropped() {
     let (mut bench, sender) = team();
     let only = bench.session(0, "careful", json!({}));
     bench.advance(5_000);

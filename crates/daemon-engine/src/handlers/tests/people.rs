@@ -42,7 +42,7 @@ fn persons_are_found_by_the_start_of_their_name() {
 }
 
 #[test]
-fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
+fn person_details_list_devices_and_the_last_weeks_device_changes() {
     let mut bench = DaemonEngineFixture::connected(&[
         ("alice", "laptop"),
         ("bob", "desk"),
@@ -104,7 +104,7 @@ fn a_person_is_shown_with_devices_and_what_changed_of_them_in_a_week() {
 }
 
 #[test]
-fn at_most_ten_changes_are_told_the_newest_first() {
+fn at_most_ten_device_changes_are_listed_newest_first() {
     let labels: Vec<String> = (0..12).map(|n| format!("d{n}")).collect();
     let mut names = vec![("alice", "laptop")];
     names.extend(labels.iter().map(|label| ("bob", label.as_str())));
@@ -120,7 +120,7 @@ fn at_most_ten_changes_are_told_the_newest_first() {
 }
 
 #[test]
-fn a_machine_says_that_its_person_is_away_and_for_how_long_that_counts() {
+fn device_publishes_its_persons_away_status_with_an_expiry() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let conn = connect(&mut bench, 0, SocketTier::Admin);
     let draft = Draft {

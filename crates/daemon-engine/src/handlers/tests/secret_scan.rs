@@ -106,7 +106,7 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
 }
 
 #[test]
-fn who_may_do_what_comes_before_and_repeated_calls_after() {
+fn secret_scan_runs_after_authorization_and_before_idempotency() {
     let (mut bench, alice, bob) = pair();
     let text = token();
     let unknown = json!({"taskId": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "state": "TASK_STATE_WORKING",
@@ -121,7 +121,7 @@ fn who_may_do_what_comes_before_and_repeated_calls_after() {
 }
 
 #[test]
-fn it_can_be_turned_off_for_everybody() {
+fn secret_scan_can_be_disabled_in_the_config() {
     let (mut bench, alice, _) = pair();
     bench.configure(0, |config| config.refuse_secrets = false);
     let alice = bench.resume(&alice);
@@ -171,7 +171,7 @@ fn places(text: &str) -> Vec<(&'static str, Value)> {
 }
 
 #[test]
-fn no_kind_of_credential_gets_into_an_error_a_log_line_or_a_row_wherever_it_stands() {
+fn credential_never_appears_in_an_error_log_line_or_database_row() {
     let (mut bench, alice, bob) = pair();
 
     let mut tails = Vec::new();

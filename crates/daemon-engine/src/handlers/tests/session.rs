@@ -51,7 +51,7 @@ fn a_taken_name_gets_a_suffix_and_stays_a_name() {
 }
 
 #[test]
-fn suffixes_and_places_run_out() {
+fn registration_fails_when_name_suffixes_or_session_slots_run_out() {
     let (mut bench, conn) = alone();
     for n in 1..=99 {
         let expected = if n == 1 { "api".to_owned() } else { format!("api-{n}") };
@@ -94,7 +94,7 @@ fn the_store_holds_no_key() {
 }
 
 #[test]
-fn a_kept_name_goes_to_a_new_key_of_the_same_kind_with_what_is_not_read() {
+fn new_session_of_the_same_kind_inherits_an_ended_name_and_unread_mail() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let writer = bench.session(1, "writer", json!({}));
     let api = bench.session(0, "api", json!({}));
@@ -129,7 +129,7 @@ fn a_kept_name_goes_to_a_new_key_of_the_same_kind_with_what_is_not_read() {
 }
 
 #[test]
-fn a_kept_session_lives_a_day() {
+fn ended_session_is_retained_for_a_day() {
     let (mut bench, conn) = alone();
     register(&mut bench, conn, "a", json!({"name": "api"})).unwrap();
     let key = json!({"key": padded("a")});
@@ -143,7 +143,7 @@ fn a_kept_session_lives_a_day() {
 }
 
 #[test]
-fn a_restart_keeps_every_session_and_its_day_begins_then() {
+fn restart_keeps_sessions_and_starts_their_one_day_retention() {
     let (mut bench, conn) = alone();
     register(&mut bench, conn, "a", json!({"name": "api"})).unwrap();
     register(&mut bench, conn, "t", json!({"name": "term", "agent": "cli"})).unwrap();
@@ -172,7 +172,7 @@ fn a_terminals_session_is_neither_kept_nor_taken_over() {
 }
 
 #[test]
-fn an_update_changes_what_it_names_and_null_clears() {
+fn session_update_changes_only_given_fields_and_null_clears() {
     let (mut bench, conn) = alone();
     register(
         &mut bench,
@@ -201,7 +201,7 @@ fn an_update_changes_what_it_names_and_null_clears() {
 }
 
 #[test]
-fn a_host_is_of_the_agents_kind_absolute_and_cleared_by_leaving_it_out() {
+fn session_host_must_match_the_agent_kind_and_is_cleared_when_omitted() {
     let (mut bench, conn) = alone();
     let host = |kind: &str, location: &str, pid: u64| {
         json!({"agent": "opencode", "host": {
@@ -241,7 +241,7 @@ fn a_ticket_outside_a_host_is_refused() {
 }
 
 #[test]
-fn a_key_is_its_connections_alone() {
+fn session_key_works_only_on_its_own_connection() {
     let (mut bench, conn) = alone();
     let other = connect(&mut bench, 0, SocketTier::Admin);
     register(&mut bench, conn, "a", json!({})).unwrap();
@@ -268,7 +268,7 @@ fn presence_is_sent_again_only_when_something_changed() {
 }
 
 #[test]
-fn a_session_kept_while_the_clock_was_ahead_gets_its_day_when_it_is_right_again() {
+fn session_ended_under_a_fast_clock_is_retained_a_day_after_correction() {
     let (mut bench, conn) = alone();
     register(&mut bench, conn, "a", json!({"name": "api"})).unwrap();
     let right = bench.now.wall;
@@ -282,7 +282,7 @@ fn a_session_kept_while_the_clock_was_ahead_gets_its_day_when_it_is_right_again(
 }
 
 #[test]
-fn coming_and_going_leaves_no_rows() {
+fn repeated_register_and_unregister_leaks_no_rows() {
     let (mut bench, conn) = alone();
     for n in 0..300 {
         for (agent, name) in [("codex", "api"), ("cli", "cli")] {

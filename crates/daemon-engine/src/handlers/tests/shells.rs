@@ -32,7 +32,7 @@ fn act(bench: &mut DaemonEngineFixture, conn: u64) -> Result<Value, String> {
 }
 
 #[test]
-fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
+fn person_only_action_is_refused_only_in_an_agents_shell() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let make = ProcessId { pid: 41, start: 9 };
     let early = connect(&mut bench, 901, SocketTier::Admin, &[make, CLAUDE, TERMINAL]);
@@ -73,7 +73,7 @@ fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
 }
 
 #[test]
-fn a_program_of_the_person_that_speaks_for_a_session_makes_nobody_an_agent() {
+fn desktop_program_registering_a_session_does_not_mark_others_as_agents() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
     let desktop = connect(&mut bench, 901, SocketTier::Admin, &[TERMINAL]);
     register(&mut bench, desktop, "agent", json!({})).unwrap();

@@ -40,7 +40,7 @@ fn the_list_is_the_verified_roster() {
 }
 
 #[test]
-fn an_invite_gives_its_ticket_once_and_is_listed_while_it_holds() {
+fn invite_returns_its_ticket_once_and_is_listed_while_valid() {
     let (mut bench, admin, _) = team();
     let answer =
         bench.call(0, admin, "team.invite", json!({"person": "dave", "ttlMs": 60_000})).unwrap();
@@ -90,7 +90,7 @@ fn only_an_admin_administers() {
 }
 
 #[test]
-fn a_team_keeps_an_admin_and_knows_its_machines() {
+fn team_changes_refuse_the_last_admin_and_unknown_devices() {
     let (mut bench, admin, _) = team();
     let own = bench.machine(0);
     let bob = bench.machine(1);
@@ -153,7 +153,7 @@ fn with_second_admin() -> (DaemonEngineFixture, u64) {
 }
 
 #[test]
-fn removing_or_demoting_an_admin_takes_its_invites_back() {
+fn removing_or_demoting_an_admin_revokes_its_invites() {
     let bob = |bench: &DaemonEngineFixture| json!({"machine": bench.machine(1)});
     for demote in [false, true] {
         let (mut bench, admin) = with_second_admin();
@@ -172,7 +172,7 @@ fn removing_or_demoting_an_admin_takes_its_invites_back() {
 }
 
 #[test]
-fn the_invites_are_taken_back_even_when_the_daemon_died_in_between() {
+fn invites_are_revoked_even_if_the_daemon_crashed_in_between() {
     let (mut bench, admin) = with_second_admin();
     let bob = json!({"machine": bench.machine(1)});
     // The relay accepts the removal, but its response and the follow-up are lost.
@@ -190,7 +190,7 @@ fn the_invites_are_taken_back_even_when_the_daemon_died_in_between() {
 }
 
 #[test]
-fn another_admins_removal_is_that_admins_to_follow_up() {
+fn admin_appends_no_follow_up_to_a_removal_by_another_admin() {
     let (mut bench, _) = with_second_admin();
     // Carol also becomes an admin and sees Alice remove Bob. She appends nothing.
     let conn = connect(&mut bench, 0, SocketTier::Admin);
@@ -205,7 +205,7 @@ fn another_admins_removal_is_that_admins_to_follow_up() {
 }
 
 #[test]
-fn a_home_that_runs_from_an_older_copy_admits_nobody_and_may_remove() {
+fn home_restored_from_an_old_backup_can_remove_but_not_admit() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     let conn = connect(&mut bench, 0, SocketTier::Admin);

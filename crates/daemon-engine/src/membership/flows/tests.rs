@@ -88,7 +88,7 @@ fn restart(bench: &mut DaemonEngineFixture, at: usize) {
 }
 
 #[test]
-fn a_team_is_founded_and_its_home_is_set_up() {
+fn team_create_sets_up_the_home() {
     let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     let created = found(&mut bench).unwrap();
@@ -190,7 +190,7 @@ fn one_create_or_join_at_a_time() {
 }
 
 #[test]
-fn a_founder_whose_answer_was_lost_finds_its_team() {
+fn team_create_recovers_from_a_lost_relay_answer() {
     let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     bench.relay.swallows = 1;
@@ -226,7 +226,7 @@ fn a_ticket_admits_a_machine_and_everybody_sees_it() {
 }
 
 #[test]
-fn tickets_that_do_not_admit_say_why() {
+fn rejected_tickets_report_the_reason() {
     let (mut bench, at) = team_and_newcomer();
     for bad in ["", "nonsense", "messaging1.AAAA", "messaging-team.eyJ2IjoxfQ"] {
         let code = join(&mut bench, at, bad, "desk").unwrap_err();
@@ -341,7 +341,7 @@ fn a_redeem_that_loses_a_race_is_signed_again() {
 }
 
 #[test]
-fn a_hostile_relay_gets_nobody_into_its_history() {
+fn hostile_relay_cannot_make_a_joiner_adopt_another_roster() {
     let (mut bench, at) = team_and_newcomer();
     let real = ticket(&mut bench, "bob");
     // First an empty page that promises more, then a page that does not follow the previous one.
@@ -388,7 +388,7 @@ fn a_joiner_whose_answer_was_lost_is_a_member_in_the_same_call() {
 }
 
 #[test]
-fn a_joiner_that_the_relay_took_and_denies_is_a_member_in_the_same_call() {
+fn join_succeeds_when_the_relay_stores_the_redeem_but_refuses_it() {
     let (mut bench, at) = team_and_newcomer();
     let ticket = ticket(&mut bench, "bob");
     bench.relay.denies = 1;
@@ -399,7 +399,7 @@ fn a_joiner_that_the_relay_took_and_denies_is_a_member_in_the_same_call() {
 }
 
 #[test]
-fn a_redeem_that_arrives_behind_a_refused_hello_makes_no_ghost() {
+fn join_succeeds_when_the_redeem_lands_after_a_refused_hello() {
     let (mut bench, at) = team_and_newcomer();
     let ticket = ticket(&mut bench, "bob");
     bench.relay.slow_entries = true;
@@ -424,7 +424,7 @@ fn a_redeem_that_arrives_late_is_found_by_a_machine_that_died_meanwhile() {
 }
 
 #[test]
-fn a_join_that_was_refused_while_its_redeem_was_under_way_makes_no_ghost() {
+fn join_completes_despite_a_refusal_while_its_redeem_is_in_flight() {
     for code in [Code::RateLimited, Code::InviteInvalid, Code::Internal] {
         let (mut bench, at) = team_and_newcomer();
         let ticket = ticket(&mut bench, "bob");
@@ -443,7 +443,7 @@ fn a_join_that_was_refused_while_its_redeem_was_under_way_makes_no_ghost() {
 }
 
 #[test]
-fn a_member_whose_first_look_at_the_chain_is_refused_is_no_ghost() {
+fn join_completes_when_the_first_roster_fetch_is_refused() {
     for code in [Code::Internal, Code::RateLimited] {
         let (mut bench, at) = team_and_newcomer();
         let ticket = ticket(&mut bench, "bob");
@@ -538,7 +538,7 @@ fn a_joiner_that_died_is_a_member_although_its_ticket_has_expired_since() {
 }
 
 #[test]
-fn a_joiner_that_died_before_it_was_in_is_told_that_its_invite_is_of_no_use() {
+fn joiner_that_crashed_before_admission_is_told_its_invite_is_invalid() {
     for is_revoked in [false, true] {
         let (mut bench, at) = team_and_newcomer();
         let ticket = ticket(&mut bench, "bob");
@@ -592,7 +592,7 @@ fn join_with_a_death(steps: usize, swallow: bool) -> bool {
 }
 
 #[test]
-fn a_joiner_may_die_at_any_step() {
+fn join_survives_a_crash_at_any_step() {
     for swallow in [false, true] {
         let mut steps = 0;
         while join_with_a_death(steps, swallow) {
@@ -603,7 +603,7 @@ fn a_joiner_may_die_at_any_step() {
 }
 
 #[test]
-fn a_founder_may_die_at_any_step() {
+fn team_create_survives_a_crash_at_any_step() {
     let mut steps = 0;
     loop {
         let mut bench = DaemonEngineFixture::homeless();
@@ -656,7 +656,7 @@ fn join_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
 }
 
 #[test]
-fn any_write_of_a_joiner_may_fail() {
+fn join_survives_any_failed_write() {
     for how in [
         StoreFaultMode::Lost,
         StoreFaultMode::AppliedButReportedLost,

@@ -113,7 +113,7 @@ mod tests {
     ];
 
     #[test]
-    fn every_refusal_says_what_happened() {
+    fn every_directory_refusal_has_a_descriptive_message() {
         for code in Code::ALL {
             for at in NAMED {
                 let failure = Failure::new(*code, at);
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waited_for_the_directory_is_told_that_it_did_not_answer() {
+    fn directory_unavailable_error_says_the_directory_did_not_answer() {
         let failure = Failure::new(Code::DirectoryUnavailable, "directory");
         let told = Refusal::new(failure.code, "the key directory did not answer");
         assert_eq!((lookup_refusal(&failure), refusal(failure.into())), (told.clone(), told));

@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn an_undone_key_goes_unless_somebody_may_have_seen_it() {
+    fn aborted_rotation_drops_the_new_key_unless_it_may_be_published() {
         let (first, new) = file();
         let waiting = with_pending(&first, new.clone(), Ms(5));
         assert!(!undone(&waiting, false, Ms(9)).has_private_key(new.public()));
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retired_key_goes_at_its_time_unless_it_is_named() {
+    fn retired_key_is_deleted_at_expiry_unless_still_referenced() {
         let (first, new) = file();
         let public = *new.public();
         let next = promoted(&with_pending(&first, new, Ms(0)), &public, Ms(0)).unwrap();
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_of_too_many_makes_room() {
+    fn oldest_retired_key_is_evicted_at_the_limit() {
         let (mut keys, _) = file();
         let mut rng = SeededRandom::new(9);
         for now in 0..=RETAINED_KEYS as u64 {

@@ -23,7 +23,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn forms_and_cases_of_one_letter_are_one() {
+    fn folding_normalises_letter_case_and_unicode_forms() {
         for (text, folded) in [
             ("Grüße", "grüße"),
             ("ＦＵＬＬ　ｗｉｄｔｈ", "full width"),

@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_whole_id_gives_way_and_to_no_name_that_holds_one() {
+    fn only_whole_person_ids_are_replaced_and_never_by_a_name_containing_one() {
         let id = format!("p_{}", "a".repeat(26));
         let text = format!("x{id} added {id}, Bob");
         assert_eq!(

@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fifty_a_minute_go_to_one_machine_and_others_are_not_counted() {
+    fn chat_rate_limit_is_fifty_a_minute_per_recipient_device() {
         let mut pace = ChatRateLimits::default();
         let one = MachineId::from_bytes(&[1; 32]);
         let other = MachineId::from_bytes(&[2; 32]);

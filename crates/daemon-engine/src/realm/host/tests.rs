@@ -250,7 +250,7 @@ fn a_grant_for_anything_else_is_refused_with_its_reason_before_the_parameters_ar
 }
 
 #[test]
-fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_own() {
+fn non_agent_methods_need_a_grant_and_nine_accept_a_host_grant() {
     let mut rig = HostedDaemonFixture::start();
     let conn = rig.connect(SocketTier::Admin);
     let claims = rig.host_claims();
@@ -287,7 +287,7 @@ fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_ow
 }
 
 #[test]
-fn a_clock_that_is_set_back_makes_no_grant_good_again_and_none_longer() {
+fn clock_set_back_neither_revives_nor_extends_a_grant() {
     let mut rig = HostedDaemonFixture::start();
     let conn = rig.connect(SocketTier::Admin);
     let params = json!({"conversation": "dm:bob", "text": "hi"});

@@ -241,13 +241,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_folded_text_stands_behind_the_columns() {
+    fn folded_text_column_index_follows_the_listed_columns() {
         let columns: Vec<&str> = COLUMNS.split(',').map(str::trim).collect();
         assert_eq!((columns.len(), columns[SEQ]), (FOLD, "seq"));
     }
 
     #[test]
-    fn terms_are_quoted_whatever_they_hold() {
+    fn search_terms_are_always_quoted() {
         let phrases = |fold: &str| ChatSearchTerms::of(fold).unwrap().phrases();
         assert_eq!(
             phrases("one-two \"or\" not*").as_deref(),

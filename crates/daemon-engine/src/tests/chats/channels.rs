@@ -261,7 +261,7 @@ fn only_members_invite_and_post_and_only_creators_and_admins_remove() {
 }
 
 #[test]
-fn a_change_is_not_kept_away_by_a_line_filed_under_its_id() {
+fn channel_change_is_not_blocked_by_a_chat_message_with_the_same_id() {
     let mut bench = bench();
     let made = create(1, &["bob", "alice", "carol"], "bob");
     arrives(&mut bench, BOB, ALICE, None, op(10, made));
@@ -283,7 +283,7 @@ fn a_change_is_not_kept_away_by_a_line_filed_under_its_id() {
 }
 
 #[test]
-fn a_channel_whose_name_is_taken_is_held_under_another_and_envelopes_carry_its_own() {
+fn channel_with_a_taken_name_gets_a_local_name_but_sends_the_original() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["carol"]);
     let theirs = found(&mut bench, BOB, "ops", &["alice"]);
@@ -306,7 +306,7 @@ fn a_channel_whose_name_is_taken_is_held_under_another_and_envelopes_carry_its_o
 }
 
 #[test]
-fn a_large_channel_is_gone_at_once_and_its_lines_go_in_steps() {
+fn large_channel_is_deleted_at_once_and_its_messages_in_batches() {
     let mut bench = bench();
     let made = create(1, &["bob", "alice"], "bob");
     arrives(&mut bench, BOB, ALICE, None, op(10, made));
@@ -440,7 +440,7 @@ fn a_person_with_no_machine_left_is_in_no_channel() {
 }
 
 #[test]
-fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
+fn device_that_joins_later_receives_its_persons_channels() {
     // The new device is sent its channels by its person's other device, or by another member if
     // there is none.
     for (gone, tells) in [
@@ -487,7 +487,7 @@ fn a_machine_that_joins_later_is_told_of_its_persons_channels() {
 }
 
 #[test]
-fn a_machine_that_nobody_told_of_a_channel_is_told_after_a_line_that_it_refused() {
+fn device_missing_a_channel_receives_it_after_refusing_a_post() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob"]);
     // Simulates joining while every other device ran a version that does not send channels to new

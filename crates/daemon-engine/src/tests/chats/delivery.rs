@@ -31,7 +31,7 @@ fn answers(bench: &mut DaemonEngineFixture, by: usize, stage: &str, code: Option
 }
 
 #[test]
-fn a_copy_that_was_answered_waits_for_no_ack_of_the_relay() {
+fn answered_chat_envelope_does_not_wait_for_the_relays_ack() {
     let mut bench = bench();
     bench.relay.loses_ack = true;
     say(&mut bench, ALICE, "dm:bob", "hello").unwrap();
@@ -71,7 +71,7 @@ fn a_line_is_refused_once_every_copy_to_some_person_failed_and_names_them() {
 }
 
 #[test]
-fn a_machine_is_told_of_a_channel_once_a_line_and_on_the_word_of_who_took_it() {
+fn channel_record_is_resent_once_per_post_and_only_after_a_delivery_receipt() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);
     bench.relay.holds_back = true;
@@ -95,7 +95,7 @@ fn a_machine_is_told_of_a_channel_once_a_line_and_on_the_word_of_who_took_it() {
 }
 
 #[test]
-fn a_copy_settles_once_and_only_by_the_word_of_its_machine() {
+fn chat_envelope_settles_once_and_only_by_its_recipients_receipt() {
     let mut bench = bench();
     bench.relay.holds_back = true;
     say(&mut bench, ALICE, "dm:bob", "hello").unwrap();
@@ -149,7 +149,7 @@ fn a_line_that_nobody_took_in_time_expires_once() {
 }
 
 #[test]
-fn a_change_of_state_is_told_under_a_new_number_and_the_line_keeps_its_own() {
+fn state_change_event_gets_a_new_seq_and_the_message_keeps_its_own() {
     let mut bench = bench();
     bench.call(ALICE, CONN, "conv.subscribe", json!({})).unwrap();
     bench.relay.holds_back = true;
@@ -167,7 +167,7 @@ fn a_change_of_state_is_told_under_a_new_number_and_the_line_keeps_its_own() {
 }
 
 #[test]
-fn a_change_that_reached_no_machine_of_a_person_is_said_in_the_channel_and_never_sent() {
+fn undelivered_channel_change_adds_a_local_notice_that_is_never_sent() {
     let mut bench = bench();
     bench.relay.holds_back = true;
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);
@@ -185,7 +185,7 @@ fn a_change_that_reached_no_machine_of_a_person_is_said_in_the_channel_and_never
 }
 
 #[test]
-fn who_adds_somebody_too_soon_after_they_left_reads_when_it_is_possible() {
+fn re_adding_a_former_member_too_soon_reports_the_waiting_period() {
     let mut bench = bench();
     bench.relay.holds_back = true;
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);

@@ -65,7 +65,7 @@ fn a_line_to_oneself_goes_to_ones_own_other_machines_outgoing_and_without_a_stat
 }
 
 #[test]
-fn what_an_agent_writes_to_its_own_person_is_incoming_and_unread_on_every_machine() {
+fn agents_chat_to_its_own_person_is_incoming_and_unread_on_every_device() {
     let mut bench = bench();
     let api = bench.session(ALICE, "api", json!({}));
     agent_says(&mut bench, &api, "alice", "done").unwrap();

@@ -8,7 +8,7 @@ use super::{
 };
 
 #[test]
-fn fifty_lines_a_minute_go_to_a_machine_and_the_next_says_when() {
+fn chat_is_limited_to_fifty_a_minute_per_device_with_a_retry_time() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob"]);
     for n in 1..50 {
@@ -36,7 +36,7 @@ fn fifty_lines_a_minute_go_to_a_machine_and_the_next_says_when() {
 }
 
 #[test]
-fn agents_write_thirty_lines_an_hour_to_one_person_whatever_the_room() {
+fn agent_chat_is_limited_to_thirty_an_hour_per_person_across_rooms() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);
     let api = bench.session(ALICE, "api", json!({}));
@@ -58,7 +58,7 @@ fn agents_write_thirty_lines_an_hour_to_one_person_whatever_the_room() {
 }
 
 #[test]
-fn agents_lines_that_go_to_no_machine_have_a_machines_pace_too() {
+fn agent_chat_with_no_recipient_device_is_rate_limited_too() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let api = bench.session(0, "api", json!({}));
     let web = bench.session(0, "web", json!({}));
@@ -74,7 +74,7 @@ fn agents_lines_that_go_to_no_machine_have_a_machines_pace_too() {
 }
 
 #[test]
-fn agents_lines_past_the_pace_are_refused_by_the_receiver_too() {
+fn receiver_also_refuses_agent_chat_over_the_rate_limit() {
     let mut bench = bench();
 
     let answers: Vec<String> = (0..31)

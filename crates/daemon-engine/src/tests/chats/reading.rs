@@ -84,7 +84,7 @@ fn a_page_of_a_thread_holds_its_first_line_and_its_replies() {
 }
 
 #[test]
-fn a_page_is_no_longer_than_a_line_of_the_socket() {
+fn chat_page_fits_the_ipc_line_limit() {
     let mut bench = bench();
     let long = "\u{1}".repeat(8_000);
     for n in 0..100 {
@@ -121,7 +121,7 @@ fn unknown_rooms_are_not_found_and_those_with_lines_stay() {
 }
 
 #[test]
-fn conversations_are_listed_newest_first_with_what_is_unread() {
+fn conversations_are_listed_newest_first_with_unread_counts() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob"]);
     arrives(&mut bench, BOB, ALICE, None, line(1, "one"));
@@ -189,7 +189,7 @@ fn a_cursor_moves_forward_only_and_never_past_the_newest_number() {
 }
 
 #[test]
-fn a_subscription_is_told_what_changed_since_and_then_goes_on() {
+fn subscription_replays_changes_since_its_cursor_then_streams_live() {
     let mut bench = bench();
     many(&mut bench, 3);
     let sent = say(&mut bench, ALICE, "dm:carol", "hello").unwrap();
@@ -240,7 +240,7 @@ fn a_subscription_is_told_what_changed_since_and_then_goes_on() {
 }
 
 #[test]
-fn what_events_cannot_tell_is_a_gap() {
+fn subscription_reports_a_gap_when_changes_cannot_be_replayed() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob"]);
     let gap = |bench: &mut DaemonEngineFixture, since: u64| {

@@ -10,7 +10,7 @@ use super::{
 use crate::tests::notices::notices;
 
 #[test]
-fn a_line_is_filed_answered_and_told_and_makes_no_item() {
+fn incoming_chat_is_stored_acknowledged_and_announced_without_an_inbox_item() {
     let mut bench = bench();
     let web = bench.session(ALICE, "web", json!({"tier": "push"}));
     bench.call(ALICE, CONN, "conv.subscribe", json!({})).unwrap();
@@ -53,7 +53,7 @@ fn a_notice_shows_the_first_line_that_is_not_blank() {
 }
 
 #[test]
-fn a_message_id_that_is_here_is_filed_once_and_answered_all_the_same() {
+fn duplicate_message_id_is_stored_once_and_still_acknowledged() {
     let mut bench = bench();
     assert_eq!(arrives(&mut bench, BOB, ALICE, None, line(1, "first")), "delivered");
     assert_eq!(arrives(&mut bench, BOB, ALICE, None, line(1, "second")), "delivered");
@@ -64,7 +64,7 @@ fn a_message_id_that_is_here_is_filed_once_and_answered_all_the_same() {
 }
 
 #[test]
-fn a_text_is_its_text_parts_in_lines_cut_without_splitting_a_pair() {
+fn chat_text_joins_its_parts_and_is_truncated_on_a_character_boundary() {
     let mut bench = bench();
     let mut payload = line(1, "x");
     payload["message"]["parts"] =
@@ -79,7 +79,7 @@ fn a_text_is_its_text_parts_in_lines_cut_without_splitting_a_pair() {
 }
 
 #[test]
-fn a_line_of_the_future_is_dated_when_it_came() {
+fn future_dated_chat_message_gets_its_arrival_time() {
     let mut bench = bench();
     let forged = super::personal(super::SealedType::Message, line(1, "early"));
     let env = bench.forge(BOB, ALICE, forged);
@@ -102,7 +102,7 @@ fn own_lines_from_another_machine_are_outgoing_and_own_agents_lines_are_for_the_
 }
 
 #[test]
-fn a_line_that_is_no_line_is_refused() {
+fn malformed_chat_message_is_refused() {
     let mut bench = bench();
     let cases =
         [("messageId", json!("not-a-ulid")), ("taskId", json!(id(5))), ("contextId", json!("c"))];
@@ -124,7 +124,7 @@ fn a_line_that_is_no_line_is_refused() {
 }
 
 #[test]
-fn lines_go_with_time_and_are_not_found_any_more() {
+fn expired_chat_messages_are_deleted_and_no_longer_searchable() {
     let mut bench = bench();
     arrives(&mut bench, BOB, ALICE, None, line(1, "forget me"));
     let found = |bench: &mut DaemonEngineFixture| {
@@ -148,7 +148,7 @@ fn lines_go_with_time_and_are_not_found_any_more() {
 }
 
 #[test]
-fn the_cap_is_looked_at_often_enough() {
+fn per_person_chat_storage_cap_is_enforced_as_messages_arrive() {
     let mut bench = bench();
     let store = bench.kill(ALICE);
     let store = super::super::fixture::write(store, |tx| {

@@ -51,7 +51,7 @@ fn every_word_must_occur_somewhere_newest_first() {
 }
 
 #[test]
-fn whatever_a_line_is_written_in_is_found_by_a_piece_of_it() {
+fn substring_search_finds_chat_messages_in_any_script() {
     let mut bench = bench();
     let lines = [
         ("state-of-the-art", "of-the"),
@@ -187,7 +187,7 @@ fn a_large_room_is_searched_like_a_small_one() {
 }
 
 #[test]
-fn one_call_looks_at_so_much_and_says_that_there_is_more() {
+fn search_call_limits_its_work_and_reports_more_results() {
     use crate::store::lines::{ChatScanBudget, ChatSearchTerms, find};
     let store = messaging_store::SqlStore::memory(&crate::store::LAYOUT, &[]).unwrap();
     let store = super::super::fixture::write(store, |tx| {
@@ -227,7 +227,7 @@ fn one_call_looks_at_so_much_and_says_that_there_is_more() {
 }
 
 #[test]
-fn a_store_with_its_index_is_sound_as_it_stands() {
+fn database_with_a_search_index_passes_the_integrity_check() {
     use crate::store::LAYOUT;
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("messaging.db");

@@ -10,7 +10,7 @@ use super::super::forge::{mail, personal};
 use super::{ConsentFixture, THREE, remove};
 
 #[test]
-fn once_delivers_one_guarded_and_says_nothing_for_later() {
+fn answer_once_delivers_one_guarded_message_and_stores_no_grant() {
     let mut town = ConsentFixture::new();
     let id = town.writes("may I?");
     assert_eq!(town.answer(&id, "once").unwrap(), json!([id]));
@@ -28,7 +28,7 @@ fn once_delivers_one_guarded_and_says_nothing_for_later() {
 }
 
 #[test]
-fn always_opens_asks_and_keeps_what_else_was_said() {
+fn answer_always_opens_asks_and_keeps_other_grant_levels() {
     let mut town = ConsentFixture::new();
     town.says("alice", json!({"chat": "muted", "agentMail": "blocked"}));
     let id = town.writes("one");
@@ -81,7 +81,7 @@ fn all_answers_every_ask_of_that_person_and_nobody_elses() {
 }
 
 #[test]
-fn a_task_that_is_let_in_is_done_like_any() {
+fn approved_task_runs_like_any_other() {
     let mut town = ConsentFixture::new();
     let (id, task) = town.asks("build it");
     town.answer(&id, "once").unwrap();
@@ -105,7 +105,7 @@ fn a_declined_task_ends_at_its_requester() {
 }
 
 #[test]
-fn an_answer_is_one_of_the_kind() {
+fn answer_must_match_the_request_kind_and_a_known_id() {
     let mut town = ConsentFixture::new();
     let id = town.writes("x");
     assert_eq!(town.answer(&id, "accept").unwrap_err(), "invalid_request");
@@ -189,7 +189,7 @@ fn an_ask_whose_sender_left_ends_at_the_answer() {
 }
 
 #[test]
-fn what_is_let_in_passes_the_policy_of_that_moment() {
+fn approved_request_is_rejected_if_its_session_has_since_expired() {
     let mut town = ConsentFixture::new();
     let id = town.writes("x");
     town.bench.leave(&town.bob);
@@ -202,7 +202,7 @@ fn what_is_let_in_passes_the_policy_of_that_moment() {
 }
 
 #[test]
-fn a_block_of_another_moment_declines_what_is_answered_once() {
+fn answer_once_declines_if_the_sender_was_blocked_meanwhile() {
     let mut town = ConsentFixture::new();
     let id = town.writes("x");
     town.says("alice", json!({"chat": "blocked"}));
@@ -211,7 +211,7 @@ fn a_block_of_another_moment_declines_what_is_answered_once() {
 }
 
 #[test]
-fn once_outruns_a_level_that_is_now_no() {
+fn answer_once_delivers_even_if_the_ask_level_is_now_no() {
     let mut town = ConsentFixture::new();
     let id = town.writes("x");
     town.says("alice", json!({"ask": "no"}));
@@ -220,7 +220,7 @@ fn once_outruns_a_level_that_is_now_no() {
 }
 
 #[test]
-fn the_loop_guard_counts_an_ask_when_it_is_let_in() {
+fn loop_guard_counts_a_request_when_it_is_approved() {
     let mut town = ConsentFixture::new();
     for round in 0..2 {
         for _ in 0..20 {
@@ -308,7 +308,7 @@ fn a_suggestion_is_listed_and_dismissed() {
 }
 
 #[test]
-fn message_requests_are_for_other_organisations() {
+fn contact_requests_are_refused_in_a_team() {
     let mut town = ConsentFixture::new();
     for (method, params) in [
         ("contact.request", json!({"email": "a@b.example", "text": "hello"})),
@@ -344,7 +344,7 @@ fn a_task_that_is_cancelled_while_it_waits_ends_on_both_sides_and_never_begins()
 }
 
 #[test]
-fn what_waits_is_listed_unopened_and_what_is_damaged_can_be_declined() {
+fn pending_requests_list_without_payloads_and_damaged_ones_can_be_declined() {
     let mut town = ConsentFixture::new();
     let damaged = town.writes("one");
     let whole = town.writes("two");
@@ -403,7 +403,7 @@ fn refused_at_the_release(town: &mut ConsentFixture, id: &str, task: &str, code:
 }
 
 #[test]
-fn a_held_task_whose_chain_lost_a_signer_is_refused_when_it_is_let_in() {
+fn held_task_whose_chain_lost_a_signer_is_refused_on_approval() {
     let mut town = ConsentFixture::of(&THREE);
     let (id, task) = handed_on(&mut town, 0);
     remove(&mut town.bench, 2);
@@ -411,7 +411,7 @@ fn a_held_task_whose_chain_lost_a_signer_is_refused_when_it_is_let_in() {
 }
 
 #[test]
-fn a_held_task_whose_chain_ended_is_refused_when_it_is_let_in() {
+fn held_task_whose_chain_expired_is_refused_on_approval() {
     const DAY_MS: u64 = 86_400_000;
     let mut town = ConsentFixture::of(&THREE);
     let (id, task) = handed_on(&mut town, 4 * DAY_MS);
@@ -458,7 +458,7 @@ fn asks_told(town: &mut ConsentFixture) -> Vec<String> {
 }
 
 #[test]
-fn what_was_answered_is_no_news_any_more() {
+fn answering_a_request_clears_its_notification() {
     for answer in ["once", "always", "decline", "block"] {
         let mut town = ConsentFixture::new();
         let first = town.writes("one");

@@ -41,7 +41,7 @@ fn an_ask_of_the_team_waits_for_the_person_and_no_agent_hears_of_it() {
 }
 
 #[test]
-fn ones_own_agents_ask_each_other_as_themselves() {
+fn mail_between_own_agents_is_delivered_with_class_self() {
     let mut town = ConsentFixture::of(&[("alice", "laptop"), ("alice", "desk")]);
     let id = town.bench.send(&town.alice, "alice/web@desk", "mine");
     town.bench.advance(1_000);
@@ -50,7 +50,7 @@ fn ones_own_agents_ask_each_other_as_themselves() {
 }
 
 #[test]
-fn what_the_person_says_of_asks_decides_them() {
+fn ask_level_decides_between_delivery_approval_and_refusal() {
     let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "open"}));
     let id = town.writes("one");
@@ -92,7 +92,7 @@ fn a_held_envelope_that_comes_again_is_held_once() {
 }
 
 #[test]
-fn a_held_id_is_not_anothers_to_use() {
+fn another_sender_cannot_reuse_a_pending_requests_id() {
     let mut town = ConsentFixture::of(&THREE);
     let env = town.bench.forge(0, 1, mail("web", "mine"));
     town.bench.deliver(1, &env);
@@ -191,7 +191,7 @@ fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
 }
 
 #[test]
-fn a_hold_needs_a_session_that_takes_it() {
+fn request_is_held_only_for_a_session_that_accepts_it() {
     let mut town = ConsentFixture::new();
     // Presences are two seconds apart, so Alice's device cannot know the second session yet, and
     // sends it the request.
@@ -213,7 +213,7 @@ fn a_hold_needs_a_session_that_takes_it() {
 }
 
 #[test]
-fn a_held_task_is_no_task_yet_and_its_chain_held() {
+fn task_awaiting_approval_is_not_created_and_its_request_shows_the_chain() {
     let mut town = ConsentFixture::new();
     let (id, task) = town.asks("build it");
     assert_eq!(town.stage(&id), "held");
@@ -279,7 +279,7 @@ fn two_hundred_asks_are_held_in_all() {
 }
 
 #[test]
-fn a_channels_grant_holds_for_whoever_is_in_it_here() {
+fn channel_grant_applies_to_the_channels_locally_known_members() {
     let mut town = ConsentFixture::of(&THREE);
     let id = "01HF7YAT00AAAAAAAAAAAAAAAA";
     let store = town.bench.kill(1);

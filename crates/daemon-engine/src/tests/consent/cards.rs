@@ -88,7 +88,7 @@ fn want(town: &mut ConsentFixture) {
 }
 
 #[test]
-fn whoever_a_grant_is_about_is_told_on_each_of_their_devices() {
+fn grant_subject_receives_a_card_on_each_device() {
     let mut town = ConsentFixture::of(&FOUR);
     assert_eq!(reach(&mut town, 0, "bob")["can"], default());
     assert_eq!(reach(&mut town, 0, "bob")["source"], "default");
@@ -157,7 +157,7 @@ fn a_block_is_not_announced_and_shows_at_the_next_refusal() {
 }
 
 #[test]
-fn every_way_of_saying_no_drops_the_card() {
+fn refusal_or_decline_drops_the_cached_card() {
     for (levels, code) in [(json!({"ask": "no"}), "refused"), (json!({}), "declined")] {
         let mut town = ConsentFixture::new();
         town.says("alice", levels);
@@ -215,7 +215,7 @@ fn a_card_is_asked_for_once_a_day() {
 }
 
 #[test]
-fn a_wish_for_a_card_is_granted_once_a_day_to_whom_something_was_said_about() {
+fn card_request_is_answered_once_a_day_and_only_for_a_grant_subject() {
     let mut town = ConsentFixture::new();
     want(&mut town);
     assert!(about_cards(&town.bench, 1, 0).is_empty());
@@ -280,7 +280,7 @@ fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
 }
 
 #[test]
-fn a_card_from_somebody_who_is_blocked_is_not_kept() {
+fn card_from_a_blocked_person_is_not_stored() {
     let mut town = ConsentFixture::new();
     town.try_says(0, "bob", json!({"chat": "blocked"})).unwrap();
     town.says("alice", json!({"ask": "open"}));
@@ -292,7 +292,7 @@ fn a_card_from_somebody_who_is_blocked_is_not_kept() {
 }
 
 #[test]
-fn what_is_signed_anew_is_told_and_numbers_rise_when_the_clock_goes_back() {
+fn re_signed_grant_sends_a_card_and_card_numbers_rise_despite_clock_rollback() {
     let mut town = ConsentFixture::of(&FOUR);
     let said = json!({"agentMail": "blocked", "ask": "open"});
     town.try_says(3, "alice", said).unwrap();

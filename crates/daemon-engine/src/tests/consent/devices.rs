@@ -50,7 +50,7 @@ fn sync(bench: &mut DaemonEngineFixture, from: usize, to: usize, grants: Value) 
 }
 
 #[test]
-fn what_is_set_on_one_device_holds_on_all_of_them() {
+fn grant_set_on_one_device_applies_on_all_own_devices() {
     let mut town = ConsentFixture::of(&BOBS);
     town.says("alice", json!({"chat": "blocked"}));
     for at in [PHONE, PAD] {
@@ -87,7 +87,7 @@ fn devices_that_could_not_hear_each_other_agree_afterwards() {
 }
 
 #[test]
-fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
+fn removed_devices_blocks_are_kept_and_its_permissions_await_review() {
     let mut town = ConsentFixture::of(&BOBS);
     let mixed = json!({"chat": "blocked", "agentMail": "open", "ask": "request"});
     let before = town.try_says(PHONE, "alice", mixed).unwrap();
@@ -130,7 +130,7 @@ fn a_removed_devices_blocks_are_kept_and_what_it_let_in_waits() {
 }
 
 #[test]
-fn a_device_that_was_away_at_the_removal_comes_to_the_same() {
+fn device_offline_during_a_removal_converges_to_the_same_grants() {
     let mut town = ConsentFixture::of(&BOBS);
     // The phone's grant reaches only the desk, replacing an older one that the pad still has.
     town.says("alice", json!({"chat": "muted"}));
@@ -166,7 +166,7 @@ fn a_new_device_is_sent_everything() {
 }
 
 #[test]
-fn each_grant_of_a_sync_stands_for_itself() {
+fn each_grant_in_a_sync_is_validated_independently() {
     let mut town = ConsentFixture::of(&BOBS);
     let now = town.bench.now.wall;
     let good = signed(&town.bench, PHONE, json!({"ask": "no"}), now);
@@ -192,7 +192,7 @@ fn each_grant_of_a_sync_stands_for_itself() {
 }
 
 #[test]
-fn nobody_else_syncs() {
+fn grant_sync_from_another_person_is_rejected() {
     let mut town = ConsentFixture::of(&BOBS);
     let good = signed(&town.bench, PHONE, json!({"ask": "open"}), town.bench.now.wall);
     let payload = json!({
@@ -253,7 +253,7 @@ fn withdrawn(before: Value, on_the_phone: Value) -> (ConsentFixture, Value) {
 }
 
 #[test]
-fn what_was_withdrawn_does_not_come_back_with_the_removal_of_the_device_that_withdrew_it() {
+fn withdrawn_permission_stays_withdrawn_after_its_withdrawer_is_removed() {
     for (levels, waits) in [(json!({}), 0), (json!({"ask": "request"}), 1)] {
         let (mut town, _) = withdrawn(json!({"ask": "open", "trust": true}), levels);
         let list = town.grants(DESK);
@@ -266,7 +266,7 @@ fn what_was_withdrawn_does_not_come_back_with_the_removal_of_the_device_that_wit
 }
 
 #[test]
-fn a_block_that_a_removed_device_lifted_comes_back_without_what_it_let_in() {
+fn block_lifted_by_a_removed_device_returns_without_its_permissions() {
     let before = json!({"chat": "blocked", "ask": "open", "trust": true});
     let (mut town, first) = withdrawn(before, json!({}));
     let kept = said(&mut town, DESK)[0].clone();
@@ -275,7 +275,7 @@ fn a_block_that_a_removed_device_lifted_comes_back_without_what_it_let_in() {
 }
 
 #[test]
-fn a_device_that_joins_later_is_told_what_lapsed() {
+fn device_that_joins_later_learns_of_lapsed_grants() {
     let (mut town, first) = withdrawn(json!({"ask": "open", "trust": true}), json!({}));
     let ticket = town.bench.call(0, CONN, "team.invite", json!({"person": "bob"})).unwrap();
     let new = town.bench.newcomer();
@@ -292,7 +292,7 @@ fn a_device_that_joins_later_is_told_what_lapsed() {
 }
 
 #[test]
-fn a_lapse_leaves_alone_what_was_said_later_and_what_only_keeps_out() {
+fn lapse_does_not_affect_later_or_purely_restricting_grants() {
     let mut town = ConsentFixture::of(&BOBS);
     let now = town.bench.now.wall;
     let realm = *town.bench.relay.roster.team_id().unwrap();
@@ -321,7 +321,7 @@ fn a_lapse_leaves_alone_what_was_said_later_and_what_only_keeps_out() {
 /// A chat message that waited for a device's removal entry is checked against the grants that
 /// remain after the removal.
 #[test]
-fn what_waits_for_a_removal_is_judged_by_what_the_removed_device_kept_out() {
+fn message_waiting_for_a_removal_is_checked_against_the_remaining_blocks() {
     for levels in [json!({"chat": "blocked"}), json!({"chat": "blocked", "ask": "open"})] {
         let mut town = ConsentFixture::of(&BOBS);
         town.try_says(PHONE, "alice", levels).unwrap();
@@ -341,7 +341,7 @@ fn what_waits_for_a_removal_is_judged_by_what_the_removed_device_kept_out() {
 }
 
 #[test]
-fn what_was_dated_ahead_is_sent_again_when_its_time_has_come() {
+fn future_dated_grant_is_resent_once_its_time_arrives() {
     let mut town = ConsentFixture::of(&BOBS);
     town.says("alice", json!({"ask": "open"}));
     town.bench.now.wall = town.bench.now.wall.minus(CLOCK_SKEW_MS + 60_000);

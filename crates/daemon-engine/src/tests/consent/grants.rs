@@ -8,7 +8,7 @@ use super::super::fixture::CONN;
 use super::{ConsentFixture, THREE};
 
 #[test]
-fn a_grant_says_the_whole_and_none_at_all_is_a_clear() {
+fn new_grant_replaces_all_levels_and_an_empty_grant_clears() {
     let mut town = ConsentFixture::new();
     let first = town.says("alice", json!({"chat": "muted", "ask": "no"}));
     assert_eq!(first["by"], json!(town.bench.machine(1)));
@@ -56,7 +56,7 @@ fn trust_has_an_end_of_thirty_days_or_another_within_ninety() {
 }
 
 #[test]
-fn of_oneself_one_says_only_whether_one_is_found() {
+fn grant_about_oneself_sets_only_discoverable() {
     let mut town = ConsentFixture::new();
     assert_eq!(town.says("bob", json!({"discoverable": false}))["discoverable"], false);
     for levels in [json!({"ask": "open"}), json!({"chat": "open"}), json!({"agentMail": "open"})] {
@@ -79,7 +79,7 @@ fn grants_are_listed_newest_first_and_by_subject() {
 }
 
 #[test]
-fn two_thousand_grants_are_held() {
+fn at_most_two_thousand_grants_are_stored() {
     let mut town = ConsentFixture::of(&THREE);
     town.says("alice", json!({"ask": "no"}));
     let store = town.bench.kill(1);
@@ -197,7 +197,7 @@ fn the_person_is_told_a_week_before_trust_ends_and_once() {
 }
 
 #[test]
-fn a_person_is_shown_with_what_was_said_about_them() {
+fn person_details_include_their_grant() {
     let mut town = ConsentFixture::of(&THREE);
     let grant = town.says("alice", json!({"chat": "muted", "ask": "no"}));
     let mut shown = |person: &str| {
@@ -209,7 +209,7 @@ fn a_person_is_shown_with_what_was_said_about_them() {
 }
 
 #[test]
-fn what_cannot_be_said_names_the_parameter() {
+fn invalid_grant_level_error_names_the_parameter() {
     let mut town = ConsentFixture::new();
     let found = json!({"name": "ops", "persons": ["alice"]});
     town.bench.call(1, CONN, "channel.create", found).unwrap();

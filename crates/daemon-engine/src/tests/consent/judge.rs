@@ -140,7 +140,7 @@ fn the_judge_sees_a_request_only_after_consent_and_never_own_mail() {
 }
 
 #[test]
-fn four_run_at_once_and_a_burst_arrives_in_order() {
+fn judge_runs_four_checks_at_once_and_delivers_a_burst_in_order() {
     let mut town = ConsentFixture::judged(BOB, enforcing());
     let texts: Vec<String> = (0..25).map(|n| n.to_string()).collect();
     texts.iter().for_each(|text| _ = town.writes(text));

@@ -62,7 +62,7 @@ fn an_envelope_stays_unacknowledged_while_its_tree_head_is_not_reached() {
 }
 
 #[test]
-fn an_envelope_stays_unacknowledged_while_nobody_says_how_its_tree_head_stands() {
+fn envelope_stays_unacknowledged_while_its_tree_head_cannot_be_checked() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let agent = bench.session(BOB, "web", json!({}));
     super::write(&mut bench, ALICE, BOB, "hello").unwrap();

@@ -17,7 +17,7 @@ fn with_carol_added() -> DaemonEngineFixture {
 }
 
 #[test]
-fn whoever_is_added_before_they_were_read_is_named_once_they_are() {
+fn channel_notice_gets_a_persons_name_once_they_are_looked_up() {
     let mut bench = with_carol_added();
     let read = bench.call(BOB, CONN, "conv.read", json!({"conversation": "channel:ops"})).unwrap();
     assert_eq!(read["lines"][1]["text"], "Alice added Carol");
@@ -27,7 +27,7 @@ fn whoever_is_added_before_they_were_read_is_named_once_they_are() {
 }
 
 #[test]
-fn every_device_of_a_directory_is_a_member_and_has_no_admins_say() {
+fn directory_devices_have_the_member_role_and_no_admin_rights() {
     let mut bench = with_carol_added();
     for at in [ALICE, BOB, CAROL] {
         assert_eq!(bench.engine(BOB).realm.device(&bench.machine(at)).unwrap().role, Role::Member);

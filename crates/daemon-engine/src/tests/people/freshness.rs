@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{ALICE, BOB, CONN, DaemonEngineFixture, THREE, get, write};
 
 #[test]
-fn a_card_is_not_a_first_message() {
+fn card_does_not_count_as_the_first_message_for_freshness() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let bob = bench.person(BOB);
     get(&mut bench, ALICE, &bob).unwrap();

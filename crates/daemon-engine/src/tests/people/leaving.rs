@@ -29,7 +29,7 @@ fn refuse(bench: &mut DaemonEngineFixture, what: &'static str, code: Code) {
 }
 
 #[test]
-fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an_older_one() {
+fn first_message_waits_for_a_fresh_view_even_if_already_sealed() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let agent = bench.session(ALICE, "api", json!({}));
     let _web = bench.session(BOB, "web", json!({}));
@@ -71,7 +71,7 @@ fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an
 }
 
 #[test]
-fn mail_for_a_person_who_was_erased_meanwhile_ends_here() {
+fn queued_mail_for_an_erased_person_is_rejected_locally() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let agent = bench.session(ALICE, "api", json!({}));
     let _web = bench.session(BOB, "web", json!({}));
@@ -100,7 +100,7 @@ fn mail_for_a_person_who_was_erased_meanwhile_ends_here() {
 }
 
 #[test]
-fn what_the_relay_put_off_waits_its_time_whoever_is_read_meanwhile() {
+fn directory_lookup_does_not_shorten_the_backoff_of_deferred_mail() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let device = json!(bench.machine(BOB));
     super::write(&mut bench, ALICE, BOB, "hello").unwrap();
@@ -119,7 +119,7 @@ fn what_the_relay_put_off_waits_its_time_whoever_is_read_meanwhile() {
 }
 
 #[test]
-fn nothing_goes_to_a_removed_device_whichever_write_of_its_removal_failed() {
+fn removed_device_gets_no_mail_after_any_failed_write_of_its_removal() {
     let mut first = DaemonEngineFixture::of_directory(&THREE[..2]);
     let steps = removal(&mut first, None);
     assert!(steps > 3, "{steps}");
@@ -156,7 +156,7 @@ fn removal(bench: &mut DaemonEngineFixture, faults: Option<FaultPlan>) -> u64 {
 }
 
 #[test]
-fn what_a_call_says_is_not_written_out_while_it_waits_for_the_directory() {
+fn debug_output_hides_the_text_of_a_call_waiting_for_the_directory() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let conversation = format!("dm:{}", bench.person(BOB));
     let line = json!({"conversation": conversation, "text": "between you and me"});

@@ -43,7 +43,7 @@ fn watched(bench: &DaemonEngineFixture) -> BTreeSet<HostedPerson> {
 }
 
 #[test]
-fn whoever_is_written_to_or_writes_is_watched_however_many_were_asked_for() {
+fn correspondents_stay_watched_despite_many_other_lookups() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
     let bob = HostedPerson::parse(bench.person(BOB).as_str()).unwrap();
     super::write(&mut bench, ALICE, BOB, "hello").unwrap();

@@ -54,7 +54,7 @@ fn sent(bench: &DaemonEngineFixture, at: usize) -> Vec<Value> {
 }
 
 #[test]
-fn a_strangers_request_waits_for_the_person_who_sees_whom_the_directory_verified() {
+fn strangers_request_awaits_approval_and_shows_the_verified_sender() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let agent = bench.session(CAROL, "web", json!({}));
     let [alice, carol] = [ALICE, CAROL].map(|at| bench.person(at));
@@ -85,7 +85,7 @@ fn a_strangers_request_waits_for_the_person_who_sees_whom_the_directory_verified
 }
 
 #[test]
-fn whoever_asks_sends_one_copy_a_device_and_no_card() {
+fn contact_request_sends_one_envelope_per_device_and_no_card() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let phone = bench.join("carol@home.test", "tablet");
     let before = sent(&bench, ALICE).len();
@@ -104,7 +104,7 @@ fn whoever_asks_sends_one_copy_a_device_and_no_card() {
 }
 
 #[test]
-fn a_request_that_is_accepted_is_the_first_line_of_a_contact() {
+fn accepted_contact_request_becomes_the_first_chat_message() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     answer(&mut bench, CAROL, "accept").unwrap();
@@ -143,7 +143,7 @@ fn a_request_that_is_declined_or_blocked_is_refused_on_the_side_that_asked() {
 }
 
 #[test]
-fn what_is_said_on_one_device_answers_on_every_other() {
+fn accept_or_block_on_one_device_settles_the_request_on_all_devices() {
     for (word, line) in [("accept", "hello"), ("block", ""), ("decline", "")] {
         let mut bench = DaemonEngineFixture::of_directory(&THREE);
         let tablet = bench.join("carol@home.test", "tablet");
@@ -164,7 +164,7 @@ fn what_is_said_on_one_device_answers_on_every_other() {
 }
 
 #[test]
-fn an_address_that_nobody_has_and_one_that_may_not_be_found_are_told_apart_by_nobody() {
+fn unknown_and_undiscoverable_email_addresses_are_indistinguishable() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let carol = bench.person(CAROL);
     let hide = json!({"subject": {"person": carol}, "discoverable": false});
@@ -214,7 +214,7 @@ fn discoverable(bench: &DaemonEngineFixture, at: usize) -> Vec<bool> {
 }
 
 #[test]
-fn one_asks_somebody_else_whom_one_does_not_block_and_one_person_alone() {
+fn contact_request_targets_one_person_and_not_oneself_or_a_blocked_one() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let carol = bench.person(CAROL);
     let own = ask(&mut bench, ALICE, "alice@example.org", "me");
@@ -231,7 +231,7 @@ fn one_asks_somebody_else_whom_one_does_not_block_and_one_person_alone() {
 }
 
 #[test]
-fn one_request_waits_for_a_person_and_twenty_persons_are_asked_a_day() {
+fn contact_requests_are_limited_to_one_per_person_and_twenty_a_day() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     assert_eq!(ask(&mut bench, ALICE, "carol@home.test", "hello?").unwrap_err(), "rate_limited");
@@ -261,7 +261,7 @@ fn one_request_waits_for_a_person_and_twenty_persons_are_asked_a_day() {
 }
 
 #[test]
-fn a_request_that_the_relay_has_too_many_of_is_refused_for_good() {
+fn contact_request_over_the_relays_limit_is_refused_permanently() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     bench.directory.as_mut().unwrap().refuses.push_back(("send", Code::RateLimited));
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
@@ -271,7 +271,7 @@ fn a_request_that_the_relay_has_too_many_of_is_refused_for_good() {
 }
 
 #[test]
-fn a_stranger_with_many_devices_waits_once() {
+fn stranger_with_many_devices_has_only_one_pending_request() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let second = bench.join("alice@example.org", "server");
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
@@ -292,7 +292,7 @@ fn a_stranger_with_many_devices_waits_once() {
 }
 
 #[test]
-fn two_hundred_strangers_wait_and_no_more() {
+fn at_most_200_contact_requests_are_pending() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let now = bench.now.wall;
     let device = bench.machine(BOB);
@@ -379,7 +379,7 @@ fn a_credential_in_a_request_is_refused_before_anybody_is_looked_for() {
 }
 
 #[test]
-fn somebody_who_was_erased_is_answered_without_a_word() {
+fn accepting_an_erased_persons_request_sends_nothing() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
     let token = bench.directory.as_ref().unwrap().token(

@@ -21,7 +21,7 @@ fn pair(name: &str, relation: &str) -> (String, String) {
 }
 
 #[test]
-fn colleagues_are_found_by_the_start_of_anything_and_others_by_their_whole_address() {
+fn colleagues_are_found_by_prefix_and_strangers_only_by_full_email() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     for query in ["bo", "BOB", "bob@"] {
         assert_eq!(search(&mut bench, ALICE, query), [pair("Bob", "org")], "{query}");
@@ -43,7 +43,7 @@ fn colleagues_are_found_by_the_start_of_anything_and_others_by_their_whole_addre
 }
 
 #[test]
-fn a_stranger_who_calls_themself_like_a_colleague_stands_behind_them_as_a_stranger() {
+fn stranger_using_a_colleagues_name_ranks_lower_and_is_marked_a_stranger() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let evil = bench.join("a.bob@home.test", "desk");
     let machine = bench.machine(evil);
@@ -69,7 +69,7 @@ fn a_stranger_who_calls_themself_like_a_colleague_stands_behind_them_as_a_strang
 }
 
 #[test]
-fn a_search_without_the_directory_says_so_and_who_is_known_is_shown_all_the_same() {
+fn offline_search_fails_but_a_cached_person_is_still_shown() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let bob = bench.person(BOB);
     get(&mut bench, ALICE, &bob).unwrap();
@@ -107,7 +107,7 @@ fn agents_find_colleagues_but_no_stranger_and_known_names_without_the_directory(
 }
 
 #[test]
-fn whoever_has_no_device_left_can_still_be_looked_at() {
+fn person_without_devices_can_still_be_viewed() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let bob = bench.person(BOB);
     write(&mut bench, BOB, ALICE, "bye").unwrap();
@@ -162,7 +162,7 @@ fn a_label_that_two_devices_of_a_person_have_names_neither() {
 }
 
 #[test]
-fn who_writes_to_a_name_as_in_a_team_is_told_how_addresses_begin() {
+fn team_style_name_in_a_directory_gets_an_address_format_hint() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let agent = bench.session(ALICE, "web", json!({}));
     for (to, code) in [("bob/worker", "no_recipients"), ("bob", "not_found")] {

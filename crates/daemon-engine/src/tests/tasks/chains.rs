@@ -38,7 +38,7 @@ fn code(result: &Value) -> &str {
 }
 
 #[test]
-fn a_chain_shows_who_asked_whom_and_only_narrows() {
+fn delegation_chain_lists_each_hop_and_only_narrows() {
     let (mut bench, s) = team(&THREE);
     let first = asked(&request(&mut bench, &s[0], "bob/api", "x", json!({})));
     bench.advance(1_000);
@@ -60,7 +60,7 @@ fn a_chain_shows_who_asked_whom_and_only_narrows() {
 }
 
 #[test]
-fn what_the_recipient_would_refuse_is_not_sent() {
+fn delegation_that_the_recipient_would_refuse_is_not_sent() {
     let (mut bench, s) = team(&FIVE);
     let first = asked(&request(&mut bench, &s[0], "bob/api", "x", json!({})));
     bench.advance(1_000);
@@ -125,7 +125,7 @@ fn four_grants_are_a_full_chain() {
 }
 
 #[test]
-fn one_acts_on_behalf_of_a_live_task_that_one_executes() {
+fn on_behalf_of_needs_a_live_task_that_the_caller_executes() {
     let (mut bench, s) = team(&THREE);
     let first = asked(&request(&mut bench, &s[0], "bob/api", "x", json!({})));
     bench.advance(1_000);

@@ -47,7 +47,7 @@ fn a_cancel_ends_a_live_task_and_leaves_an_ended_one_alone() {
 }
 
 #[test]
-fn a_result_that_came_while_its_asker_was_away_is_its_successors() {
+fn result_for_an_ended_requester_goes_to_its_successor_session() {
     let (mut pair, asked) = TaskFixture::asked();
     let old = pair.ask("long ago");
     pair.say(&old, "COMPLETED");
@@ -62,7 +62,7 @@ fn a_result_that_came_while_its_asker_was_away_is_its_successors() {
 }
 
 #[test]
-fn a_cancel_that_meets_the_end_on_its_way_changes_nothing() {
+fn cancel_that_crosses_the_tasks_completion_changes_nothing() {
     let (mut pair, asked) = TaskFixture::asked();
     pair.bench.relay.holds_back = true;
     pair.say(&asked, "COMPLETED");
@@ -105,7 +105,7 @@ fn a_task_that_waits_ends_after_a_day_of_silence() {
 }
 
 #[test]
-fn a_day_begins_again_with_every_word_and_only_for_those_who_wait() {
+fn input_timeout_restarts_on_activity_and_applies_only_to_input_required() {
     let (mut pair, asked) = TaskFixture::asked();
     let waiting = pair.ask("submitted");
     let working = pair.ask("working");
@@ -169,7 +169,7 @@ fn a_request_that_nobody_took_in_time_has_failed() {
 }
 
 #[test]
-fn an_executor_that_speaks_after_its_request_expired_changes_no_state() {
+fn executor_update_after_the_request_expired_changes_no_state() {
     let mut pair = TaskFixture::new();
     // The request reaches Bob, but none of Bob's updates reach Alice.
     let asked = pair.ask("x");
@@ -199,7 +199,7 @@ fn an_executor_that_speaks_after_its_request_expired_changes_no_state() {
 }
 
 #[test]
-fn either_side_may_start_again_in_every_state() {
+fn task_survives_a_restart_of_either_side_in_every_state() {
     for restarted in [0, 1] {
         for states in STATES {
             let (mut pair, asked) = TaskFixture::asked();
@@ -219,7 +219,7 @@ fn either_side_may_start_again_in_every_state() {
 }
 
 #[test]
-fn what_was_said_while_the_other_side_was_away_arrives() {
+fn task_updates_and_cancels_reach_a_peer_that_was_offline() {
     for away in [0, 1] {
         let (mut pair, asked) = TaskFixture::asked();
         let store = pair.bench.kill(away);
@@ -256,7 +256,7 @@ fn a_requester_that_was_away_too_long_still_learns_the_end() {
 }
 
 #[test]
-fn results_that_expired_before_the_end_did_still_arrive() {
+fn task_results_that_expire_before_the_final_status_still_arrive() {
     for is_end_known in [false, true] {
         let (mut pair, asked) = TaskFixture::asked();
         pair.bench.relay.holds_back = true;
@@ -292,7 +292,7 @@ fn results_that_expired_before_the_end_did_still_arrive() {
 }
 
 #[test]
-fn updates_that_expire_one_after_the_other_are_said_again_once() {
+fn successively_expiring_task_updates_are_each_resent_once() {
     let (mut pair, asked) = TaskFixture::asked();
     let store = pair.bench.kill(0);
     for text in ["a", "b", "c"] {

@@ -48,7 +48,7 @@ fn a_follow_up_joins_the_task_on_both_sides_and_its_stage_is_known() {
 }
 
 #[test]
-fn the_newest_twenty_are_kept_in_sight() {
+fn task_record_lists_the_newest_twenty_follow_ups() {
     let (mut pair, asked) = TaskFixture::asked();
     for at in 0..23 {
         pair.reply(&asked, &format!("m{at}")).unwrap();
@@ -112,7 +112,7 @@ fn a_repeated_call_gets_its_first_result_though_the_task_has_ended_since() {
 }
 
 #[test]
-fn the_executor_takes_them_from_the_requesters_machine_while_the_task_lives() {
+fn executor_accepts_follow_ups_only_from_the_requester_of_a_live_task() {
     let mut pair = TaskFixture::of(&THREE);
     let asked = pair.ask("x");
     let forged = |pair: &mut TaskFixture, from: usize, to: &'static str| {

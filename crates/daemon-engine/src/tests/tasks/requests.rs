@@ -53,7 +53,7 @@ fn both_sides_record_a_request() {
 }
 
 #[test]
-fn who_takes_a_task_over_has_its_request_and_how_it_may_run() {
+fn successor_session_inherits_an_open_tasks_request_and_consent_class() {
     let (mut pair, open) = TaskFixture::asked();
     let ended = pair.ask("and this");
     for asked in [&open, &ended] {

@@ -10,7 +10,7 @@ use super::{RequestedTestTask, THREE, TaskFixture, artifact, update};
 use crate::tests::forge::{ForgedEnvelope, personal};
 
 #[test]
-fn work_goes_from_request_to_result() {
+fn task_runs_from_request_to_result() {
     let (mut pair, asked) = TaskFixture::asked();
     pair.events(0);
     pair.events(1);
@@ -250,7 +250,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
 }
 
 #[test]
-fn a_straggler_does_not_take_a_task_back() {
+fn late_update_does_not_revert_a_tasks_state() {
     let (mut pair, asked) = TaskFixture::asked();
     pair.bench.relay.holds_back = true;
     pair.say(&asked, "WORKING");
@@ -263,7 +263,7 @@ fn a_straggler_does_not_take_a_task_back() {
 }
 
 #[test]
-fn a_record_has_bounds_and_says_so_before_anything_is_sent() {
+fn task_record_limits_are_enforced_before_anything_is_sent() {
     let (mut pair, asked) = TaskFixture::asked();
     let sends = pair.sent(1, "task").len();
     let big = json!({"artifact": artifact("a", &"x".repeat(524_288))});
@@ -302,7 +302,7 @@ fn a_record_that_is_full_can_still_be_read_and_ended() {
 }
 
 #[test]
-fn what_is_said_stays_in_order_when_the_clock_is_set_back() {
+fn task_updates_stay_in_order_when_the_clock_is_set_back() {
     let (mut pair, asked) = TaskFixture::asked();
     let piece =
         |text: &str, append: bool| json!({"artifact": artifact("a", text), "append": append});
@@ -320,7 +320,7 @@ fn what_is_said_stays_in_order_when_the_clock_is_set_back() {
 }
 
 #[test]
-fn an_executors_own_record_is_in_order_whatever_becomes_of_the_clock() {
+fn executors_own_task_record_stays_in_order_when_the_clock_is_set_back() {
     let (mut pair, asked) = TaskFixture::asked();
     let piece =
         |text: &str, append: bool| json!({"artifact": artifact("a", text), "append": append});

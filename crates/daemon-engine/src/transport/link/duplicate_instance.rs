@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn three_replacements_within_ten_minutes_are_a_twin_and_two_are_none() {
+    fn three_replacements_in_ten_minutes_mean_a_duplicate_instance_but_two_do_not() {
         let mut twin = DuplicateInstanceDetector::default();
         assert!(!twin.replaced(minutes(0), Ms(0)));
         assert!(!twin.replaced(minutes(1), Ms(1)));
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn one_word_of_it_is_enough() {
+    fn one_direct_sighting_flags_a_duplicate_instance() {
         let mut twin = DuplicateInstanceDetector::default();
         twin.record_evidence(minutes(5), Ms(5));
         twin.record_evidence(minutes(100), Ms(6));
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_twin_stands_while_it_is_met_again_and_two_hours_longer() {
+    fn duplicate_instance_flag_lasts_two_hours_after_the_last_sighting() {
         let mut twin = DuplicateInstanceDetector::default();
         (0..3).for_each(|n| _ = twin.replaced(minutes(n), Ms(n)));
         assert!(twin.replaced(minutes(40), Ms(9)), "one is enough now");

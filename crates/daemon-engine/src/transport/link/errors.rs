@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_way_that_waiting_does_not_mend_has_its_cause() {
+    fn every_persistent_connection_fault_maps_to_a_cause() {
         use RelayLinkError as Fault;
         for (fault, cause) in [
             (Fault::NotAtThisTime, Some(Cause::Clock)),

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn what_else_is_said_leaves_less_for_envelopes() {
+    fn other_frames_reduce_the_send_budget_for_envelopes() {
         let mut pace = RelaySendBudget::default();
         let start = Mono(0);
         for _ in 0..2 * RELAY_FRAMES_PER_MINUTE {

@@ -103,7 +103,7 @@ fn a_claim_that_nobody_answers_leaves_the_keys_and_asks_no_more() {
 }
 
 #[test]
-fn a_roster_that_names_other_keys_or_names_gives_no_place() {
+fn claim_fails_when_the_roster_entry_has_other_keys_or_names() {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
     let machine: MachineId = serde_json::from_value(card["machine"].clone()).unwrap();
@@ -122,7 +122,7 @@ fn a_roster_that_names_other_keys_or_names_gives_no_place() {
 }
 
 #[test]
-fn only_an_admin_adds_and_only_what_the_roster_takes() {
+fn team_add_needs_an_admin_and_an_entry_the_roster_accepts() {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
     add(&mut bench, &card).unwrap();
@@ -146,7 +146,7 @@ fn only_an_admin_adds_and_only_what_the_roster_takes() {
 }
 
 #[test]
-fn one_purpose_at_a_time() {
+fn only_one_pairing_or_team_preparation_is_pending_at_a_time() {
     let (mut bench, at) = team_and_newcomer();
     assert_eq!(cancel(&mut bench, at), Ok(json!({"cancelled": false})));
     assert_eq!(bench.call(at, CONN, "team.claim", json!({})), Err("invalid_state".into()));
@@ -168,7 +168,7 @@ fn one_purpose_at_a_time() {
 }
 
 #[test]
-fn founding_keys_are_known_before_the_team_and_are_its_founders() {
+fn prepared_keys_survive_a_restart_and_become_the_team_creators_keys() {
     let mut bench = DaemonEngineFixture::homeless();
     connect(&mut bench, 0);
     let prepared = bench.call(0, CONN, "team.prepare", json!({})).unwrap();
@@ -184,7 +184,7 @@ fn founding_keys_are_known_before_the_team_and_are_its_founders() {
 }
 
 #[test]
-fn nothing_is_told_before_it_is_on_disk() {
+fn pairing_reports_success_only_after_its_files_are_saved() {
     let (mut bench, at) = team_and_newcomer();
     bench.daemons[at].can_save = false;
     assert_eq!(bench.call(at, CONN, "team.prepare", json!({})), Err("internal".into()));
@@ -264,7 +264,7 @@ fn a_long_history_is_read_by_a_claim_too() {
 }
 
 #[test]
-fn a_hostile_relay_gives_no_place_in_another_history() {
+fn hostile_relay_cannot_complete_a_claim_with_another_teams_roster() {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
     // Another team in which these keys are a member.
@@ -284,7 +284,7 @@ fn a_hostile_relay_gives_no_place_in_another_history() {
 }
 
 #[test]
-fn cards_and_tickets_are_not_each_other() {
+fn cards_and_tickets_are_not_interchangeable() {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
     let admit = card["card"].as_str().unwrap();
@@ -320,7 +320,7 @@ fn claim_with_a_death(steps: usize) -> bool {
 }
 
 #[test]
-fn a_claimer_may_die_at_any_step() {
+fn claim_survives_a_crash_at_any_step() {
     let mut steps = 0;
     while claim_with_a_death(steps) {
         steps += 1;
@@ -374,7 +374,7 @@ fn claim_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
 }
 
 #[test]
-fn any_write_of_a_claimer_may_fail() {
+fn claim_survives_any_failed_write() {
     for how in [
         StoreFaultMode::Lost,
         StoreFaultMode::AppliedButReportedLost,
@@ -386,7 +386,7 @@ fn any_write_of_a_claimer_may_fail() {
 }
 
 #[test]
-fn an_admin_cuts_a_key_off() {
+fn admin_can_replace_another_devices_encryption_key() {
     let (mut bench, at) = team_and_newcomer();
     let card = pair(&mut bench, at).unwrap();
     add(&mut bench, &card).unwrap();

@@ -14,7 +14,7 @@ fn personal() -> DaemonEngineFixture {
 }
 
 #[test]
-fn a_personal_team_never_dials_and_moves_to_a_relay_after_any_time() {
+fn personal_team_never_connects_and_can_move_to_a_relay_at_any_time() {
     let mut bench = personal();
     bench.skip(400 * 86_400_000);
     restart(&mut bench, 0);

@@ -111,8 +111,7 @@ fn a_ticket_goes_to_the_relay_at_once_and_is_not_kept_here() {
 }
 
 #[test]
-fn without_the_relay_a_ticket_waits_for_the_next_welcome_through_a_restart_and_the_newest_wish_counts()
- {
+fn offline_wake_ticket_survives_a_restart_and_the_newest_is_sent_on_connect() {
     let mut bench = rig();
     up(&mut bench, false);
     for name in ["one", "two"] {
@@ -151,7 +150,7 @@ fn a_ticket_whose_answer_was_lost_is_given_again() {
 }
 
 #[test]
-fn what_the_relay_refuses_is_told_and_not_sent_again() {
+fn wake_ticket_refused_by_the_relay_is_reported_and_not_resent() {
     let mut bench = rig();
     let refuse = |bench: &mut DaemonEngineFixture, code| {
         bench.directory.as_mut().unwrap().refuses.push_back(("wake.arm", code));
@@ -174,7 +173,7 @@ fn what_the_relay_refuses_is_told_and_not_sent_again() {
 }
 
 #[test]
-fn a_ticket_that_was_taken_back_is_gone_though_the_one_after_it_is_refused() {
+fn revoked_wake_ticket_is_gone_even_if_the_next_one_is_refused() {
     let mut bench = rig();
     arm(&mut bench, "one").unwrap();
     up(&mut bench, false);
@@ -188,7 +187,7 @@ fn a_ticket_that_was_taken_back_is_gone_though_the_one_after_it_is_refused() {
 }
 
 #[test]
-fn a_host_that_woke_needs_no_ticket_and_a_machine_that_noticed_a_pause_keeps_it() {
+fn host_wake_disarms_the_ticket_but_a_detected_clock_pause_does_not() {
     let mut bench = rig();
     arm(&mut bench, "one").unwrap();
     // The daemon's own clock reports a wake-up, perhaps just before the host sleeps. That must not

@@ -23,7 +23,7 @@ fn post(path: &str, headers: &str, form: &str) -> String {
 }
 
 #[tokio::test]
-async fn it_serves_its_documents_and_its_forms() {
+async fn dev_issuer_serves_its_documents_and_forms() {
     let issuer = DevIssuer::start("https://messaging.example").await.unwrap();
     let get = "GET /.well-known/jwks.json HTTP/1.1\r\nhost: issuer\r\nconnection: close\r\n\r\n";
     let answer = http(&issuer, get.to_owned()).await;
@@ -37,7 +37,7 @@ async fn it_serves_its_documents_and_its_forms() {
 }
 
 #[tokio::test]
-async fn it_reads_the_keys_of_the_feeds_reader_where_they_are_published() {
+async fn dev_issuer_fetches_the_feed_readers_published_keys() {
     // Use the issuer's own key set in place of the reader's.
     let issuer = DevIssuer::start("https://messaging.example").await.unwrap();
     issuer.read_client_keys_at(&format!("{}/.well-known/jwks.json", issuer.url()));

@@ -76,7 +76,7 @@ fn tokens_of_both_kinds_verify_by_its_documents_alone() {
 }
 
 #[test]
-fn each_fault_is_refused_as_what_it_is() {
+fn each_injected_fault_fails_verification_with_its_own_code() {
     use messaging_core::code::Code;
     type Fault = fn(&mut IssuerFaultPlan);
     let faults: [(Fault, Result<(), Code>); 6] = [
@@ -96,7 +96,7 @@ fn each_fault_is_refused_as_what_it_is() {
 }
 
 #[test]
-fn a_retired_key_vouches_for_what_it_signed_before() {
+fn retired_key_still_verifies_tokens_it_signed_earlier() {
     let mut service = service();
     let token = service.host_token("alice", &device(), AT).unwrap();
     // The token stays valid even if the key is replaced within the same second.
@@ -294,7 +294,7 @@ fn a_ticket_wakes_its_own_host_once() {
 }
 
 #[test]
-fn what_is_wrong_is_set_and_undone_on_its_page() {
+fn faults_are_set_and_cleared_through_the_faults_page() {
     let mut service = service();
     let form =
         [("down", "on"), ("slow_ms", "7"), ("signs_with", "revoked"), ("wake_status", "503")];

@@ -306,7 +306,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_dates_of_heads_fill_the_store() {
+    fn stored_tree_heads_stay_bounded_for_any_timestamps() {
         // Heads that are five seconds apart, simultaneous, and one millisecond apart.
         for step in [5_000, 0, 1] {
             let mut kept = KeptHeads::new();

@@ -192,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_directory_refuses_for_ever_does_not_fill_the_store() {
+    fn record_of_own_signed_entries_stays_bounded_under_endless_refusals() {
         let hash = |number: u32| {
             let mut bytes = [0; 32];
             bytes[..4].copy_from_slice(&number.to_be_bytes());

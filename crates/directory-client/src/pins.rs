@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn two_pins_differ_in_what_fixes_the_realm_and_not_in_its_org_domains() {
+    fn pins_comparison_covers_realm_identity_and_ignores_org_domains() {
         let pins = DirectoryPins::read(&written()).unwrap();
         let other_key = json!(SigningKey::from_seed(&[4; 32]).machine());
         for (member, value) in [

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_is_set_back_makes_nothing_younger() {
+    fn clock_set_back_never_reduces_a_stamps_age() {
         let at = |wall, mono| Now { wall: Ms(wall), mono: Mono(mono) };
         let stamp = DualClockTime::from(at(1_000_000, 0));
         assert_eq!(stamp.age(at(1_000_500, 500)), Some(500));
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn what_happens_next_is_later_though_the_clock_says_the_same() {
+    fn stamp_can_be_ordered_before_an_event_in_the_same_millisecond() {
         for mono in [0, 1, 700] {
             let mut stamp = DualClockTime::from(Now { wall: Ms(1_000_000), mono: Mono(mono) });
             assert!(stamp.is_since(Mono(mono)));

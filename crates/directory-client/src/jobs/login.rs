@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_that_came_is_not_printed() {
+    fn received_token_is_not_printed() {
         let realm = Realm::new();
         let label = Label::parse("desk").unwrap();
         let (sign_in, ask) =

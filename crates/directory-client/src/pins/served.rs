@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn the_document_of_a_directory_is_what_a_home_pins() {
+    fn served_directory_document_becomes_the_homes_pins() {
         let pins = served(&document()).unwrap();
         assert_eq!(pins.org_domains, ["example.org"]);
         let mut pinned = document();
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_is_not_the_whole_document_is_no_realm() {
+    fn incomplete_directory_document_is_refused() {
         let at = url("wss://relay.example/v1/connect");
         let text = document().to_string();
         let code = |answer: Option<&IssuerHttpResponse>| {

@@ -184,7 +184,7 @@ mod tests {
     use crate::{DirectoryPins, StoredDirectoryState};
 
     #[test]
-    fn whoever_was_dealt_with_is_not_forgotten_for_those_who_were_looked_up() {
+    fn cache_eviction_keeps_correspondents_over_merely_looked_up_persons() {
         let realm = Realm::new();
         let url = RelayUrl::parse("wss://relay.example/v1/connect").unwrap();
         let issuer = ISSUER.to_owned();

@@ -430,7 +430,7 @@ fn the_interval_is_the_account_services_or_five_seconds_and_never_none() {
 }
 
 #[test]
-fn a_code_that_is_said_to_live_forever_lives_a_day() {
+fn sign_in_code_lifetime_is_capped_at_a_day() {
     let (sign_in, _) = begun(code(&json!({"expires_in": 9_007_199_254_740_991_u64})));
     assert_eq!(sign_in.prompt().unwrap().expires, at(24 * 60 * MINUTE).wall);
 }
@@ -448,7 +448,7 @@ fn a_poll_brings_the_device_code_and_the_client_to_the_token_route() {
 }
 
 #[test]
-fn only_a_clear_word_ends_a_sign_in_that_a_person_sees() {
+fn only_a_definite_error_ends_sign_in_polling() {
     let refusal = |error: &str| says(400, &json!({"error": error}));
     for (answer, expected) in [
         (refusal("access_denied"), Code::LoginDenied),

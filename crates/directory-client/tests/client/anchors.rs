@@ -78,7 +78,7 @@ fn an_anchor_of_another_history_raises_the_alarm_with_the_envelope_as_evidence()
 }
 
 #[test]
-fn when_nobody_answers_an_anchor_is_not_settled_and_nobody_is_suspected() {
+fn unanswered_anchor_check_stays_unsettled_and_raises_no_alarm() {
     let mut double = ScriptedDirectory::new();
     let old = double.realm.sth_at(1);
     for refuses in [Some(Code::RateLimited), Some(Code::Internal), None] {
@@ -102,7 +102,7 @@ fn when_nobody_answers_an_anchor_is_not_settled_and_nobody_is_suspected() {
 }
 
 #[test]
-fn a_proof_that_proves_nothing_raises_the_alarm() {
+fn missing_consistency_proof_raises_the_alarm() {
     let mut double = ScriptedDirectory::new();
     let old = double.realm.sth_at(1);
     double.head = |_, is| messaging_wire::directory::SthIs { consistency: None, epoch: None, ..is };

@@ -85,7 +85,7 @@ fn a_clock_that_is_some_minutes_behind_keeps_no_token_from_the_directory() {
 }
 
 #[test]
-fn a_connection_that_breaks_at_any_frame_changes_nothing_of_the_end() {
+fn binding_succeeds_despite_a_disconnect_at_any_frame() {
     for cut in ["challenge", "dir.sthIs", "dir.headsAre", "dir.ok", "welcome", "dir.persons"] {
         let mut world = DirectoryClientSim::new();
         let home = world.home();
@@ -161,7 +161,7 @@ fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
 }
 
 #[test]
-fn nobody_is_bound_to_a_person_who_was_erased() {
+fn binding_to_an_erased_person_is_refused() {
     let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let token = world.token("alice", home);
@@ -175,7 +175,7 @@ fn nobody_is_bound_to_a_person_who_was_erased() {
 }
 
 #[test]
-fn an_account_service_that_is_away_is_unavailable_and_says_nothing_against_a_token() {
+fn unreachable_account_service_is_unavailable_and_invalidates_no_token() {
     let mut world = DirectoryClientSim::new();
     let home = world.home();
     let token = world.token("alice", home);
@@ -190,7 +190,7 @@ fn an_account_service_that_is_away_is_unavailable_and_says_nothing_against_a_tok
 }
 
 #[test]
-fn a_home_that_is_older_than_its_own_binding_finds_out() {
+fn home_restored_to_before_its_binding_detects_the_restore() {
     let mut world = DirectoryClientSim::new();
     let home = world.home();
     let before = world.homes[home].store.clone();

@@ -70,7 +70,7 @@ fn two_heads_of_one_size_are_kept_as_proof_wherever_they_are_named() {
 }
 
 #[test]
-fn a_head_that_the_directory_did_not_sign_accuses_nobody() {
+fn tree_head_without_the_directorys_signature_is_not_evidence() {
     let mut double = ScriptedDirectory::new();
     let mut forged = other(&double.realm).sth();
     double.realm.epoch();
@@ -85,7 +85,7 @@ fn a_head_that_the_directory_did_not_sign_accuses_nobody() {
 }
 
 #[test]
-fn a_refusal_puts_off_for_a_second_at_least_and_not_for_ever() {
+fn retry_delay_after_a_refusal_is_at_least_a_second_and_capped() {
     for (said, least, most) in [(0, 1_000, 1_000), (u64::MAX, 1_000, 600_000)] {
         let mut double = ScriptedDirectory::new();
         double.silent = true;
@@ -107,7 +107,7 @@ fn a_refusal_puts_off_for_a_second_at_least_and_not_for_ever() {
 }
 
 #[test]
-fn a_directory_that_says_again_and_again_that_this_device_is_gone_costs_one_connection_a_minute() {
+fn repeated_device_removed_claims_cost_one_connection_a_minute() {
     let mut double = ScriptedDirectory::new();
     let mut redials = 0;
     for _ in 0..60 {
@@ -125,7 +125,7 @@ fn a_directory_that_says_again_and_again_that_this_device_is_gone_costs_one_conn
 }
 
 #[test]
-fn two_homes_that_use_one_number_for_their_keys_find_out() {
+fn two_homes_using_one_keys_statement_number_detect_it() {
     let mut double = ScriptedDirectory::new();
     double.realm.publish("alice", 1);
     double.realm.epoch();
@@ -143,7 +143,7 @@ fn two_homes_that_use_one_number_for_their_keys_find_out() {
 }
 
 #[test]
-fn after_a_clock_is_set_right_whoever_is_read_is_fresh() {
+fn person_read_after_a_clock_correction_is_fresh() {
     let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     let right = double.now.wall;
@@ -254,7 +254,7 @@ impl RandomPeerFixture {
 }
 
 #[test]
-fn whatever_is_answered_in_whatever_order_nothing_panics_or_asks_without_pause() {
+fn random_answers_in_any_order_cause_no_panic_or_request_loop() {
     for seed in 0..30 {
         let double = ScriptedDirectory::new();
         let dice = SeededRandom::new(seed);
@@ -282,7 +282,7 @@ fn with(is: SthIs, rotations: Vec<KeyRotation>) -> SthIs {
 }
 
 #[test]
-fn statements_that_lead_nowhere_do_not_make_a_home_forget_what_it_adopted() {
+fn circular_key_rotations_do_not_drop_the_adopted_tree_head() {
     let mut double = ScriptedDirectory::new();
     double.read("bob");
     let other = other(&double.realm);
@@ -306,7 +306,7 @@ fn statements_that_lead_nowhere_do_not_make_a_home_forget_what_it_adopted() {
 }
 
 #[test]
-fn a_directory_hands_its_key_on_as_often_as_one_answer_can_tell() {
+fn directory_key_rotations_are_limited_to_the_number_one_answer_can_carry() {
     let mut double = ScriptedDirectory::new();
     for round in 0..2 {
         for _ in 0..40 {
@@ -333,7 +333,7 @@ fn a_directory_hands_its_key_on_as_often_as_one_answer_can_tell() {
 }
 
 #[test]
-fn a_damaged_tree_head_is_not_taken_for_none() {
+fn damaged_stored_tree_head_is_an_error_and_not_treated_as_absent() {
     let mut double = ScriptedDirectory::new();
     double.read("bob");
     let good = double.home.store.kept();

@@ -30,7 +30,7 @@ fn a_key_is_published_once_and_not_again_while_the_directory_has_it() {
 }
 
 #[test]
-fn another_key_takes_its_place_whatever_is_lost_on_the_way() {
+fn new_key_replaces_the_old_one_despite_lost_answers() {
     for cut in [None, Some("dir.ok"), Some("dir.persons")] {
         let mut world = DirectoryClientSim::new();
         let home = world.settled("alice");

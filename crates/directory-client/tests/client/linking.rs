@@ -23,7 +23,7 @@ fn read(shown: &DeviceLinkOffer) -> Box<LinkRequest> {
 }
 
 #[test]
-fn a_device_is_let_in_once_a_person_compared_digits_and_key() {
+fn device_is_approved_after_the_person_compares_digits_and_key() {
     let mut world = DirectoryClientSim::new();
     let old = world.settled("alice");
     let new = world.home();
@@ -88,7 +88,7 @@ fn a_request_lives_for_ten_minutes_and_a_new_one_takes_its_place() {
 }
 
 #[test]
-fn a_device_that_was_let_in_by_another_request_does_not_believe_it() {
+fn approval_of_a_superseded_link_request_is_refused() {
     let mut world = DirectoryClientSim::new();
     let old = world.settled("mallory");
     let new = world.home();
@@ -101,7 +101,7 @@ fn a_device_that_was_let_in_by_another_request_does_not_believe_it() {
 }
 
 #[test]
-fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_copy() {
+fn approved_device_raises_no_restore_alarm_however_its_request_ended() {
     for fate in ["another took its place", "the process ended", "it was given up", "it expired"] {
         let mut world = DirectoryClientSim::new();
         let old = world.settled("alice");
@@ -131,7 +131,7 @@ fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_cop
 }
 
 #[test]
-fn a_device_that_another_copy_of_its_home_had_let_in_says_so() {
+fn device_approved_through_another_copy_of_its_home_reports_a_restore() {
     let mut world = DirectoryClientSim::new();
     let old = world.settled("alice");
     let new = world.home();

@@ -45,7 +45,7 @@ fn is_reported(double: &mut ScriptedDirectory, kind: &str) {
 }
 
 #[test]
-fn a_directory_that_goes_on_with_another_history_is_convicted_by_its_own_signatures() {
+fn directory_fork_is_proven_by_its_own_signatures() {
     let mut double = ScriptedDirectory::new();
     let mut other = double.realm.clone();
     double.realm.epoch();
@@ -80,7 +80,7 @@ fn a_directory_that_was_restored_from_an_old_copy_is_noticed() {
 }
 
 #[test]
-fn time_does_not_go_back_between_heads() {
+fn tree_head_dated_before_an_earlier_one_is_proven_misbehavior() {
     let mut double = ScriptedDirectory::new();
     double.realm.clock = START;
     double.realm.epoch();
@@ -94,7 +94,7 @@ fn resigned(is: SthIs, ts: messaging_core::time::Ms, seed: u8) -> SthIs {
 }
 
 #[test]
-fn a_head_is_of_the_time_of_its_last_epoch() {
+fn tree_head_must_have_the_time_of_its_last_epoch() {
     let mut double = ScriptedDirectory::new();
     double.realm.epoch();
     double.head = |_, is| {
@@ -158,7 +158,7 @@ fn a_view_holds_all_that_its_head_commits_to() {
 }
 
 #[test]
-fn one_persons_devices_are_not_anothers() {
+fn another_persons_devices_are_not_accepted_in_a_view() {
     let mut double = ScriptedDirectory::new();
     double.view = |realm, view| {
         let bob = realm.person("bob");
@@ -172,7 +172,7 @@ fn one_persons_devices_are_not_anothers() {
 }
 
 #[test]
-fn entries_that_were_committed_are_not_taken_back() {
+fn rollback_of_committed_entries_is_detected() {
     let mut double = ScriptedDirectory::new();
     let before = double.realm.state_of("bob");
     double.realm.link("bob", 3, 2);
@@ -184,7 +184,7 @@ fn entries_that_were_committed_are_not_taken_back() {
 }
 
 #[test]
-fn a_person_does_not_get_another_past() {
+fn rewritten_device_log_of_a_person_raises_the_alarm() {
     let mut double = ScriptedDirectory::new();
     let before = double.realm.state_of("bob");
     double.realm.link("bob", 3, 2);
@@ -203,7 +203,7 @@ fn a_person_does_not_get_another_past() {
 }
 
 #[test]
-fn an_older_encryption_key_does_not_come_back() {
+fn rollback_to_an_older_encryption_key_is_detected() {
     let mut double = ScriptedDirectory::new();
     let before = double.realm.state_of("bob");
     double.realm.publish("bob", 2);
@@ -216,7 +216,7 @@ fn an_older_encryption_key_does_not_come_back() {
 }
 
 #[test]
-fn over_an_alarm_nothing_new_is_read_and_what_is_held_goes_on() {
+fn alarm_stops_new_lookups_but_cached_persons_stay_usable() {
     let mut double = ScriptedDirectory::new();
     let old = double.realm.clone();
     double.realm.epoch();

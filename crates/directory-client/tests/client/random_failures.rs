@@ -163,7 +163,7 @@ impl RandomFailureFixture {
 }
 
 #[test]
-fn whatever_breaks_on_the_way_nobody_is_suspected_and_everybody_gets_there() {
+fn random_network_faults_raise_no_alarm_and_every_operation_completes() {
     for seed in 0..40 {
         RandomFailureFixture::run(seed);
     }

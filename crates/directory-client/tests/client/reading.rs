@@ -26,7 +26,7 @@ fn a_device_that_is_not_known_is_found_by_reading_its_person_once() {
 }
 
 #[test]
-fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
+fn cached_persons_are_watched_and_their_changes_arrive_with_the_next_epoch() {
     let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let _ = world.settled("bob");
@@ -77,7 +77,7 @@ fn without_a_connection_a_read_ends_after_half_a_minute() {
 }
 
 #[test]
-fn whoever_asks_later_does_not_wait_for_less_time() {
+fn repeated_lookup_gets_its_own_full_timeout() {
     let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     world.offline.insert(home);
@@ -95,7 +95,7 @@ fn whoever_asks_later_does_not_wait_for_less_time() {
 }
 
 #[test]
-fn somebody_whom_the_directory_never_held_has_no_devices() {
+fn person_unknown_to_the_directory_has_no_devices() {
     let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let person = world.person("nobody");
@@ -162,7 +162,7 @@ fn a_question_that_nobody_answers_ends_after_half_a_minute() {
 }
 
 #[test]
-fn whoever_waited_is_told_when_everybody_who_came_with_them_is_known() {
+fn lookup_completes_only_after_all_persons_in_its_batch_are_known() {
     let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let _ = world.settled("bob");
@@ -182,7 +182,7 @@ fn whoever_waited_is_told_when_everybody_who_came_with_them_is_known() {
 }
 
 #[test]
-fn made_up_persons_take_nobodys_place_among_those_who_are_watched() {
+fn nonexistent_persons_do_not_displace_watched_persons() {
     let mut world = DirectoryClientSim::new();
     let alice = world.settled("alice");
     let _ = world.settled("bob");

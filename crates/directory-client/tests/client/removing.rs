@@ -101,7 +101,7 @@ fn a_device_removes_itself_without_a_token() {
 }
 
 #[test]
-fn what_cannot_be_removed_is_refused_at_once() {
+fn invalid_device_removal_is_refused_without_a_request() {
     let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let own = world.homes[home].device();

@@ -188,7 +188,7 @@ fn a_predecessor_that_is_removed_meanwhile_needs_no_removal() {
 }
 
 #[test]
-fn a_sign_in_that_has_no_keys_to_vouch_for_begins_the_replacement() {
+fn replace_sign_in_without_new_keys_starts_the_replacement() {
     let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     let old = world.homes[home].device();
@@ -293,7 +293,7 @@ fn keys_that_are_lost_before_their_binding_was_answered_leave_no_device_behind()
 }
 
 #[test]
-fn a_refusal_of_what_was_asked_before_a_binding_does_not_undo_it() {
+fn refusal_of_a_request_sent_before_a_binding_does_not_undo_the_binding() {
     let mut world = DirectoryClientSim::new();
     let home = world.settled("alice");
     lose_keys(&mut world, home, 85);

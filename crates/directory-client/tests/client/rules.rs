@@ -60,7 +60,7 @@ fn one_read_is_under_way_at_a_time() {
 }
 
 #[test]
-fn what_is_held_is_fresh_for_ten_minutes_and_for_a_day() {
+fn cached_view_is_fresh_ten_minutes_for_first_contact_and_a_day_otherwise() {
     let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.read("bob");
@@ -118,7 +118,7 @@ fn a_head_that_is_signed_in_the_future_is_not_fresh() {
 }
 
 #[test]
-fn a_person_who_changed_is_not_fresh_until_they_are_read_again() {
+fn changed_person_is_stale_until_read_again() {
     let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.read("bob");
@@ -137,7 +137,7 @@ fn a_person_who_changed_is_not_fresh_until_they_are_read_again() {
 }
 
 #[test]
-fn what_was_stored_is_verified_again_and_what_does_not_hold_is_read_again() {
+fn stored_views_are_reverified_at_start_and_invalid_ones_are_refetched() {
     let mut double = ScriptedDirectory::new();
     let alice = double.realm.person("alice");
     let bob = double.realm.person("bob");
@@ -157,7 +157,7 @@ fn what_was_stored_is_verified_again_and_what_does_not_hold_is_read_again() {
 }
 
 #[test]
-fn a_device_without_a_keys_statement_is_no_device() {
+fn device_without_a_keys_statement_is_ignored() {
     let mut double = ScriptedDirectory::new();
     double.realm.link("bob", 3, 2);
     double.realm.epoch();
@@ -241,7 +241,7 @@ fn a_visitor_reads_its_own_person_with_a_proof_and_nobody_else() {
 }
 
 #[test]
-fn an_older_view_does_not_answer_the_word_that_a_person_changed() {
+fn older_view_does_not_satisfy_a_change_notification() {
     let mut double = ScriptedDirectory::new();
     let bob = double.realm.person("bob");
     double.read("bob");
@@ -273,7 +273,7 @@ fn an_older_view_does_not_answer_the_word_that_a_person_changed() {
 }
 
 #[test]
-fn what_was_read_before_is_not_new_because_the_clock_stood_still() {
+fn earlier_read_is_not_treated_as_current_within_the_same_millisecond() {
     // All of this is within one millisecond.
     let mut double = ScriptedDirectory::new();
     let said = &double.home.said;

@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn behind_one_the_right_most_untrusted_entry_is() {
+    fn behind_a_trusted_proxy_the_rightmost_untrusted_entry_is_the_client() {
         let trusted = ["10.0.0.0/8", "fd00::/8"];
         assert_eq!(behind("10.0.0.1", &["6.6.6.6, 1.1.1.1, 10.9.9.9"], &trusted), "1.1.1.1");
         assert_eq!(
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_not_believed() {
+    fn unparsable_forwarded_for_entries_are_not_trusted() {
         let trusted = ["10.0.0.0/8"];
         assert_eq!(behind("10.0.0.1", &["1.1.1.1, unknown"], &trusted), "10.0.0.1");
         assert_eq!(behind("10.0.0.1", &["1.1.1.1, unknown, 10.2.2.2"], &trusted), "10.2.2.2");
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_are_read_and_hold_what_they_should() {
+    fn cidr_networks_parse_and_match_their_addresses() {
         let holds = |network: &str, address: &str| {
             network.parse::<IpRange>().unwrap().contains(address.parse().unwrap())
         };

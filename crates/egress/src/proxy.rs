@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn the_proxy_of_https_goes_before_the_one_of_all() {
+    fn https_proxy_takes_precedence_over_all_proxy() {
         assert_eq!(place(&[], "relay.example"), "direct");
         let all = ("ALL_PROXY", "http://all:1");
         assert_eq!(place(&[all], "relay.example"), "all:1");
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_and_what_is_listed_are_reached_directly() {
+    fn loopback_and_no_proxy_hosts_are_reached_directly() {
         let through = |no: &str, host: &str| {
             place(&[("HTTPS_PROXY", "http://p:1"), ("NO_PROXY", no)], host) == "p:1"
         };
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_is_not_understood_leads_nowhere() {
+    fn unparsable_proxy_setting_does_not_fall_back_to_a_direct_connection() {
         for bad in [
             "socks5://p:1",
             "https://p:1",

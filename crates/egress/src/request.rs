@@ -433,7 +433,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn too_much_too_little_and_nobody_are_told_apart() {
+    async fn oversized_truncated_and_unreachable_responses_have_distinct_errors() {
         let head = |length: usize| format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n");
         let long = BODY_BYTES + 1;
         for (answer, expected) in [
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_is_seconds_or_a_date() {
+    fn retry_after_parses_as_seconds_or_a_date() {
         let now = SystemTime::UNIX_EPOCH + Duration::from_secs(784_111_777);
         for (text, expected) in [
             ("120", Some(120_000)),

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_anywhere_or_a_save_needs_a_question_and_nothing_else_does() {
+    fn only_a_file_path_or_a_save_in_tool_arguments_needs_approval() {
         for (arguments, asks) in [
             (
                 json!({"to": "me/a", "files": [{"name": "n", "content": "c"}, {"path": "secrets/\u{1b}x"}]}),

@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_read_from_the_home_folder_or_above() {
+    fn attachments_are_not_read_from_the_home_folder_or_above() {
         let (home, work) = tree();
         symlink(&work, home.path().join("link")).unwrap();
         let link = home.path().join("link");

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_call_after_an_output_proves_a_new_request() {
+    fn only_a_tool_call_after_a_tool_output_proves_a_new_model_request() {
         let call = "custom_tool_call";
         let output = "custom_tool_call_output";
         for (kinds, proves) in [

@@ -80,7 +80,7 @@ mod tests {
     use std::os::unix::fs::{PermissionsExt as _, symlink};
 
     #[test]
-    fn it_is_in_an_own_home_and_else_in_the_users_state() {
+    fn harness_folder_is_in_the_own_home_or_else_the_users_state_folder() {
         let home = private_home();
         let user = || Some(PathBuf::from("/u"));
         let at = |place: &Place, state: Option<&str>| of_with(place, state.map(Into::into), user());
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_can_see_is_not_used() {
+    fn harness_folder_and_files_accessible_to_others_are_not_used() {
         let root = tempfile::tempdir().unwrap();
         let folder = root.path().join("a/b");
         assert!(!is_usable(&folder));

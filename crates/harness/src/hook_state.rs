@@ -210,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_hook_has_the_file_and_what_was_cut_off_says_nothing() {
+    fn shown_file_is_locked_by_one_hook_and_reads_as_empty_if_truncated() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.shown");
         let mut held = LockedHookState::open(&path).unwrap();

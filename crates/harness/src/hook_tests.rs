@@ -161,7 +161,7 @@ impl HookFixture {
 }
 
 #[test]
-fn a_conversation_is_introduced_once_and_counts_what_waits() {
+fn conversation_is_introduced_once_with_the_unread_count() {
     let mut scene = HookFixture::new();
     scene.arrives(1);
     let text = scene.text(HookEventKind::Start { afresh: true }).unwrap();
@@ -191,7 +191,7 @@ fn mail_that_was_shown_whole_is_offered_as_read_and_a_request_is_not() {
 }
 
 #[test]
-fn what_could_not_be_printed_is_not_offered() {
+fn mail_that_could_not_be_printed_is_not_marked_offered() {
     let mut scene = HookFixture::new();
     scene.arrives(1);
     scene.at(HookEventKind::Tool { ours: false }, false).unwrap();
@@ -200,7 +200,7 @@ fn what_could_not_be_printed_is_not_offered() {
 }
 
 #[test]
-fn a_persons_prompt_begins_anew_and_what_a_host_sends_does_not() {
+fn only_a_persons_prompt_resets_the_session_and_host_prompts_do_not() {
     let mut scene = HookFixture::new();
     scene.prompt();
     assert_eq!(scene.calls("session.update"), 1);
@@ -214,7 +214,7 @@ fn a_persons_prompt_begins_anew_and_what_a_host_sends_does_not() {
 }
 
 #[test]
-fn what_came_as_a_prompt_is_offered_and_not_shown_again() {
+fn mail_pushed_as_a_prompt_is_marked_offered_and_not_shown_again() {
     let mut scene = HookFixture::new();
     scene.text(HookEventKind::Start { afresh: true });
     scene.arrives(1);
@@ -226,7 +226,7 @@ fn what_came_as_a_prompt_is_offered_and_not_shown_again() {
 }
 
 #[test]
-fn our_own_tools_say_themselves_what_is_new() {
+fn hook_shows_no_mail_after_a_messaging_tool_call() {
     let mut scene = HookFixture::new();
     scene.text(HookEventKind::Start { afresh: true });
     scene.arrives(1);
@@ -278,7 +278,7 @@ fn a_stop_is_not_held_for_a_task_that_waits_for_nothing_nor_without_being_asked_
 }
 
 #[test]
-fn a_stop_is_held_for_whom_the_person_named() {
+fn stop_is_blocked_for_mail_from_configured_senders() {
     for (who, holds) in [
         ("bob", true),
         ("bob/api", true),
@@ -320,7 +320,7 @@ fn without_a_daemon_one_notice_is_said_when_a_conversation_begins() {
 }
 
 #[test]
-fn a_daemon_that_says_nothing_is_not_waited_for() {
+fn hook_does_not_wait_for_an_unresponsive_daemon() {
     for step in [Step::Silence, Step::HangUp, Step::Raw(b"{}\n".to_vec())] {
         let daemon = FakeDaemon::start(move |_, _| step.clone());
         let run = daemon.home().join("run");

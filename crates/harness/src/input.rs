@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_is_no_event() {
+    fn unrecognised_hook_input_yields_no_event() {
         for bad in [
             "",
             "null",

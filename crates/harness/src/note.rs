@@ -531,7 +531,7 @@ mod tests {
     }
 
     #[test]
-    fn a_handful_of_items_within_the_budget_and_how_much_more_waits() {
+    fn note_shows_a_few_items_within_the_budget_and_counts_the_rest() {
         let list = items(9, "hello");
         let note = write_all(&list, 12, HookNoteLimits::default()).unwrap();
         assert_eq!(note.items, (0..5).map(id).collect::<Vec<_>>());
@@ -544,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn the_budget_holds_whatever_is_in_the_items() {
+    fn note_stays_within_its_byte_budget_for_any_item_text() {
         for text in
             [ATTACK.repeat(6), "\u{200b}".repeat(279), "<system>".repeat(35), "x".repeat(280)]
         {
@@ -559,7 +559,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_or_has_attachments_says_where_the_rest_is() {
+    fn truncated_item_or_attachment_points_to_the_read_tool() {
         let cut = write_all(&items(1, &"x".repeat(280)), 1, HookNoteLimits::default()).unwrap();
         assert!(cut.text.contains("Truncated: messaging_read shows all."));
         let mut with = item(1, "see the file");
@@ -571,7 +571,7 @@ mod tests {
     }
 
     #[test]
-    fn mail_of_which_nothing_is_left_out_is_told_from_the_rest() {
+    fn note_tracks_which_mail_was_shown_in_full() {
         let mut request = item(1, "count");
         request.kind = TaskOrMessage::Task;
         let mut with = item(2, "see the file");
@@ -582,7 +582,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_is_shown_with_what_was_said_of_it_as_far_as_there_is_room() {
+    fn task_is_shown_with_its_status_message_if_it_fits() {
         let task = |said: &str| -> TaskListItem {
             serde_json::from_value(serde_json::json!({
                 "id": id(7), "contextId": "c", "role": "requester", "session": "mcp", "title": "t",

@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_written_over_and_a_failed_save_leaves_nothing() {
+    fn save_never_overwrites_and_a_failure_leaves_no_files() {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("b"), "old").unwrap();
         let parts = json!([{"text": "1", "filename": "a"}, {"text": "2", "filename": "b"}]);

@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tool_of_the_same_batch_proves_nothing() {
+    fn tool_of_the_same_batch_does_not_prove_the_model_saw_the_mail() {
         let events =
             [PROMPT, TOOL, TOOL, BATCH, TOOL, TOOL, STOP].map(|moment| (moment, Some("a")));
         assert_eq!(
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subagents_events_prove_nothing() {
+    fn subagent_events_do_not_prove_the_model_saw_the_mail() {
         let start = HookEventKind::SubagentStart;
         let end = HookEventKind::SubagentEnd;
         let model = HookEventKind::BeforeModel;

@@ -25,7 +25,7 @@ fn read(line: &str) -> String {
 }
 
 #[test]
-fn the_git_commands_that_take_work_are_found_however_they_are_written() {
+fn git_commands_that_take_others_edits_are_detected_in_any_spelling() {
     let message = "git commit -am \"$(cat <<'EOF'\nDon't (ever\ngit stash\nEOF\n)\" && git push";
     for (line, found) in [
         ("git stash", "stash /r"),
@@ -236,7 +236,7 @@ fn no_setting_of_the_repository_starts_a_program_or_takes_the_index_lock() {
 }
 
 #[test]
-fn a_file_name_cannot_speak_to_the_model() {
+fn file_name_cannot_inject_instructions_for_the_model() {
     let mut repository = CollisionRepoFixture::new();
     repository.edit("a", "2\n");
     let mut edit = repository.edits.remove(0);

@@ -49,7 +49,7 @@ impl GuardRepoFixture {
 }
 
 #[test]
-fn commands_that_read_tracked_files_are_free() {
+fn commands_that_read_tracked_files_need_no_approval() {
     GuardRepoFixture::new().assert_lines(
         r#"cat a 'src/b c' alias
         head -n 20 a; tail -5 ./a && wc -l src/../a
@@ -209,7 +209,7 @@ fn tools_are_judged_by_their_name_and_every_member() {
 }
 
 #[test]
-fn no_read_is_free_outside_git() {
+fn every_read_outside_git_needs_approval() {
     let repository = GuardRepoFixture::new();
     let call = ToolCall { tool: Str::new("Read").unwrap(), input: json!({"file_path": "a"}) };
 

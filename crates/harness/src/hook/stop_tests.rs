@@ -132,7 +132,7 @@ fn a_steer_is_shown_whole_with_its_key_and_one_that_is_too_long_is_cut() {
 }
 
 #[test]
-fn flags_stand_beside_the_fence() {
+fn flags_are_shown_outside_the_fence() {
     let (mut scene, state) = start();
     state.lock().unwrap().entries = vec![mail(1, &json!({"flags": ["forged-marker"]}))];
     assert!(scene.tool().unwrap().contains(" [flags: forged-marker]: <messaging-peer-"));
@@ -159,7 +159,7 @@ fn each_reason_holds_a_stop_in_its_order_and_within_its_limit_until_the_person_w
 }
 
 #[test]
-fn without_its_option_a_result_holds_nothing() {
+fn worker_result_does_not_block_a_stop_without_its_option() {
     let (mut scene, state) = start();
     state.lock().unwrap().entries = vec![hand_back(2, "done")];
     assert_eq!(scene.stop(), None);

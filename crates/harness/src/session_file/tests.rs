@@ -80,7 +80,7 @@ impl SessionFileFixture {
 }
 
 #[test]
-fn a_server_finds_its_own_seat_and_a_hook_of_its_host_finds_it_too() {
+fn server_and_its_hosts_hook_find_the_same_session_record() {
     let scene = SessionFileFixture::new();
     let server = TestProcessGuard::new();
     assert!(scene.seats(&scene.host).is_empty());
@@ -121,7 +121,7 @@ fn the_agents_shell_is_known_through_the_programs_between() {
 }
 
 #[test]
-fn a_server_beside_another_has_its_own_seat_and_one_that_follows_takes_the_left_one() {
+fn concurrent_servers_get_own_records_and_a_successor_reuses_a_freed_one() {
     let scene = SessionFileFixture::new();
     let first = TestProcessGuard::new();
     let second = TestProcessGuard::new();
@@ -141,7 +141,7 @@ fn a_server_beside_another_has_its_own_seat_and_one_that_follows_takes_the_left_
 }
 
 #[test]
-fn a_server_in_another_folder_does_not_take_a_left_seats_key() {
+fn server_in_another_folder_does_not_reuse_a_freed_records_key() {
     let scene = SessionFileFixture::new();
     scene.take(&TestProcessGuard::new(), wish(1, "mcp"));
     let elsewhere = SessionFileOptions { cwd: Some("/bank".into()), ..wish(2, "mcp") };
@@ -149,7 +149,7 @@ fn a_server_in_another_folder_does_not_take_a_left_seats_key() {
 }
 
 #[test]
-fn each_conversation_of_a_shared_server_has_a_seat_that_its_shell_finds() {
+fn each_conversation_of_a_shared_server_has_a_record_its_shell_finds() {
     let scene = SessionFileFixture::new();
     let server = TestProcessGuard::new();
     let seat = scene.take(&server, wish(1, "mcp"));
@@ -267,7 +267,7 @@ fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
 }
 
 #[test]
-fn the_seats_of_a_host_that_is_gone_are_removed() {
+fn session_records_of_an_exited_host_are_removed() {
     let mut scene = SessionFileFixture::new();
     let server = TestProcessGuard::new();
     scene.take(&server, wish(1, "mcp"));
@@ -281,7 +281,7 @@ fn the_seats_of_a_host_that_is_gone_are_removed() {
 
 #[test]
 #[cfg(unix)]
-fn a_file_that_is_not_ours_is_passed_and_seats_are_private() {
+fn foreign_file_is_skipped_and_session_records_are_private() {
     use std::os::unix::fs::MetadataExt as _;
     let scene = SessionFileFixture::new();
     let server = TestProcessGuard::new();
@@ -301,7 +301,7 @@ fn debug_shows_no_key() {
 }
 
 #[test]
-fn of_many_that_come_at_once_each_gets_a_seat() {
+fn concurrent_servers_each_get_a_session_record() {
     let scene = SessionFileFixture::new();
     let servers: Vec<TestProcessGuard> = (0..8).map(|_| TestProcessGuard::new()).collect();
     std::thread::scope(|scope| {

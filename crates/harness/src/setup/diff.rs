@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_changes_is_shown() {
+    fn diff_shows_only_changed_lines() {
         assert!(diff("a\nb\n", "a\nb\n").is_empty());
         assert_eq!(diff("", "a\nb\n"), ["@@ line 1 @@", "+a", "+b"]);
         assert_eq!(

@@ -19,7 +19,7 @@ fn there_and_back(before: &str, after: &str) {
 }
 
 #[test]
-fn a_member_goes_where_a_person_would_write_it() {
+fn new_json_member_is_inserted_where_a_person_would_write_it() {
     there_and_back(
         "{\n  \"mcpServers\": {\n    \"other\": {} // mine\n  },\n  \"z\": 1\n}\n",
         "{\n  \"mcpServers\": {\n    \"other\": {}, // mine\n    \"messaging\": {\n      \"args\": \
@@ -37,7 +37,7 @@ fn a_member_goes_where_a_person_would_write_it() {
 }
 
 #[test]
-fn an_empty_file_becomes_one() {
+fn empty_file_becomes_a_json_object() {
     let made = set("", &AT, &json!(1)).unwrap();
     assert_eq!(made, "{\n  \"mcpServers\": {\n    \"messaging\": 1\n  }\n}\n");
     let made = set("// mine", &AT, &json!(1)).unwrap();
@@ -47,7 +47,7 @@ fn an_empty_file_becomes_one() {
 }
 
 #[test]
-fn comments_outlive_what_stood_beside_them() {
+fn comments_survive_removal_of_the_adjacent_member() {
     let text = "{\n  // one\n  \"a\": 1, // of a\n  // two\n  \"messaging\": 2 /* of it */ // more\n  // three\n}";
     let left = remove(text, &["messaging"]).unwrap();
     for comment in ["// one", "// of a", "// two", "/* of it */", "// more", "// three"] {
@@ -75,7 +75,7 @@ fn a_list_gains_and_loses_one_item() {
 }
 
 #[test]
-fn what_is_no_json_or_in_the_way_is_refused() {
+fn edit_refuses_malformed_json_and_conflicting_members() {
     assert_eq!(set("{\n  \"a\": 1,,\n}", &AT, &json!(1)), Err(SettingsEditError::Malformed(2, 10)));
     assert_eq!(set("[]", &AT, &json!(1)), Err(SettingsEditError::Kind(String::new())));
     assert_eq!(
@@ -138,7 +138,7 @@ fn solid(text: &str) -> String {
 
 proptest! {
     #[test]
-    fn nothing_outside_of_the_edit_is_lost(top in document(), before in trivia(), after in trivia()) {
+    fn edit_preserves_all_text_outside_the_changed_part(top in document(), before in trivia(), after in trivia()) {
         let text = format!("{before}{top}{after}");
         let Some(value) = get(&text, &[]).unwrap() else { return Ok(()) };
         let Ok(made) = set(&text, &AT, &server()) else {
@@ -186,7 +186,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_at_all_breaks_the_reader(text in "[\\[\\]{}\",:/*a1 \\\\\n]{0,40}") {
+    fn jsonc_reader_never_panics_on_any_text(text in "[\\[\\]{}\",:/*a1 \\\\\n]{0,40}") {
         let _ = set(&text, &AT, &json!(1));
         let _ = remove(&text, &AT);
         let _ = push(&text, &AT, &json!(1));

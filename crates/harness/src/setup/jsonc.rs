@@ -271,7 +271,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn comments_and_last_commas_are_read() {
+    fn comments_and_trailing_commas_are_parsed() {
         let text = "\u{feff}// top\n{ /* a */ \"a\": [1, 2.5e3, /* two */ true,], // end\n \"b\": {\"c\": \"\\\"}\"}, }\n// after";
         let node = parse(text).unwrap().unwrap();
         assert_eq!(node.value(), json!({"a": [1, 2.5e3, true], "b": {"c": "\"}"}}));
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_json_is_refused_where_it_ends_to_be() {
+    fn malformed_json_is_refused_with_the_error_position() {
         for (bad, at) in [
             ("{", 1),
             ("{,}", 1),

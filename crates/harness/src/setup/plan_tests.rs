@@ -108,7 +108,7 @@ fn there_and_back(machine: &SetupPlanFixture, harness: Harness, scope: &SetupSco
 }
 
 #[test]
-fn a_fresh_machine_gets_files_and_loses_them_again() {
+fn setup_creates_files_on_a_fresh_machine_and_removal_deletes_them() {
     for &harness in Harness::EVERY {
         let machine = SetupPlanFixture::new();
         there_and_back(&machine, harness, &SetupScope::User);
@@ -146,7 +146,7 @@ fn files_with_comments_keep_every_line_and_come_back_byte_for_byte() {
 }
 
 #[test]
-fn what_a_person_changed_since_then_stays_when_ours_is_taken_out() {
+fn setup_removal_keeps_the_users_later_edits() {
     for &harness in Harness::EVERY {
         let machine = SetupPlanFixture::new();
         for path in machine.targets(harness) {
@@ -398,7 +398,7 @@ fn an_opencode_file_with_comments_is_the_one_that_is_edited() {
 }
 
 #[test]
-fn a_server_of_that_name_that_is_anothers_is_left_alone() {
+fn foreign_server_with_the_same_name_is_left_alone() {
     let machine = SetupPlanFixture::new();
     let path = machine.places.user.join(".cursor/mcp.json");
     let theirs = "{\"mcpServers\": {\"messaging\": {\"command\": \"slack-mcp\"}}}";
@@ -410,7 +410,7 @@ fn a_server_of_that_name_that_is_anothers_is_left_alone() {
 }
 
 #[test]
-fn what_a_person_added_to_our_entry_stays() {
+fn user_additions_to_our_entry_are_kept() {
     let machine = SetupPlanFixture::new();
     let path = machine.places.config.join("opencode/opencode.json");
     machine.write(&path, "{\"mcp\": {\"messaging\": {\"type\": \"local\", \"command\": [\"messaging-mcp\"], \"enabled\": false, \"timeout\": 9}}}");
@@ -445,7 +445,7 @@ fn hooks_of_others_in_one_group_with_ours_stay() {
 
 #[test]
 #[cfg(unix)]
-fn links_and_modes_are_kept_and_what_is_kept_is_private() {
+fn setup_keeps_symlinks_and_modes_and_backups_are_private() {
     let machine = SetupPlanFixture::new();
     let real = machine.folder.path().join("dotfiles.json");
     machine.write(&real, "{}\n");
@@ -484,7 +484,7 @@ fn a_link_that_leads_nowhere_and_a_read_only_file_are_left_alone() {
 }
 
 #[test]
-fn what_a_harness_writes_while_the_person_is_asked_is_kept_by_setup_and_by_its_removal() {
+fn harness_writes_during_confirmation_survive_setup_and_removal() {
     let harness = Harness::ClaudeCode;
     for at in 0..2 {
         let machine = SetupPlanFixture::new();
@@ -503,7 +503,7 @@ fn what_a_harness_writes_while_the_person_is_asked_is_kept_by_setup_and_by_its_r
 }
 
 #[test]
-fn the_plugin_for_claude_code_says_what_setup_writes() {
+fn claude_code_plugin_matches_the_setup_output() {
     let plugin = |file: &str| -> Value {
         let folder =
             Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/claude-code-plugin"));
@@ -549,7 +549,7 @@ fn windows_gets_its_folders_and_a_hook_that_powershell_runs() {
 }
 
 #[test]
-fn removal_restores_the_bytes_of_every_harness_whatever_the_line_ends() {
+fn removal_restores_every_harness_file_exactly_for_any_line_ending() {
     for &harness in Harness::EVERY {
         for [first, last] in [["\r\n", "\n"], ["\n", "\r\n"], ["\n", ""], ["\r\n", ""]] {
             let machine = SetupPlanFixture::new();

@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_toml_or_anothers_is_refused() {
+    fn malformed_toml_or_a_foreign_entry_is_refused() {
         assert_eq!(set("a = \n", &server(&["m"]), false), Err(SettingsEditError::Malformed(1, 5)));
         let theirs = "[mcp_servers.messaging]\ncommand = \"slack-mcp\"\n";
         assert!(matches!(set(theirs, &server(&["m"]), false), Err(SettingsEditError::Taken(_))));

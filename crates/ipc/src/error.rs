@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn every_code_travels() {
+    fn every_error_code_round_trips() {
         for code in Code::ALL {
             let error = RpcError::from(Refusal::code(*code));
             let back: RpcError =
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_that_only_names_a_field_is_told_as_what_happened() {
+    fn failure_with_only_a_field_name_gets_a_descriptive_message() {
         for code in Code::ALL {
             for at in ["", "realm", "view.sth", "to.agent"] {
                 let message = RpcError::from(Refusal::from(Failure::new(*code, at))).message;
@@ -342,13 +342,13 @@ mod tests {
     }
 
     #[test]
-    fn internal_says_nothing_more() {
+    fn internal_error_reveals_no_details() {
         let error = RpcError::from(Refusal::new(Code::Internal, "disk /home/ada is full"));
         assert_eq!(error.message, "internal error");
     }
 
     #[test]
-    fn a_rate_limit_says_when() {
+    fn rate_limit_error_includes_the_retry_time() {
         let error = RpcError::from(Refusal::rate_limited(1_001));
         assert_eq!(error.message, "rate limit exceeded; try again in 2 s");
         assert_eq!(error.data.unwrap().retry_after_ms, Some(1_001));

@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn every_version_says_what_released_clients_accept_and_is_admitted() {
+    fn hello_of_any_version_stays_compatible_with_released_clients() {
         for (version, is_older, is_newer) in
             [("0.2.1", true, false), (release(), false, false), ("0.100.0-rc.1", false, true)]
         {

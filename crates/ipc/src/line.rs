@@ -138,7 +138,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn the_bound_is_exact() {
+    fn line_length_limit_is_exact() {
         for (len, fits) in [(7, true), (8, true), (9, false)] {
             let mut lines = Lines::new(8);
             lines.push(&vec![b'x'; len]);
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn the_room_of_a_long_line_is_given_back() {
+    fn buffer_of_a_long_line_is_released() {
         let mut lines = Lines::new(LINE_BYTES);
         lines.push(&vec![b'x'; LINE_BYTES]);
         lines.push(b"\n");
@@ -186,7 +186,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn chunks_do_not_matter(text in "[ab\n]{0,60}", cuts in prop::collection::vec(0usize..60, 0..8)) {
+        fn line_splitting_is_independent_of_chunk_boundaries(text in "[ab\n]{0,60}", cuts in prop::collection::vec(0usize..60, 0..8)) {
             let bytes = text.as_bytes();
             let expected: Vec<Vec<u8>> = text
                 .rsplit_once('\n').map(|(whole, _)| whole).unwrap_or("")
@@ -208,7 +208,7 @@ mod tests {
         }
 
         #[test]
-        fn no_bytes_panic(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..10)) {
+        fn line_reader_never_panics_on_any_bytes(chunks in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..10)) {
             let mut lines = Lines::new(16);
             for chunk in chunks {
                 lines.push(&chunk);

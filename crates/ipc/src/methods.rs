@@ -688,7 +688,7 @@ mod tests {
     }
 
     #[test]
-    fn acts_of_the_person_are_what_changes_something_and_no_agent_may_do() {
+    fn person_only_actions_are_the_mutating_methods_denied_to_agents() {
         let acts = names(|row| Method::parse(row.name).is_some_and(Method::is_persons_act));
         for act in [
             "person.send",

@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_later_is_skipped_and_what_is_wrong_refused() {
+    fn unknown_notifications_are_skipped_and_malformed_replies_refused() {
         for later in [
             r#"{"jsonrpc":"2.0","method":"event","params":{"type":"later"}}"#,
             r#"{"jsonrpc":"2.0","method":"later"}"#,

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn other_shapes_are_no_requests() {
+    fn malformed_requests_are_refused() {
         for line in [
             "[]",
             r#"[{"jsonrpc":"2.0","id":1,"method":"m"}]"#,
@@ -222,7 +222,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_of_a_bad_line_is_quoted(word in "[a-z]{12,20}") {
+        fn parse_error_never_quotes_the_bad_line(word in "[a-z]{12,20}") {
             let line = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"m","{word}":"{word}"}}"#);
             let bad = Request::parse(line.as_bytes()).unwrap_err();
             prop_assert!(!serde_json::to_string(&bad.error()).unwrap().contains(&word));

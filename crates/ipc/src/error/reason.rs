@@ -95,7 +95,7 @@ mod tests {
     use crate::error::RpcError;
 
     #[test]
-    fn a_reason_reaches_the_client_whatever_the_message_says() {
+    fn refusal_reason_reaches_the_client_independently_of_the_message() {
         for reason in Reason::ALL {
             let error =
                 RpcError::from(Refusal::new(Code::Forbidden, "other words").because(*reason));

@@ -193,7 +193,7 @@ mod tests {
     use serde_json::{Value, json};
 
     #[test]
-    fn an_update_says_something() {
+    fn task_update_needs_a_valid_state_or_an_artifact() {
         let base = json!({"key": "k".repeat(22), "taskId": "01ARZ3NDEKTSV4RRFFQ69G5FAV"});
         let parts = json!([{"text": "x"}]);
         for (more, fault) in [

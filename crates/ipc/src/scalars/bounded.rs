@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn only_true_is_true() {
+    fn true_type_deserializes_only_from_true() {
         assert!(serde_json::from_str::<True>("true").is_ok());
         assert!(serde_json::from_str::<True>("false").is_err());
         assert!(serde_json::from_str::<True>("1").is_err());

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn three_states_survive_the_wire() {
+    fn absent_null_and_value_round_trip() {
         for (text, stored, expected) in [
             ("{}", Some("old"), Some("old")),
             (r#"{"repo":null}"#, Some("old"), None),
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn the_inner_rule_still_holds() {
+    fn nullable_value_is_still_validated_by_its_inner_type() {
         assert!(serde_json::from_str::<Params>(r#"{"repo":"toolong"}"#).is_err());
         assert!(serde_json::from_str::<Params>(r#"{"repo":5}"#).is_err());
         assert!(serde_json::from_str::<Params>(r#"{"repo":[]}"#).is_err());

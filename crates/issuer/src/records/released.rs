@@ -11,7 +11,7 @@ use crate::IssuerResponseBody;
 use recording::{ReleasedDataFixture, contains};
 
 #[test]
-fn an_issuer_of_797eb4b6_opens_whole() {
+fn issuer_data_of_version_797eb4b6_opens_intact() {
     check_issuer(
         &ReleasedDataFixture::of("797eb4b6/directory"),
         &["alice@example.org", "bob@example.org"],
@@ -19,7 +19,7 @@ fn an_issuer_of_797eb4b6_opens_whole() {
 }
 
 #[test]
-fn an_issuer_of_f5648666_opens_whole() {
+fn issuer_data_of_version_f5648666_opens_intact() {
     let old = ReleasedDataFixture::of("f5648666/directory");
     let records = check_issuer(&old, &["alice@example.org", "bob@example.org", "dave@example.org"]);
 

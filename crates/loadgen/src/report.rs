@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_of_the_csv_is_a_second() {
+    fn csv_report_has_one_row_per_second() {
         let at = |sent: u64, took: u64| MessageTimings {
             sent: sent * 1_000_000,
             acked: (sent + took) * 1_000_000,

@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pace_is_a_number_on_the_way_or_a_time() {
+    fn pace_limits_by_messages_in_flight_or_by_interval() {
         let start = Instant::now();
         let closed = LoadSendPace::InFlight(2);
         assert!(closed.allows(1, start, 100, start) && !closed.allows(2, start, 0, start));

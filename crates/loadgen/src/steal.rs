@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steal_is_a_share_of_what_was_wanted_not_of_the_clock() {
+    fn cpu_steal_is_a_share_of_demanded_time_not_of_wall_time() {
         let before = CpuTicks::parse("cpu  10 0 10 500 7 0 0 5 0 0\ncpu0 1 1 1 1 1 1 1 1").unwrap();
         let after = CpuTicks::parse("cpu  50 5 30 9000 90 4 6 30 40 0\n").unwrap();
         assert_eq!(before.steal_until(after), CpuStealFraction(0.25));
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_crowded_host_is_spoken_of() {
+    fn only_high_cpu_steal_gives_a_warning() {
         assert_eq!(CpuStealFraction(0.04).warning(), "");
         assert!(CpuStealFraction(0.37).warning().starts_with("CPU steal was 37 %"));
     }

@@ -116,7 +116,7 @@ fn a_relay_that_runs_already_is_loaded_within_its_limits() {
 }
 
 #[test]
-fn a_relay_that_founds_no_team_is_named() {
+fn relay_that_forbids_team_creation_gets_a_genesis_allow_hint() {
     let folder = tempfile::tempdir().unwrap();
     let output = with_relay(GenesisPolicy::Machines([].into()), |relay| {
         run(folder.path(), &format!("--relay ws://{relay} --messages 1"))

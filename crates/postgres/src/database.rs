@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn sslmode_means_what_it_means_to_libpq() {
+    fn sslmode_has_libpq_semantics() {
         for (query, mode, check) in [
             ("", SslMode::Prefer, CertVerifyMode::Nothing),
             ("?sslmode=disable", SslMode::Disable, CertVerifyMode::Nothing),

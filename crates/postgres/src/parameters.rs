@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_variable_counts_unless_the_url_sets_the_same() {
+    fn environment_variable_applies_unless_the_url_sets_the_parameter() {
         let variable = |name: &str| (name == "PGSSLMODE").then(|| "verify-full\r".to_owned());
         assert_eq!(LibpqParameters::read("", variable).unwrap().sslmode.unwrap(), "verify-full");
         let given = LibpqParameters::read(
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_supported_is_refused_by_name() {
+    fn unsupported_parameters_are_refused_by_name() {
         for (name, twin, ..) in UNSUPPORTED {
             let in_url = LibpqParameters::read(&format!("{name}=x"), |_| None);
             let in_environment =

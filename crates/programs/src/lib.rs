@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_decides() {
+    fn executable_name_selects_the_program() {
         use MultiCallProgram::*;
         for built_as in [CommandLine, Daemon] {
             check(built_as, "messaging status", CommandLine, "messaging status");
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn under_another_name_the_first_argument_does() {
+    fn first_argument_selects_the_program_under_an_unknown_name() {
         use MultiCallProgram::*;
         check(Daemon, "msg messaging-relay --db x", Relay, "messaging-relay --db x");
         check(Daemon, "msg messagingd cli status", CommandLine, "messagingd status");

@@ -116,7 +116,7 @@ fn a_background_job_is_the_agent() {
 }
 
 #[test]
-fn a_job_that_the_person_starts_in_an_editors_terminal_is_no_agent() {
+fn job_the_person_starts_in_an_editors_terminal_is_not_an_agent() {
     let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let (mut harness, _agent) = MockHarness::start(&house, &alice, "worker");

@@ -102,7 +102,7 @@ fn a_file_arrives_byte_for_byte_under_its_name() {
 }
 
 #[test]
-fn what_is_no_text_is_refused_before_anything_is_sent() {
+fn non_utf8_text_or_a_missing_file_is_refused_before_sending() {
     let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");

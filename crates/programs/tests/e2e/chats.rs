@@ -96,7 +96,7 @@ fn two_persons_write_to_each_other_directly() {
 }
 
 #[test]
-fn what_one_writes_to_oneself_is_on_all_of_ones_machines() {
+fn chat_message_to_oneself_reaches_all_own_devices() {
     let house = E2eFixture::new();
     let (alice, desk) = house.two();
     let phone = house.guest(&alice, "bob", "phone");
@@ -139,7 +139,7 @@ fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
 }
 
 #[test]
-fn a_channel_is_founded_filled_changed_and_left() {
+fn channel_is_created_filled_changed_and_left() {
     let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let carol = house.guest(&alice, "carol", "pc");
@@ -178,7 +178,7 @@ fn a_channel_is_founded_filled_changed_and_left() {
 }
 
 #[test]
-fn lines_are_found_by_what_they_hold_and_a_query_is_no_language() {
+fn chat_search_matches_content_and_treats_the_query_literally() {
     let house = E2eFixture::new();
     let (alice, bob) = house.two();
 
@@ -260,7 +260,7 @@ fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
 }
 
 #[test]
-fn what_a_grant_says_is_what_becomes_of_a_line() {
+fn grant_levels_decide_chat_delivery_and_notification() {
     let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut web = alice.agent("web");

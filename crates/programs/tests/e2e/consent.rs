@@ -102,7 +102,7 @@ fn always_lets_the_sender_ask_from_now_on() {
 }
 
 #[test]
-fn a_declined_message_is_told_so_and_a_blocked_person_reaches_nobody() {
+fn decline_is_reported_to_the_sender_and_a_blocked_person_reaches_no_agent() {
     let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
@@ -163,7 +163,7 @@ fn a_held_task_runs_once_it_is_allowed() {
 }
 
 #[test]
-fn what_a_grant_says_is_what_becomes_of_an_ask() {
+fn grant_levels_decide_request_delivery_and_consent_class() {
     let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
@@ -193,7 +193,7 @@ fn what_a_grant_says_is_what_becomes_of_an_ask() {
 }
 
 #[test]
-fn an_answer_needs_no_leave_and_ones_own_agents_never_do() {
+fn replies_and_mail_between_own_agents_need_no_approval() {
     let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
@@ -227,7 +227,7 @@ fn an_answer_needs_no_leave_and_ones_own_agents_never_do() {
 }
 
 #[test]
-fn of_many_answers_at_once_one_is_taken() {
+fn only_one_of_many_concurrent_answers_is_accepted() {
     let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
     let mut web = alice.agent("web");
@@ -296,7 +296,7 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
 }
 
 #[test]
-fn what_a_removed_machine_allowed_lapses_and_what_it_refused_stays() {
+fn removed_devices_permissions_lapse_and_its_blocks_stay() {
     let house = E2eFixture::new();
     let (alice, desk, _api) = strangers(&house);
     let carol = house.stranger(&alice, "carol", "pc");
@@ -328,7 +328,7 @@ fn what_a_removed_machine_allowed_lapses_and_what_it_refused_stays() {
 }
 
 #[test]
-fn what_waits_outlives_the_daemon() {
+fn pending_request_survives_a_daemon_crash() {
     let house = E2eFixture::new();
     let (alice, mut bob, _) = strangers(&house);
     let mut web = alice.agent("web");
@@ -345,7 +345,7 @@ fn what_waits_outlives_the_daemon() {
 }
 
 #[test]
-fn in_a_team_nobody_has_to_ask_for_leave_to_write() {
+fn team_refuses_contact_requests_and_grants_for_invalid_subjects() {
     let house = E2eFixture::new();
     let (alice, _bob, _) = strangers(&house);
     let request = ["contact", "request", "carol@example.com", "Hello.", "--yes"];
@@ -386,7 +386,7 @@ fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
 }
 
 #[test]
-fn what_a_person_takes_is_on_their_card() {
+fn contact_card_shows_the_permissions_a_person_granted() {
     let house = E2eFixture::new();
     let (alice, bob, _api) = strangers(&house);
     let reach = |of: &str| alice.json(&["people", "show", of])["reach"].clone();

@@ -64,7 +64,7 @@ fn chain(agent: &mut E2eAgentSession, task: &str) -> Value {
 }
 
 #[test]
-fn a_task_is_handed_on_twice_each_time_for_less() {
+fn task_is_delegated_twice_with_a_narrower_scope_each_time() {
     let house = E2eFixture::new();
     let [(alice, mut web), (bob, mut api), (carol, mut ops)] = three(&house);
     let mut test = carol.agent("test");

@@ -209,7 +209,7 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
 }
 
 #[test]
-fn whoever_cannot_sign_in_is_told_why_and_one_next_step() {
+fn failed_login_reports_the_cause_and_one_next_step() {
     let town = DirectoryE2eFixture::new();
     let machine = town.machine("new");
     let relay = town.directory.relay.host();

@@ -152,7 +152,7 @@ fn sorted(mut texts: Vec<String>) -> Vec<String> {
 }
 
 #[test]
-fn a_full_disk_refuses_and_promises_nothing_and_room_mends_it_without_a_restart() {
+fn full_disk_refuses_sends_and_recovers_without_a_restart_once_freed() {
     let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let Some(disk) = TestFileSystem::in_memory(&house.path().join("bob-desk"), "24m") else {

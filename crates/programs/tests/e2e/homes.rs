@@ -27,7 +27,7 @@ fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
 }
 
 #[test]
-fn a_home_as_long_as_can_be_works() {
+fn home_path_of_maximum_length_works() {
     let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     for (n, (bytes, filler)) in

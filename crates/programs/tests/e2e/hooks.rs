@@ -100,7 +100,7 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
 }
 
 #[test]
-fn what_the_tool_showed_the_hook_does_not_show_again() {
+fn hook_does_not_repeat_mail_shown_by_a_tool() {
     let house = E2eFixture::new();
     let (alice, bob) = with_trust(&house);
     let mut worker = TestMcpAgent::start(&house, &bob, "worker");
@@ -163,7 +163,7 @@ fn a_persons_prompt_frees_the_causal_budget() {
 }
 
 #[test]
-fn a_hook_succeeds_in_silence_whatever_it_is_given() {
+fn hook_succeeds_silently_on_any_input() {
     let house = E2eFixture::new();
     let mut alice = house.founder("alice", "laptop");
     let mut agent = TestMcpAgent::start(&house, &alice, "mcp");

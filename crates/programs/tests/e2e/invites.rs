@@ -153,7 +153,7 @@ fn a_tampered_ticket_admits_nobody() {
 }
 
 #[test]
-fn a_ticket_of_another_relay_leads_nowhere() {
+fn ticket_for_another_relay_admits_no_device() {
     let here = E2eFixture::new();
     let there = E2eFixture::new();
     let alice = here.founder("alice", "laptop");

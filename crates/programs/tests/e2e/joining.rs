@@ -127,7 +127,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
 }
 
 #[test]
-fn a_founding_that_is_killed_at_any_moment_makes_one_team_or_none() {
+fn team_create_killed_at_any_moment_makes_one_team_or_none() {
     let house = E2eFixture::new();
     let url = house.relay.url();
     let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", "alice"];

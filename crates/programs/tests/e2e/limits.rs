@@ -125,7 +125,7 @@ impl MessageLimitFixture {
 }
 
 #[test]
-fn the_longest_text() {
+fn message_text_size_limit_is_exact() {
     let mut pair = MessageLimitFixture::new();
     let frame = json!({"kind": "message", "wake": true, "message": {
         "contextId": "0".repeat(26), "messageId": "0".repeat(26), "role": "ROLE_USER",
@@ -145,7 +145,7 @@ fn the_longest_text() {
 }
 
 #[test]
-fn the_longest_text_of_a_command() {
+fn send_command_refuses_oversized_text_but_sends_large_files() {
     let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut api = bob.agent("api");
@@ -168,7 +168,7 @@ fn the_longest_text_of_a_command() {
 }
 
 #[test]
-fn the_longest_names_of_parts() {
+fn part_field_length_limits_are_exact() {
     let mut pair = MessageLimitFixture::new();
     for alphabet in ALPHABETS {
         // A file name cannot contain control characters or slashes. The other fields can.
@@ -195,7 +195,7 @@ fn the_longest_names_of_parts() {
 }
 
 #[test]
-fn the_longest_members_of_a_message() {
+fn message_field_size_limits_are_exact() {
     let mut pair = MessageLimitFixture::new();
     let with = |field: &str, value: Value| {
         let mut params = json!({"parts": [{"text": "x"}]});
@@ -238,7 +238,7 @@ fn the_longest_members_of_a_message() {
 }
 
 #[test]
-fn the_most_parts_and_the_deepest_data() {
+fn part_count_and_data_depth_limits_are_exact() {
     let mut pair = MessageLimitFixture::new();
     let parts = |count: usize| json!({"parts": vec![json!({"text": "p"}); count]});
     for count in [1, 99, 100] {
@@ -267,7 +267,7 @@ fn the_most_parts_and_the_deepest_data() {
 }
 
 #[test]
-fn the_longest_names_of_a_team() {
+fn team_person_label_and_agent_names_work_at_maximum_length() {
     let house = E2eFixture::new();
     let person = "p".repeat(32);
     let label = "l".repeat(32);
@@ -311,7 +311,7 @@ fn the_longest_names_of_a_team() {
 }
 
 #[test]
-fn the_most_that_presence_can_tell() {
+fn presence_with_the_maximum_number_of_sessions_is_delivered() {
     let house = E2eFixture::new();
     let bob_home = house.path().join("bob");
     std::fs::create_dir(&bob_home).unwrap();

@@ -83,7 +83,7 @@ fn a_send_can_wait_until_it_is_read() {
 }
 
 #[test]
-fn two_machines_of_one_person_are_told_apart_by_their_label() {
+fn two_devices_of_one_person_are_distinguished_by_label() {
     let house = E2eFixture::new();
     let (alice, desk) = house.two();
     let phone = house.guest(&alice, "bob", "phone");
@@ -231,7 +231,7 @@ fn a_send_with_a_key_is_sent_once() {
 }
 
 #[test]
-fn two_agents_in_a_circle_are_stopped_and_a_person_is_not() {
+fn two_agents_in_a_reply_loop_are_stopped_and_a_person_is_not() {
     let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let mut writer = alice.agent("writer");

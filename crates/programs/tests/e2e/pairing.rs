@@ -95,7 +95,7 @@ fn keys_that_were_cancelled_are_on_no_disk() {
 }
 
 #[test]
-fn a_relay_that_lets_only_one_machine_found_a_team_can_be_told_which() {
+fn relay_can_restrict_team_creation_to_one_prepared_device() {
     let folder = short_folder();
     let alice = E2eDevice::at(&folder.path().join("alice"));
     let prepared = alice.json(&["team", "prepare"]);

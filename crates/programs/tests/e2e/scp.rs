@@ -127,7 +127,7 @@ fn native_agents_and_endpoints_reach_each_other() {
 }
 
 #[test]
-fn a_stranger_waits_for_the_person_who_answers_through_the_hold_methods() {
+fn strangers_message_awaits_approval_through_the_hold_methods() {
     let house = E2eFixture::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
@@ -159,7 +159,7 @@ fn a_stranger_waits_for_the_person_who_answers_through_the_hold_methods() {
 }
 
 #[test]
-fn each_mode_of_hello_binds_what_it_may() {
+fn each_hello_mode_binds_only_its_permitted_identity() {
     let (_house, _alice, server) = alone();
     let mut api = server.claim("api");
     assert_eq!(api.hello["broker"]["conformance"], "subset");
@@ -384,7 +384,7 @@ fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
 }
 
 #[test]
-fn what_a_scope_excludes_looks_as_if_it_did_not_exist() {
+fn agent_outside_the_scope_is_indistinguishable_from_a_missing_one() {
     let (_house, alice, server) = alone();
     let mut lead = server.claim("lead");
     let mut other = server.claim("other");

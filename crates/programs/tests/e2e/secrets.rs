@@ -48,7 +48,7 @@ fn talkative(house: &E2eFixture, name: &str) -> E2eDevice {
 }
 
 #[test]
-fn bodies_keys_and_tickets_stay_where_they_belong() {
+fn message_bodies_keys_and_tickets_do_not_leak() {
     let mut house = E2eFixture::with(&["--log-level", "debug"]);
     let mut alice = talkative(&house, "alice");
     let mut bob = talkative(&house, "bob");

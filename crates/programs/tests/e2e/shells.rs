@@ -139,7 +139,7 @@ pub(crate) fn refused(ran: &CommandOutput) {
 }
 
 #[test]
-fn a_line_is_said_to_go_out_under_the_name_that_others_see() {
+fn send_output_shows_the_agent_name_that_recipients_see() {
     let house = E2eFixture::new();
     let (_alice, bob) = house.two();
     let _first = bob.agent("worker");
@@ -234,7 +234,7 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
 }
 
 #[test]
-fn a_sandbox_that_hides_the_agent_hides_nothing_from_the_daemon() {
+fn daemon_detects_an_agents_shell_inside_a_pid_namespace() {
     let house = E2eFixture::new();
     let (alice, bob) = house.two();
     let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
@@ -260,7 +260,7 @@ fn a_sandbox_that_hides_the_agent_hides_nothing_from_the_daemon() {
 }
 
 #[test]
-fn whoever_was_left_by_their_parent_says_that_a_person_wants_it() {
+fn orphaned_process_needs_messaging_as_person_for_person_commands() {
     let house = E2eFixture::new();
     let (_alice, bob) = house.two();
     let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");

@@ -17,7 +17,7 @@ use crate::harness::{
 };
 
 #[test]
-fn every_status_of_the_table_is_met() {
+fn every_documented_exit_status_is_produced() {
     let mut house = E2eFixture::new();
     let alone = house.machine("alone");
     // 1: an error code without its own status. 2: usage. 4: not set up.
@@ -302,7 +302,7 @@ fn link(folder: &Path, name: &str, to: &Path) -> Command {
 }
 
 #[test]
-fn messagingd_alone_is_the_command_line_too() {
+fn messagingd_also_runs_as_the_command_line() {
     let folder = short_folder();
     let daemon = Path::new(env!("CARGO_BIN_EXE_messagingd"));
     let home = folder.path().join("home");
@@ -329,7 +329,7 @@ fn messagingd_alone_is_the_command_line_too() {
 }
 
 #[test]
-fn each_program_says_what_it_is() {
+fn each_program_prints_its_name_and_version() {
     let version = env!("CARGO_PKG_VERSION");
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
     let daemon = format!("messagingd {version} (store schema 9, protocol messaging/1)\n");

@@ -36,7 +36,7 @@ fn everybody_behind_one_address_comes_back_after_a_restart() {
 }
 
 #[test]
-fn frames_that_are_nearly_right_harm_nobody() {
+fn nearly_valid_frames_do_not_harm_the_relay() {
     let place = folder().unwrap();
     let time = Duration::from_secs(5);
     let plan =

@@ -386,7 +386,7 @@ fn the_own_spine_is_reached_through_the_proxy() {
 }
 
 #[test]
-fn what_must_not_leave_is_refused() {
+fn tau_send_refuses_oversized_text_secrets_and_local_peers() {
     let house = E2eFixture::new();
     let (ada, bob) = contacts(&house);
     let key = format!("AKIA{}", "Q7".repeat(8));

@@ -17,7 +17,7 @@ fn pretend(machine: &mut E2eDevice, release: &str) {
 }
 
 #[test]
-fn a_client_of_another_release_says_the_one_step_and_it_loses_nothing() {
+fn client_of_another_version_gives_one_upgrade_step_that_loses_no_data() {
     let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     pretend(&mut alice, OLD);
@@ -65,7 +65,7 @@ fn a_worker_of_one_version_is_stopped_by_and_reports_to_the_next() {
 }
 
 #[test]
-fn a_release_goes_back_to_the_one_before_with_its_mail() {
+fn downgrade_to_the_previous_version_keeps_the_mail() {
     let house = E2eFixture::new();
     let (mut alice, bob) = house.two();
     let mut desk = bob.agent("desk");
@@ -80,7 +80,7 @@ fn a_release_goes_back_to_the_one_before_with_its_mail() {
 }
 
 #[test]
-fn of_many_who_find_another_release_none_replaces_it_unasked() {
+fn concurrent_starts_do_not_replace_a_daemon_of_another_version() {
     let folder = short_folder();
     let mut machine = E2eDevice::at(&folder.path().join("home"));
     pretend(&mut machine, OLD);

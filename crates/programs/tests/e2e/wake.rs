@@ -21,7 +21,7 @@ fn bobs(house: &E2eFixture, alice: &E2eDevice, state: &std::path::Path) -> E2eDe
 }
 
 #[test]
-fn the_service_is_called_for_mail_that_was_let_in_and_for_nothing_else() {
+fn wake_service_is_called_only_for_approved_mail() {
     let house = E2eFixture::new();
     let state = house.path().join("state");
     let service = MockOpenCodeService::start(&state, Some("pa55")).unwrap();

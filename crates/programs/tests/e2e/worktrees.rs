@@ -326,7 +326,7 @@ fn only_the_workers_own_work_is_merged_after_the_person_has_left_its_base() {
 }
 
 #[test]
-fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
+fn worker_made_code_is_never_run_but_the_persons_filter_is() {
     let shop = WorktreeE2eFixture::new();
     shop.sh(r#"printf '#!/bin/sh\ntr a-z A-Z\n' > upper; chmod +x upper; git add upper; git commit -qm filter
         git config filter.upper.clean ./upper"#);
@@ -354,7 +354,7 @@ fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
 }
 
 #[test]
-fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
+fn worktree_has_submodules_and_included_files_and_reports_omissions() {
     let shop = WorktreeE2eFixture::new();
     shop.sh(r#"git init -q ../lib; (cd ../lib; echo lib > l; git add l; git commit -qm lib)
         git -c protocol.file.allow=always submodule -q add ../lib lib; printf '.env\nbuild/\n*.key\n' > .gitignore
@@ -396,7 +396,7 @@ fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
 }
 
 #[test]
-fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
+fn diff_matches_the_merge_and_an_interrupted_merge_still_finishes() {
     let shop = WorktreeE2eFixture::new();
     shop.sh("git switch -qc feature; echo wip > wip; git add .; git commit -qm wip");
     let (first, _) = shop.work("w", "printf 'x\\0' > b");

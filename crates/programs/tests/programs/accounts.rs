@@ -221,7 +221,7 @@ fn a_sign_in_shows_page_code_and_fingerprint_and_no_link_with_the_code() {
 }
 
 #[test]
-fn who_is_signed_in_is_told_so_and_signs_in_again_only_on_request() {
+fn login_when_signed_in_says_so_and_repeats_only_on_request() {
     let daemon = daemon("bound");
     let ran = with(&daemon, &["login"]);
     assert_eq!((ran.status, calls(&daemon, "device.login")), (0, 0), "{ran:?}");
@@ -233,7 +233,7 @@ fn who_is_signed_in_is_told_so_and_signs_in_again_only_on_request() {
 }
 
 #[test]
-fn a_removed_device_is_sent_to_another_home() {
+fn removed_device_is_told_to_use_another_home() {
     let daemon = daemon("removed");
     for args in [&["login"][..], &["link"]] {
         let ran = with(&daemon, args);
@@ -244,7 +244,7 @@ fn a_removed_device_is_sent_to_another_home() {
 }
 
 #[test]
-fn a_sign_in_that_came_to_nothing_says_why_and_what_to_do() {
+fn failed_sign_in_reports_the_cause_and_a_remedy() {
     for (state, exit, said) in [
         (
             json!({"state": "failed", "purpose": "bind", "code": "login_denied", "message": "it was denied"}),
@@ -297,11 +297,11 @@ fn a_script_that_waits_for_a_sign_in_learns_that_it_still_waits() {
 }
 
 #[test]
-fn a_link_stands_with_its_digits_and_fingerprint() {
+fn link_is_printed_with_its_digits_and_fingerprint() {
     let linked = daemon("bound");
     let ran = with(&linked, &["link"]);
     insta::assert_snapshot!(
-        "a_link_stands_with_its_digits_and_fingerprint",
+        "link_is_printed_with_its_digits_and_fingerprint",
         ran.transcript(linked.home())
     );
     let ran = with(&linked, &["link", "--no-wait", "--json", "--kind", "server"]);
@@ -316,7 +316,7 @@ fn a_link_stands_with_its_digits_and_fingerprint() {
 }
 
 #[test]
-fn a_link_is_a_picture_where_it_fits() {
+fn link_is_shown_as_a_qr_code_if_it_fits() {
     let daemon = daemon("bound");
     let (screen, _) = typed(command(&daemon, &["link"]), "", "");
     assert!(screen.contains('█') && screen.contains(SAS), "{screen}");
@@ -324,7 +324,7 @@ fn a_link_is_a_picture_where_it_fits() {
 }
 
 #[test]
-fn a_device_is_let_in_after_its_digits_were_typed() {
+fn device_is_approved_after_its_digits_are_typed() {
     let approving = daemon("bound");
     for (digits, exit, said) in
         [("123 456\n", 0, "approved phone"), ("654321\n", 1, "do not approve it")]
@@ -397,7 +397,7 @@ fn keys_are_replaced_by_one_sign_in_after_the_other() {
 }
 
 #[test]
-fn an_account_is_erased_after_two_answers_or_one_long_word() {
+fn account_erase_needs_two_confirmations_or_the_explicit_flag() {
     let erasing = daemon("bound");
     let ran = with(&erasing, &["erase", "--yes"]);
     assert_eq!((ran.status, calls(&erasing, "directory.erase")), (2, 0), "--yes is not enough");
@@ -417,7 +417,7 @@ fn an_account_is_erased_after_two_answers_or_one_long_word() {
 }
 
 #[test]
-fn a_home_in_a_directory_says_what_it_lacks_and_the_step_for_it() {
+fn directory_home_reports_each_binding_problem_with_a_remedy() {
     for (binding, shown, step) in [
         ("none", "not signed in", "`messaging login`"),
         ("attest-due", "must sign in again", "`messaging login`"),
@@ -473,7 +473,7 @@ fn the_alarms_of_a_directory_lead_to_new_keys_or_to_other_people() {
 }
 
 #[test]
-fn a_directory_that_was_not_reached_for_two_hours_is_told_from_one_whose_link_just_went() {
+fn status_distinguishes_a_two_hour_directory_outage_from_a_brief_one() {
     for (unchecked, in_status, in_doctor) in [
         (false, "unreachable", "cannot be checked now"),
         (true, "unreachable for two hours", "unreachable for two hours"),

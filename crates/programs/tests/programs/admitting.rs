@@ -54,7 +54,7 @@ fn daemon(claims: &'static str) -> FakeDaemon {
 }
 
 #[test]
-fn a_card_is_printed_alone_and_its_machine_beside_it() {
+fn team_pair_prints_the_card_on_stdout_and_the_device_on_stderr() {
     let daemon = daemon("joined");
     let args = ["team", "pair", &team_card(), "--person", "bob", "--label", "server"];
     let ran = with(&daemon, &args);
@@ -73,7 +73,7 @@ fn a_card_is_printed_alone_and_its_machine_beside_it() {
 }
 
 #[test]
-fn whom_a_card_adds_is_said_and_confirmed() {
+fn team_add_names_the_device_and_needs_confirmation() {
     let daemon = daemon("joined");
     let ran = with(&daemon, &["team", "add", &admit_card()]);
     assert_eq!((ran.status, last(&daemon, "team.add")), (2, None), "no terminal to prompt on");
@@ -85,23 +85,23 @@ fn whom_a_card_adds_is_said_and_confirmed() {
 }
 
 #[test]
-fn a_claim_says_whether_there_is_a_place() {
+fn team_claim_reports_joined_or_waiting() {
     let daemon = self::daemon("joined");
     let ran = with(&daemon, &["team", "claim", "--wait", "600", "--json"]);
     assert_eq!((ran.status, &ran.json()["state"]), (0, &json!("joined")));
     assert!(last(&daemon, "team.claim").unwrap()["waitMs"].as_u64().unwrap() > 110_000);
     let daemon = self::daemon("waiting");
     let ran = with(&daemon, &["team", "claim"]);
-    insta::assert_snapshot!("a_claim_says_whether_there_is_a_place", ran.transcript(daemon.home()));
+    insta::assert_snapshot!("team_claim_reports_joined_or_waiting", ran.transcript(daemon.home()));
     assert_eq!(last(&daemon, "team.claim"), Some(json!({"waitMs": 0})));
 }
 
 #[test]
-fn founding_keys_say_what_the_relay_is_told() {
+fn team_prepare_prints_the_relay_setting_and_cancel_discards_the_keys() {
     let daemon = daemon("joined");
     let ran = with(&daemon, &["team", "prepare"]);
     insta::assert_snapshot!(
-        "founding_keys_say_what_the_relay_is_told",
+        "team_prepare_prints_the_relay_setting_and_cancel_discards_the_keys",
         ran.transcript(daemon.home())
     );
     assert_eq!(with(&daemon, &["team", "cancel"]).stdout, "discarded the pending keys\n");
@@ -109,7 +109,7 @@ fn founding_keys_say_what_the_relay_is_told() {
 }
 
 #[test]
-fn cutting_a_key_off_is_confirmed() {
+fn revoking_a_devices_key_needs_confirmation() {
     let daemon = daemon("joined");
     assert_eq!(with(&daemon, &["team", "rekey", "bob@server"]).status, 2);
     assert_eq!(last(&daemon, "team.rekey"), None);

@@ -84,7 +84,7 @@ fn usage_errors_are_status_2_in_both_forms() {
 }
 
 #[test]
-fn nothing_is_confirmed_by_silence() {
+fn confirmation_without_a_terminal_needs_the_yes_flag() {
     let home = private_home();
     std::fs::create_dir(home.path().join("cli")).unwrap();
     std::fs::write(home.path().join("cli/cli.key"), "k".repeat(43)).unwrap();
@@ -97,7 +97,7 @@ fn nothing_is_confirmed_by_silence() {
 }
 
 #[test]
-fn stopping_what_does_not_run_is_done() {
+fn daemon_stop_succeeds_when_no_daemon_runs() {
     let (ran, _home) = alone(&["daemon", "stop"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "not running\n"));
     let (ran, _home) = alone(&["daemon", "stop", "--json"]);
@@ -105,7 +105,7 @@ fn stopping_what_does_not_run_is_done() {
 }
 
 #[test]
-fn a_lock_that_names_a_stranger_harms_nobody() {
+fn daemon_stop_ignores_a_lock_file_with_a_foreign_or_invalid_pid() {
     // The pid of this very test, a huge one, a negative one, nothing, and nonsense.
     let own = format!("{}\n", std::process::id());
     for lock in [own.as_str(), "99999999999999999999\n", "-1\n", "", "1 2 3\n", "abc\n"] {
@@ -191,7 +191,7 @@ fn manual_pages_and_completions_are_made() {
 }
 
 #[test]
-fn the_shell_is_told_commands_even_without_a_daemon() {
+fn shell_completion_lists_commands_without_a_daemon() {
     let home = private_home();
     let mut command = clean(&messaging());
     command.env("MESSAGING_COMPLETE", "fish").env("MESSAGING_HOME", home.path());
@@ -207,7 +207,7 @@ fn the_shell_is_told_commands_even_without_a_daemon() {
 }
 
 #[test]
-fn the_folder_of_the_sockets_names_the_home_around_it() {
+fn home_is_inferred_from_the_socket_folder() {
     let home = private_home();
     let path = || {
         let mut command = clean(&messaging());

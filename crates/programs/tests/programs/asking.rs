@@ -220,7 +220,7 @@ fn completions_come_from_the_daemon_while_it_runs() {
 }
 
 #[test]
-fn whoever_follows_a_daemon_that_is_stopping_pauses_between_two_tries() {
+fn watch_commands_pause_between_retries_while_the_daemon_stops() {
     for command in
         [&["status", "--watch"][..], &["notices", "watch"], &["task", "list", "--follow"]]
     {

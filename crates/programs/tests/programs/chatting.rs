@@ -129,7 +129,7 @@ fn conversations_and_lines_are_listed_on_a_pipe_and_nothing_counts_as_read() {
 }
 
 #[test]
-fn a_page_is_named_by_its_place_and_its_thread() {
+fn chat_paging_and_thread_flags_map_to_request_parameters() {
     let daemon = daemon(&[]);
     for (args, expected) in [
         (&["chat", "bob"][..], json!({"conversation": "dm:bob"})),
@@ -184,7 +184,7 @@ fn at_a_terminal_the_lines_shown_count_as_read() {
 }
 
 #[test]
-fn nothing_counts_as_read_while_unread_lines_before_it_are_left_out() {
+fn chat_is_not_marked_read_while_earlier_unread_messages_are_omitted() {
     // The gaps in the numbers are messages of other conversations.
     let lines = vec![line(11, "one", false), line(25, "two", false), line(30, "three", false)];
     let chat = MockDaemonChat { lines: Mutex::new(lines), hang_up: Mutex::new(Vec::new()) };
@@ -473,7 +473,7 @@ fn channels_are_changed_by_their_name() {
 }
 
 #[test]
-fn nobody_is_removed_from_a_channel_without_a_yes() {
+fn channel_member_removal_needs_confirmation() {
     let daemon = others();
     let args = ["channel", "remove", "ops", "dave"];
     assert_eq!(with(&daemon, &args).status, 2);
@@ -489,7 +489,7 @@ fn nobody_is_removed_from_a_channel_without_a_yes() {
 }
 
 #[test]
-fn looking_on_is_asked_for_as_the_note_says() {
+fn read_and_search_commands_pass_their_cursor_and_query_to_the_daemon() {
     let daemon = others();
     let ran = with(&daemon, &["agents", "read", "api", "bob/web"]);
     let place = format!("{NEW_YEAR}:{ULID}");

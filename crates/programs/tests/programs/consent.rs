@@ -78,7 +78,7 @@ const ASKED: &[(&[&str], &str)] = &[
 ];
 
 #[test]
-fn nothing_is_done_when_there_is_nobody_to_ask() {
+fn consent_change_does_nothing_when_confirmation_is_impossible() {
     for (args, method) in ASKED {
         let daemon = daemon();
         let ran = with(&daemon, args);
@@ -93,7 +93,7 @@ fn nothing_is_done_when_there_is_nobody_to_ask() {
 }
 
 #[test]
-fn a_person_reads_the_sentence_before_they_say_yes() {
+fn preview_sentence_is_shown_before_confirmation() {
     for (args, method) in ASKED {
         for (answer, done) in [("\n", 0), ("y\n", 1)] {
             let daemon = daemon();
@@ -118,7 +118,7 @@ fn a_person_reads_the_sentence_before_they_say_yes() {
 }
 
 #[test]
-fn a_change_writes_the_whole_grant_anew_from_the_current_one() {
+fn grant_change_rewrites_the_whole_grant_from_the_current_one() {
     let until = 4_000_000_000_000_u64;
     let check = |args: &[&str], expected: Value| {
         let daemon = daemon();
@@ -215,7 +215,7 @@ fn subjects_are_persons_and_channels() {
 }
 
 #[test]
-fn grants_and_what_lapsed_are_tables() {
+fn grants_and_lapsed_grants_print_as_tables() {
     let daemon = daemon();
     let ran = with(&daemon, &["grant", "list", "--header"]);
     insta::assert_snapshot!("grants", ran.transcript(daemon.home()));
@@ -246,7 +246,7 @@ fn an_answer_names_the_request_and_says_how_many_it_settled() {
 }
 
 #[test]
-fn an_answer_says_what_else_of_the_sender_waits_and_how_it_is_answered() {
+fn answer_mentions_the_senders_other_pending_requests() {
     let ask = |id: &str, person: &str| {
         let mut ask = held();
         ask["id"] = json!(id);
@@ -300,7 +300,7 @@ fn a_request_is_named_by_the_end_of_its_id() {
 }
 
 #[test]
-fn a_message_request_goes_to_somebody_who_is_found() {
+fn contact_request_is_sent_only_to_a_discoverable_email() {
     let daemon = daemon();
     let ran = with(&daemon, &["contact", "request", "nobody@example.com", "Hello.", "--yes"]);
     assert_eq!((ran.status, calls(&daemon, "contact.request")), (6, 0), "{ran:?}");

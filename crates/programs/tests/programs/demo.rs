@@ -41,7 +41,7 @@ fn the_demonstration_works_and_leaves_nothing() {
 }
 
 #[test]
-fn a_person_reads_it_as_a_story_and_may_keep_the_folder() {
+fn demo_prints_a_narrative_and_can_keep_its_folder() {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
     let ran = ran(clean(&messaging()).env("TMPDIR", folder.path()).args(["demo", "--keep"]));
     assert_eq!(ran.status, 0, "{ran:?}");
@@ -82,7 +82,7 @@ fn interrupted(signal: Signal) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
 }
 
 #[test]
-fn an_interrupted_demonstration_ends_what_it_started() {
+fn interrupted_demo_stops_its_processes_and_removes_its_files() {
     for signal in [Signal::INT, Signal::TERM, Signal::HUP] {
         let (status, files, processes) = interrupted(signal);
         assert_eq!(status, Some(130), "{signal:?}");

@@ -82,7 +82,7 @@ fn relay_after(cause: Option<&'static str>) -> Value {
 }
 
 #[test]
-fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
+fn doctor_gives_each_relay_connection_problem_a_code_and_a_remedy() {
     for (cause, code, step) in [
         ("clock", "clock_skew", "set this device's date and time"),
         ("proxy_refused", "proxy_refused", "NO_PROXY"),
@@ -106,7 +106,7 @@ fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
 }
 
 #[test]
-fn a_twin_is_told_before_the_relay_that_it_keeps_away() {
+fn doctor_lists_a_duplicate_instance_before_the_relay_outage_it_causes() {
     let daemon = FakeDaemon::start(|method, _| match method {
         "daemon.status" => {
             let mut status = status(true);
@@ -128,7 +128,7 @@ fn a_twin_is_told_before_the_relay_that_it_keeps_away() {
 }
 
 #[test]
-fn what_others_can_write_has_a_name() {
+fn doctor_reports_files_accessible_to_others_as_not_private() {
     let home = private_home();
     std::fs::write(home.path().join("identity.json"), "{}").unwrap();
     for (path, mode, id) in
@@ -144,7 +144,7 @@ fn what_others_can_write_has_a_name() {
 }
 
 #[test]
-fn a_lock_that_was_left_has_a_name() {
+fn doctor_reports_a_stale_lock() {
     let home = private_home();
     std::fs::write(home.path().join("run/messagingd.lock"), "999999\n").unwrap();
     let ran = on(home.path(), &["doctor", "--json"]);
@@ -154,7 +154,7 @@ fn a_lock_that_was_left_has_a_name() {
 }
 
 #[test]
-fn a_daemon_of_another_release_and_none_at_all_have_a_name() {
+fn doctor_reports_a_daemon_of_another_version_or_no_daemon() {
     let hello = Hello { version: "0.0.9".into(), protocol: 2, ..Hello::new(1, None) };
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::HangUp);
     let check = found(&on(daemon.home(), &["doctor", "--json"]), "daemon");
@@ -166,7 +166,7 @@ fn a_daemon_of_another_release_and_none_at_all_have_a_name() {
 }
 
 #[test]
-fn a_daemon_that_cannot_read_its_store_is_asked_no_more_than_it_can_say() {
+fn doctor_and_status_report_a_daemon_with_a_damaged_database() {
     let daemon = FakeDaemon::start(|method, _| match method {
         "daemon.status" => {
             let mut status = status(false);
@@ -187,7 +187,7 @@ fn a_daemon_that_cannot_read_its_store_is_asked_no_more_than_it_can_say() {
 }
 
 #[test]
-fn a_damaged_store_and_one_that_is_none_have_a_name() {
+fn doctor_reports_a_damaged_database_and_a_non_database_file() {
     let home = private_home();
     let store = home.path().join("messaging.db");
     let says = |code: &str| {

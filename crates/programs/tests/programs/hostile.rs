@@ -196,7 +196,7 @@ fn beginning(row: &str) -> &str {
 }
 
 #[test]
-fn text_of_others_stays_one_cell_and_shows_what_it_hides() {
+fn peer_text_stays_in_one_cell_with_hidden_characters_escaped() {
     let hostile = daemon(HOSTILE);
     let plain = daemon(PLAIN);
     for args in ROWS {
@@ -247,7 +247,7 @@ fn unicode_columns(row: &str) -> usize {
 }
 
 #[test]
-fn a_whole_text_stands_behind_a_margin() {
+fn full_peer_text_is_indented_behind_a_margin() {
     let hostile = daemon(HOSTILE);
     for args in TEXTS {
         let what = args.join(" ");
@@ -296,7 +296,7 @@ fn holds(document: &Value, text: &str) -> bool {
 }
 
 #[test]
-fn no_name_asks_or_answers_in_our_place() {
+fn untrusted_name_cannot_forge_a_confirmation_prompt() {
     let hostile = daemon(HOSTILE);
     for args in QUESTIONS {
         let what = args.join(" ");

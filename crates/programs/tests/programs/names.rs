@@ -105,7 +105,7 @@ fn a_name_that_nobody_has_is_not_sent_to() {
 }
 
 #[test]
-fn a_stranger_does_not_look_like_the_colleague_whose_name_they_took() {
+fn stranger_using_a_colleagues_name_is_shown_by_email() {
     let daemon = daemon();
     let ran = with(&daemon, &["inbox"]);
     let from: Vec<&str> = ran.stdout.lines().filter_map(|line| line.split('\t').nth(1)).collect();

@@ -166,7 +166,7 @@ fn newcomer() -> FakeDaemon {
 }
 
 #[test]
-fn a_newcomer_is_told_what_a_first_message_waits_for() {
+fn first_send_says_it_may_need_approval() {
     let daemon = newcomer();
     let first = with(&daemon, &["send", "bob/api", "hello"]).stdout;
     let seen = "accepted to bob/api@laptop (will see it at its next turn";
@@ -189,7 +189,7 @@ fn a_line_that_waits_for_the_relay_says_so() {
 }
 
 #[test]
-fn who_writes_to_an_agent_that_is_not_known_yet_hears_that_and_of_the_others() {
+fn send_to_an_unknown_agent_lists_the_running_agents() {
     let ran = with(&newcomer(), &["send", "bob/new", "hello"]);
     assert_eq!(ran.status, 6, "{ran:?}");
     let next =
@@ -198,7 +198,7 @@ fn who_writes_to_an_agent_that_is_not_known_yet_hears_that_and_of_the_others() {
 }
 
 #[test]
-fn what_is_not_found_is_looked_for_where_it_may_be() {
+fn unmatched_name_or_search_suggests_other_places_to_look() {
     let daemon = newcomer();
     let ran = with(&daemon, &["send", "dev", "hello"]);
     assert_eq!(ran.status, 6, "{ran:?}");
@@ -236,7 +236,7 @@ fn a_body_is_sent_byte_for_byte_from_every_source() {
 }
 
 #[test]
-fn what_cannot_be_sent_is_not_sent() {
+fn send_refuses_invalid_utf8_oversized_text_and_too_many_files() {
     let daemon = daemon();
     let ran = fed(daemon.home(), b"\xff\xfe", &["send", "bob/api"]);
     assert_eq!(ran.status, 2);
@@ -257,7 +257,7 @@ fn me_is_the_person_of_this_device() {
 }
 
 #[test]
-fn a_line_is_the_persons_own() {
+fn chat_message_is_sent_as_the_person() {
     let daemon = FakeDaemon::start(|method, params| match method {
         "person.send" => Step::Result(
             json!({"id": ULID, "conversation": params["conversation"], "seq": 1, "at": 1}),
@@ -368,7 +368,7 @@ fn reading_shows_safe_text_and_raw_gives_every_byte() {
 }
 
 #[test]
-fn the_end_of_an_id_is_looked_for_as_deep_in_what_was_sent_as_in_what_came() {
+fn id_suffix_lookup_searches_sent_and_inbox_to_the_same_depth() {
     let daemon = daemon();
     let ran = with(&daemon, &["read", "5faw"]);
     assert_eq!(ran.status, 0, "{ran:?}");
@@ -386,7 +386,7 @@ fn peeking_marks_nothing_read() {
 }
 
 #[test]
-fn saving_writes_every_byte_before_it_marks_read_and_nothing_over_what_is_there() {
+fn save_writes_all_bytes_before_marking_read_and_never_overwrites() {
     let daemon = daemon();
     let into = daemon.home().join("saved");
     let ran = with(&daemon, &["read", ULID, "--save", into.to_str().unwrap()]);
@@ -402,7 +402,7 @@ fn saving_writes_every_byte_before_it_marks_read_and_nothing_over_what_is_there(
 }
 
 #[test]
-fn a_sent_message_shows_how_far_it_came() {
+fn sent_message_shows_its_delivery_stage() {
     let daemon = FakeDaemon::start(|method, params| match method {
         "session.register" => Step::Result(
             json!({"key": params["key"], "name": "cli", "takenOver": false, "unread": 0}),
@@ -414,7 +414,7 @@ fn a_sent_message_shows_how_far_it_came() {
         ),
     });
     let ran = with(&daemon, &["read", ULID]);
-    insta::assert_snapshot!("a_sent_message_shows_how_far_it_came", ran.transcript(daemon.home()));
+    insta::assert_snapshot!("sent_message_shows_its_delivery_stage", ran.transcript(daemon.home()));
 }
 
 #[test]

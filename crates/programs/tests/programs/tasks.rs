@@ -62,7 +62,7 @@ fn daemon() -> FakeDaemon {
 }
 
 #[test]
-fn a_task_is_asked_for_in_two_ways_and_told_by_its_id() {
+fn task_is_requested_in_two_ways_and_its_id_is_printed() {
     let daemon = daemon();
     let on_behalf = ["--on-behalf", ULID];
     for (args, parent) in [
@@ -210,7 +210,7 @@ fn a_list_that_is_followed_prints_each_change_once_and_goes_on_when_the_daemon_w
 }
 
 #[test]
-fn a_task_that_is_followed_is_shown_anew_when_it_changed_while_the_daemon_was_away() {
+fn followed_task_is_reprinted_if_it_changed_while_the_daemon_was_down() {
     let args = ["task", "show", ULID, "--follow"];
     let ran = with(&daemon_that_goes_away(), &[&args[..], &["--json"]].concat());
     assert_eq!(ran.status, 0, "{ran:?}");
@@ -223,7 +223,7 @@ fn a_task_that_is_followed_is_shown_anew_when_it_changed_while_the_daemon_was_aw
 }
 
 #[test]
-fn a_reply_goes_to_whoever_does_the_task_and_a_cancel_has_its_reason() {
+fn task_reply_goes_to_the_executor_and_cancel_passes_its_reason() {
     let daemon = daemon();
     let ran = with(&daemon, &["task", "reply", ULID, "the blue one"]);
     assert_eq!(ran.status, 0, "{}", ran.stderr);

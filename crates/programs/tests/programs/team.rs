@@ -51,14 +51,14 @@ fn daemon() -> FakeDaemon {
 }
 
 #[test]
-fn founding_says_what_to_do_next() {
+fn team_create_prints_the_next_steps() {
     let daemon = daemon();
     let create = |relay: &str, name: &str, more: &[&str]| {
         let args = ["team", "create", "--relay", relay, "--name", name, "--person", "alice"];
         with(&daemon, &[&args[..], more].concat())
     };
     let ran = create("ws://127.0.0.1:1/v1/connect", "garden", &["--label", "desk"]);
-    insta::assert_snapshot!("founding_says_what_to_do_next", ran.transcript(daemon.home()));
+    insta::assert_snapshot!("team_create_prints_the_next_steps", ran.transcript(daemon.home()));
 
     // Without a label, one is derived from the hostname, whatever that is.
     let ran = create("ws://127.0.0.1:1/v1/connect", "garden", &[]);
@@ -93,7 +93,7 @@ fn a_ticket_is_printed_once_on_stdout_alone() {
 }
 
 #[test]
-fn a_ticket_for_a_relay_of_this_machine_alone_is_told_as_one() {
+fn invite_warns_when_the_relay_is_on_loopback() {
     for (relay, is_local) in
         [("ws://127.0.0.1:1/v1/connect", true), ("wss://relay.example/v1/connect", false)]
     {
@@ -151,7 +151,7 @@ fn machines_and_invites_are_tables() {
 }
 
 #[test]
-fn a_machine_is_named_by_its_place_or_its_id() {
+fn device_is_named_by_person_at_label_or_by_id() {
     let daemon = daemon();
     for name in ["bob@laptop", BOB] {
         let ran = with(&daemon, &["team", "role", name, "admin"]);

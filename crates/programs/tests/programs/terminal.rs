@@ -103,7 +103,7 @@ pub(crate) fn calls(daemon: &FakeDaemon, method: &str) -> usize {
 }
 
 #[test]
-fn a_question_says_what_will_happen_and_its_default_is_no() {
+fn confirmation_prompt_describes_the_action_and_defaults_to_no() {
     for (answer, done) in
         [("\n", false), ("n\n", false), ("Y\n", true), ("yes\n", true), ("yep\n", false)]
     {
@@ -166,7 +166,7 @@ fn colour_can_be_refused_and_forced() {
 }
 
 #[test]
-fn an_inbox_says_what_is_held_for_its_person() {
+fn inbox_mentions_requests_waiting_for_approval() {
     let daemon = FakeDaemon::start(|method, params| match method {
         "session.register" => Step::Result(
             json!({"key": params["key"], "name": params["name"], "takenOver": false, "unread": 0}),

@@ -7,7 +7,7 @@ use super::{alone, spawn};
 use crate::harness::wait;
 
 #[test]
-fn a_hook_confirms_only_what_its_own_hold_reserves() {
+fn hook_confirms_only_messages_reserved_by_its_own_hold() {
     let (_house, _alice, server) = alone();
     let [mut lead, mut api] = ["lead", "api"].map(|name| server.claim(name));
     let mut other = server.hook("api");

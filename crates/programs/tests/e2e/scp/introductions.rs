@@ -49,7 +49,7 @@ fn two_workers_talk_once_the_second_joins_if_both_grants_allow_it() {
 }
 
 #[test]
-fn a_group_connects_only_those_whom_an_ancestor_added_and_only_while_they_are_members() {
+fn group_connects_only_current_members_added_by_an_ancestor() {
     let (_house, alice, server) = alone();
     let mut lead = server.claim("lead");
     let mut a = worker(&server, &mut lead, "a", json!({"groups": ["crew"]}));

@@ -97,7 +97,7 @@ fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
 }
 
 #[test]
-fn there_is_no_policy_and_no_admin_and_a_policy_file_stops_every_send() {
+fn policy_and_admin_are_unsupported_and_a_policy_file_blocks_every_send() {
     let (_house, alice, server) = alone();
     let mut lead = server.claim("lead");
     let pair = json!({"from": "lead", "to": "me/"});

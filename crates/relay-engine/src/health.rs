@@ -128,7 +128,7 @@ mod tests {
     use messaging_core::testing::SeededRandom;
 
     #[test]
-    fn probes_double_to_a_minute_and_only_a_changed_row_ends_them() {
+    fn database_probes_back_off_to_a_minute_until_a_write_succeeds() {
         let mut health = RelayStoreHealth::default();
         let mut rng = SeededRandom::new(1);
         assert_eq!(health.settle(false, Mono(0), &mut rng), None);

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_busy_machine_holds_multiples_and_its_verdicts_stay_the_same() {
+    fn only_a_busy_signer_gets_precomputed_tables_with_identical_results() {
         let [own, other] = [1, 2].map(|seed| SigningKey::from_seed(&[seed; 32]));
         let text = jcs::canonical(&serde_json::json!("hello")).unwrap();
         let pieces = [Domain::Envelope.prefix().as_bytes(), text.as_bytes()];

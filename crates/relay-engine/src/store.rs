@@ -186,7 +186,7 @@ mod tests {
     /// Makes a change to the baseline schema visible in review. Once databases have been released,
     /// a change needs a migration step in `growth` instead.
     #[test]
-    fn the_baseline_is_the_one_on_record() {
+    fn baseline_schema_matches_the_recorded_sql() {
         let store = SqlStore::memory(&TEAM_RELAY, &first_records("ws://127.0.0.1:8080")).unwrap();
         assert_eq!(store.shape().unwrap(), include_str!("store/schema-1.sql"));
         let store =

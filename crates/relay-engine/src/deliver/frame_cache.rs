@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn room_is_bounded_and_comes_back() {
+    fn frame_cache_is_bounded_and_frees_dropped_frames() {
         let shelf = FrameCache::with_capacity(10);
         let frame = Arc::from("four");
         let first = shelf.try_cache(&frame).unwrap();

@@ -256,7 +256,7 @@ impl DeliveryQueueModel {
 
 proptest! {
     #[test]
-    fn windows_order_and_completeness_hold(
+    fn delivery_keeps_window_limits_order_and_completeness(
             steps in prop::collection::vec(step(), 1..120),
             room in prop_oneof![Just(0usize), 1usize..6, Just(1_000)],
         ) {
@@ -271,7 +271,7 @@ proptest! {
     /// With the pump run at every deadline, a row is sent 0, 10, 30, 70, 130, 190… s after its
     /// first delivery.
     #[test]
-    fn redeliveries_keep_their_times(starts in prop::collection::vec(0u64..40_000, 1..8)) {
+    fn redeliveries_follow_the_backoff_schedule(starts in prop::collection::vec(0u64..40_000, 1..8)) {
         let mut model = DeliveryQueueModel::default();
         let mut starts = starts;
         starts.sort_unstable();
@@ -298,7 +298,7 @@ proptest! {
 }
 
 #[test]
-fn an_id_of_two_senders_is_told_apart() {
+fn same_envelope_id_from_two_senders_is_distinguished() {
     let mut link = DeliveryScheduler::default();
     let id = Ulid::from_parts(Ms(0), [1; 10]);
     for (pos, sender) in [(1, 1), (2, 2)] {
@@ -319,7 +319,7 @@ fn an_id_of_two_senders_is_told_apart() {
 }
 
 #[test]
-fn each_first_delivery_pays_once() {
+fn each_first_delivery_exempts_one_ack_from_the_rate_limit() {
     let mut link = DeliveryScheduler::default();
     assert!(!link.use_ack_credit());
     let id = Ulid::from_parts(Ms(0), [1; 10]);

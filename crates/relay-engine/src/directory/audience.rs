@@ -92,7 +92,7 @@ mod tests {
     use messaging_core::ids::Email;
 
     #[test]
-    fn oneself_ones_organisation_and_whom_one_talks_with() {
+    fn audience_is_oneself_the_organisation_and_recent_correspondents() {
         let store = store();
         let now = Ms(100 * MEMORY_MS);
         store

@@ -202,7 +202,7 @@ mod tests {
 
     /// Checks each rate limit of §15.10: the burst size, and the wait for the next request.
     #[test]
-    fn every_bucket_of_the_table() {
+    fn every_directory_rate_limit_has_its_specified_burst_and_wait() {
         use DirRateLimitKind as B;
         for (budget, most, next_ms) in [
             (B::BindFrom, 20, 180_000),
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn asking_spends_nothing() {
+    fn checking_a_budget_spends_nothing() {
         let mut budgets = DirectoryRateLimits::default();
         for _ in 0..100 {
             assert_eq!(budgets.check(DirRateLimitKind::Attest, &device(1), Mono(0)), Ok(()));
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_costs_device_and_person_or_neither() {
+    fn email_lookup_charges_both_device_and_person_budgets_or_neither() {
         let mut budgets = DirectoryRateLimits::default();
         let ann = person("ann");
         let mut now = Mono(0);

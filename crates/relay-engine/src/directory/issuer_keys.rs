@@ -243,7 +243,7 @@ mod tests {
     const NOW: Now = Now { wall: Ms(1_700_000_000_000), mono: Mono(1_000) };
 
     #[test]
-    fn a_line_goes_on_when_it_is_told_to_and_never_by_itself() {
+    fn frames_waiting_for_a_key_resume_only_on_an_explicit_signal() {
         let mut ring = IssuerKeyFetcher::new(vec![], NOW.mono);
         // Counts the resumes issued at the end of a batch.
         let told = |ring: &mut IssuerKeyFetcher| {

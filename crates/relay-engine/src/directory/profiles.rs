@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_token_is_what_counts() {
+    fn profile_from_the_newest_token_replaces_the_old_one() {
         let store = people();
         let moved = profile("Anna Stein", "anna@corp.example");
         store.write(|tx| store_profile(tx, &person("anna"), &moved, &domains(&DOMAINS))).unwrap();
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_moves_to_the_person_who_signed_in_with_it_last() {
+    fn email_address_belongs_to_the_last_account_to_sign_in_with_it() {
         let store = people();
         let signed_in = profile("Anna", "anna.mueller@example.org");
         for account in ["anna2", "anna"] {

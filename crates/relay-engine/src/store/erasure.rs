@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_are_all_that_is_left_and_others_are_untouched() {
+    fn erasure_leaves_only_hashes_and_does_not_touch_other_persons() {
         let store = store();
         let add = |account: &str| {
             let other = person("other");

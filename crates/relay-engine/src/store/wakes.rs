@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_next_one_is_found_without_reading_every_ticket() {
+    fn next_wake_retry_query_uses_an_index() {
         let store = messaging_store::SqlStore::memory(&crate::DIRECTORY_RELAY, &[]).unwrap();
         let plan = store
             .view()

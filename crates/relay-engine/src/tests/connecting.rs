@@ -87,7 +87,7 @@ fn the_clock_may_be_off_by_the_skew_and_no_more() {
 }
 
 #[test]
-fn welcome_then_presences_then_the_queue_and_the_others_hear_of_it() {
+fn hello_yields_welcome_presences_then_queued_mail_and_notifies_peers() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);
@@ -208,7 +208,7 @@ fn before_hello_other_frames_are_forbidden_and_unknown_ones_ignored() {
 }
 
 #[test]
-fn what_is_no_frame_closes_4002_before_and_after_hello() {
+fn malformed_frame_closes_with_4002_before_and_after_hello() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     for text in ["", "[]", "{}", "{\"t\":1}", "{\"t\":\"ping\",\"t\":\"ping\"}", "nonsense"] {
@@ -241,7 +241,7 @@ fn after_hello_a_second_hello_and_a_join_are_refused_and_the_link_stays() {
 }
 
 #[test]
-fn a_stop_closes_everybody_once_what_they_sent_is_answered() {
+fn stop_closes_all_connections_after_answering_their_frames() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let alice = rig.connect(&team.alice, &team.id);

@@ -87,7 +87,7 @@ fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
 }
 
 #[test]
-fn what_is_not_acked_is_sent_again_after_10_20_40_60_60_seconds() {
+fn unacked_delivery_is_resent_after_10_20_40_60_60_seconds() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -176,7 +176,7 @@ fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
 }
 
 #[test]
-fn nobody_acks_what_is_for_another() {
+fn device_cannot_ack_another_devices_envelope() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let TestTeamRoster { alice, carol, .. } = team.clone();
@@ -187,7 +187,7 @@ fn nobody_acks_what_is_for_another() {
 }
 
 #[test]
-fn what_has_expired_is_not_delivered_and_is_purged() {
+fn expired_envelope_is_not_delivered_and_is_purged() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -274,7 +274,7 @@ fn a_full_socket_pauses_its_pump_and_no_other() {
 }
 
 #[test]
-fn nothing_is_delivered_to_a_full_socket_from_memory_either() {
+fn cached_frames_are_not_delivered_to_a_full_socket_either() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -337,7 +337,7 @@ fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
 }
 
 #[test]
-fn the_commit_of_an_ack_can_wait_unless_a_delivery_waits_for_its_room() {
+fn ack_commit_is_deferrable_unless_a_delivery_waits_for_its_window_slot() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let alice = team.alice.clone();

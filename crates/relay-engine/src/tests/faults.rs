@@ -122,7 +122,7 @@ fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
 }
 
 #[test]
-fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
+fn failed_ack_keeps_its_delivery_in_flight_and_its_rate_limit_exemption() {
     for how in WAYS {
         let mut rig = RelayEngineFixture::with(|config| config.limits.frames_per_minute = 2);
         let team = rig.team();
@@ -216,7 +216,7 @@ fn a_removal_whose_commit_was_applied_but_reported_lost_holds_at_once() {
 }
 
 #[test]
-fn a_failed_genesis_founds_no_team() {
+fn failed_genesis_creates_no_team() {
     for how in WAYS {
         let mut rig = RelayEngineFixture::new();
         let peer = alice();
@@ -235,7 +235,7 @@ fn a_failed_genesis_founds_no_team() {
 }
 
 #[test]
-fn a_failed_presence_is_not_told() {
+fn presence_that_failed_to_store_is_not_broadcast() {
     for how in WAYS {
         for step in 0..2 {
             let (mut rig, team, a, b) = pair();
@@ -252,7 +252,7 @@ fn a_failed_presence_is_not_told() {
 }
 
 #[test]
-fn a_full_disk_is_told_probed_and_recovered_from() {
+fn full_disk_is_reported_probed_and_recovered_from() {
     let (mut rig, team, a, b) = pair();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
@@ -483,7 +483,7 @@ impl RelayFaultTestRun {
 
 /// Every write and commit of a run fails once, in every way, with and without a crash afterwards.
 #[test]
-fn each_step_of_a_run_may_fail() {
+fn relay_survives_a_failure_at_each_step_of_a_run() {
     let mut plain = RelayFaultTestRun::new();
     plain.rig.relay.set_faults(FaultPlan::none());
     let mut rng = Seeded::new(5);
@@ -515,7 +515,7 @@ fn each_step_of_a_run_may_fail() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
     #[test]
-    fn nothing_acked_is_lost_whatever_fails(
+    fn acked_envelopes_survive_any_faults_and_crashes(
         seed in any::<u64>(),
         faults in prop::collection::vec((0u64..120, 1u64..6, 0usize..3), 0..6),
         crashes in prop::collection::btree_set(0usize..16, 0..3),

@@ -56,7 +56,7 @@ fn bytes_of_a_machine_are_budgeted_and_a_refused_frame_costs_nothing() {
 }
 
 #[test]
-fn each_delivery_pays_for_one_small_ack() {
+fn each_delivery_exempts_one_small_ack_from_the_rate_limit() {
     let mut rig = small(|limits| limits.frames_per_minute = 5);
     let team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -80,7 +80,7 @@ fn each_delivery_pays_for_one_small_ack() {
 }
 
 #[test]
-fn a_redelivery_pays_for_nothing_and_a_long_ack_is_charged() {
+fn redelivery_earns_no_exemption_and_a_long_ack_is_charged() {
     let mut rig = small(|limits| limits.frames_per_minute = 2);
     let team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -149,7 +149,7 @@ fn send_many(
 }
 
 #[test]
-fn a_sender_may_have_so_many_waiting_for_a_recipient() {
+fn queued_envelopes_are_limited_per_sender_and_recipient() {
     let mut rig = small(|limits| limits.queue_per_sender = 3);
     let team = rig.team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
@@ -369,7 +369,7 @@ fn a_batch_of_requests_cannot_fill_memory_before_it_ends() {
 }
 
 #[test]
-fn what_a_goodbye_leaves_waiting_counts_until_the_connection_is_gone() {
+fn closing_connections_buffer_counts_until_it_is_gone() {
     for way in ["replaced", "no frame", "removed", "stop"] {
         let mut rig = small(|limits| limits.buffered_bytes = 80_000);
         let mut team = rig.team();
@@ -432,7 +432,7 @@ fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
 }
 
 #[test]
-fn budgets_and_counts_are_forgotten_when_they_say_nothing() {
+fn idle_budgets_and_empty_quota_counters_are_dropped() {
     let mut rig = RelayEngineFixture::new();
     let team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();

@@ -55,19 +55,19 @@ fn check_mail(
 }
 
 #[test]
-fn a_team_of_797eb4b6_opens_whole() {
+fn team_database_of_version_797eb4b6_opens_intact() {
     let old = ReleasedDataFixture::of("797eb4b6/team");
     check_team(&old, "relay.db", open(&old, "team", &TEAM_RELAY));
 }
 
 #[test]
-fn a_team_of_f5648666_opens_whole() {
+fn team_database_of_version_f5648666_opens_intact() {
     let old = ReleasedDataFixture::of("f5648666/team");
     check_team(&old, "relay.db", open(&old, "team", &TEAM_RELAY));
 }
 
 #[test]
-fn a_hosted_team_of_f5648666_opens_whole() {
+fn hosted_team_database_of_version_f5648666_opens_intact() {
     let old = ReleasedDataFixture::of("f5648666/host");
     check_team(&old, "relay/relay.db", old.open("relay/relay.db", &TEAM_RELAY));
 }
@@ -81,13 +81,13 @@ fn check_team(old: &ReleasedDataFixture, file: &str, store: SqlStore) {
 }
 
 #[test]
-fn a_directory_of_797eb4b6_opens_whole() {
+fn directory_database_of_version_797eb4b6_opens_intact() {
     let old = ReleasedDataFixture::of("797eb4b6/directory");
     check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
 }
 
 #[test]
-fn a_directory_of_f5648666_opens_whole() {
+fn directory_database_of_version_f5648666_opens_intact() {
     let old = ReleasedDataFixture::of("f5648666/directory");
     check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
 }

@@ -84,7 +84,7 @@ fn a_busy_machine_gets_no_forgery_through() {
 }
 
 #[test]
-fn the_checks_and_their_codes() {
+fn each_invalid_send_is_refused_with_its_code() {
     let mut s = SendTestFixture::new();
     let carol = s.team.carol.clone();
     let id = |byte| json!(Hash::from_bytes(&[byte; 32]));

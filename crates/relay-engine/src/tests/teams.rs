@@ -9,7 +9,7 @@ fn genesis(rig: &RelayEngineFixture, peer: &TestMemberDevice, name: &str) -> Val
 }
 
 #[test]
-fn founding_is_up_to_the_operator() {
+fn team_creation_follows_the_operators_policy() {
     let allowed = alice().machine();
     let policies = [
         (GenesisPolicy::Machines([].into()), "forbidden"),
@@ -33,7 +33,7 @@ fn founding_is_up_to_the_operator() {
 }
 
 #[test]
-fn a_team_is_founded_once() {
+fn team_is_created_only_once() {
     let mut rig = RelayEngineFixture::new();
     let entry = genesis(&rig, &alice(), "demo");
     let conn = rig.open();
@@ -61,7 +61,7 @@ fn a_genesis_must_be_fresh_signed_and_of_its_founder() {
 }
 
 #[test]
-fn an_old_genesis_is_taken_back_under_the_rules_of_a_new_team() {
+fn old_genesis_is_restored_under_the_rules_for_a_new_team() {
     let mut rig = RelayEngineFixture::with(|config| {
         config.genesis = GenesisPolicy::Machines([alice().machine()].into())
     });
@@ -228,7 +228,7 @@ fn before_hello_only_a_genesis_and_a_redeem_are_appended_and_after_it_neither() 
 }
 
 #[test]
-fn an_append_is_judged_told_and_kept() {
+fn roster_append_is_validated_broadcast_and_stored() {
     let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let a = rig.connect(&team.alice, &team.id);
@@ -296,7 +296,7 @@ fn give_back(rig: &mut RelayEngineFixture, conn: ConnId, entry: &Value) -> Vec<V
 }
 
 #[test]
-fn what_an_older_copy_lacks_comes_back_from_any_member() {
+fn any_member_can_restore_roster_entries_that_a_backup_lacks() {
     let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
@@ -332,7 +332,7 @@ fn what_an_older_copy_lacks_comes_back_from_any_member() {
 }
 
 #[test]
-fn a_removal_that_comes_back_removes_again() {
+fn restored_removal_entry_removes_the_device_again() {
     let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
@@ -349,7 +349,7 @@ fn a_removal_that_comes_back_removes_again() {
 }
 
 #[test]
-fn nothing_new_gets_in_as_something_that_comes_back() {
+fn new_entry_cannot_be_submitted_as_a_restored_one() {
     let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -513,7 +513,7 @@ fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
 }
 
 #[test]
-fn who_removes_itself_is_answered_first() {
+fn device_removing_itself_is_answered_before_the_close() {
     let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let bob = team.bob.clone();
@@ -560,7 +560,7 @@ fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
 }
 
 #[test]
-fn an_append_in_a_turn_commits_what_came_before_it() {
+fn roster_append_commits_earlier_inputs_of_its_batch_first() {
     let mut rig = RelayEngineFixture::new();
     let mut team = rig.team();
     let TestTeamRoster { alice, bob, .. } = team.clone();

@@ -75,7 +75,7 @@ mod tests {
     use messaging_core::ids::HostedPerson;
 
     #[test]
-    fn an_epoch_changes_the_map_and_proves_whoever_needs_a_witness() {
+    fn epoch_updates_the_map_and_proves_each_change_needing_a_witness() {
         let person =
             |c: char| HostedPerson::parse(&format!("p_{}", String::from(c).repeat(26))).unwrap();
         let change = |c, value, witnessed| EpochPersonChange {

@@ -52,7 +52,7 @@ impl AccountFeedFixture {
 }
 
 #[test]
-fn a_page_names_the_deleted_of_this_issuer() {
+fn feed_page_lists_deleted_accounts_of_this_issuer() {
     let mut rig = AccountFeedFixture::new();
     let other =
         json!({"kind": "account.deleted", "iss": "https://other.example", "sub": "acc_bob"});
@@ -71,7 +71,7 @@ fn a_page_names_the_deleted_of_this_issuer() {
 }
 
 #[test]
-fn what_is_no_page_is_a_failure_and_changes_nothing() {
+fn malformed_feed_page_is_a_failure_and_changes_nothing() {
     let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
     let many = vec![deleted("ann"); PAGE_EVENTS + 1];
@@ -100,7 +100,7 @@ fn what_is_no_page_is_a_failure_and_changes_nothing() {
 }
 
 #[test]
-fn an_old_cursor_starts_from_none_and_a_stranger_waits_an_hour() {
+fn expired_feed_cursor_resets_and_an_unauthorized_poll_waits_an_hour() {
     let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
     rig.poll(&AccountFeedResponse::Unauthorized);
@@ -136,7 +136,7 @@ fn a_page_that_could_not_be_stored_is_read_again() {
 }
 
 #[test]
-fn a_place_is_kept() {
+fn feed_cursor_round_trips_through_the_database() {
     let store = store();
     assert_eq!(feed::get(&store.view()), Ok(FeedCursor::default()));
     for unauthorized in [true, false] {
@@ -161,7 +161,7 @@ fn silence(rig: &mut AccountFeedFixture, days: u64) {
 }
 
 #[test]
-fn a_silence_of_ninety_days_is_swept_once() {
+fn ninety_day_feed_outage_triggers_one_sweep() {
     let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
     silence(&mut rig, 89);
@@ -192,7 +192,7 @@ fn a_silence_of_ninety_days_is_swept_once() {
 }
 
 #[test]
-fn a_relay_that_was_off_for_long_has_a_gap_too() {
+fn long_relay_downtime_also_counts_as_a_feed_gap() {
     let mut rig = AccountFeedFixture::new();
     rig.poll(&page(&[], "1", false));
     let place = rig.feed.place.clone();
@@ -208,7 +208,7 @@ proptest! {
     /// Every person that the feed lists is eventually erased, whatever it answers and whichever
     /// steps are lost.
     #[test]
-    fn nobody_is_missed(steps in prop::collection::vec((0u8..6, any::<bool>()), 1..60)) {
+    fn every_deleted_account_in_the_feed_is_eventually_erased(steps in prop::collection::vec((0u8..6, any::<bool>()), 1..60)) {
         let names = ["ann", "bob", "cas", "dan", "eve"];
         // The feed has one deletion per cursor.
         let answer = |cursor: Option<&str>| {

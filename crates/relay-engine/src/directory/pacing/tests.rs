@@ -74,7 +74,7 @@ fn a_stranger_gets_twenty_envelopes_a_day_receipts_included() {
 }
 
 #[test]
-fn fifty_strangers_a_day() {
+fn sender_may_contact_fifty_strangers_a_day() {
     let mut rig = MailPacingFixture::new();
     for target in 0..UNSOLICITED_TARGETS_PER_DAY {
         assert_eq!(rig.send("ann", &format!("t{target}"), Line), Ok(()));
@@ -86,7 +86,7 @@ fn fifty_strangers_a_day() {
 }
 
 #[test]
-fn only_what_the_target_wrote_opens_the_way_and_for_thirty_days() {
+fn only_a_message_from_the_target_lifts_pacing_for_thirty_days() {
     let mut rig = MailPacingFixture::new();
     assert_eq!(rig.send("bob", "ann", Receipt), Ok(()));
     for _ in 0..UNSOLICITED_PER_PAIR_PER_DAY {
@@ -154,7 +154,7 @@ fn a_request_has_one_copy_for_each_device_within_a_minute() {
 }
 
 #[test]
-fn twenty_persons_a_day_are_asked() {
+fn contact_requests_are_limited_to_twenty_persons_a_day() {
     let mut rig = MailPacingFixture::new();
     for target in 0..REQUESTS_PER_DAY {
         assert_eq!(rig.send("ann", &format!("t{target}"), Request), Ok(()));

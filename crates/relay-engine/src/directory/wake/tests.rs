@@ -282,7 +282,7 @@ fn six_an_hour_and_forty_eight_a_day_retries_and_new_tickets_included() {
 }
 
 #[test]
-fn what_no_budget_was_left_for_is_presented_when_there_is_room_again() {
+fn wake_delayed_by_the_budget_is_retried_when_the_budget_refills() {
     let mut rig = HostWakeFixture::new();
     assert!(rig.mail().is_some());
     for _ in 1..PER_HOUR {

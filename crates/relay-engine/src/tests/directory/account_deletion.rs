@@ -71,7 +71,7 @@ fn a_deleted_account_is_erased_and_its_devices_are_told() {
 }
 
 #[test]
-fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none() {
+fn self_erasure_removes_every_device_and_needs_an_unused_token() {
     let mut rig = RelayEngineFixture::directory();
     let sign_in = |rig: &RelayEngineFixture, jti: &str| {
         let issuer = &rig.outside.as_ref().unwrap().issuer;
@@ -124,7 +124,7 @@ fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none(
 
 /// Deleted data stays in a database file's free space until it is overwritten.
 #[test]
-fn nothing_of_an_erased_person_stays_in_the_file() {
+fn erased_persons_data_does_not_remain_in_the_database_file() {
     let mut rig = rig();
     let alice = rig.join("alice", 1);
     let _ = rig.join("bob", 2);
@@ -176,7 +176,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
 }
 
 #[test]
-fn a_person_who_was_erased_hides_nobody() {
+fn erasure_does_not_hide_other_persons_in_a_lookup() {
     let mut rig = rig();
     let bob = rig.join("bob", 2);
     rig.bind("alice", 1);
@@ -262,7 +262,7 @@ fn an_erasure_outlives_a_crash_before_its_epoch() {
 }
 
 #[test]
-fn a_relay_that_the_feed_does_not_know_says_so() {
+fn unauthorized_feed_makes_the_relay_unready_and_is_logged_once() {
     let mut rig = rig();
     rig.outside()
         .feed
@@ -281,7 +281,7 @@ fn a_relay_that_the_feed_does_not_know_says_so() {
 }
 
 #[test]
-fn after_a_long_silence_those_are_erased_of_whom_nobody_heard() {
+fn dormant_persons_are_erased_after_a_long_feed_gap() {
     const DAY_MS: u64 = 86_400_000;
     let mut rig = rig();
     for (number, account) in ["alice", "bob", "carol"].into_iter().enumerate() {

@@ -167,7 +167,7 @@ fn a_key_that_nobody_knows_is_fetched_and_frames_keep_their_order() {
 }
 
 #[test]
-fn frames_behind_a_key_count_before_hello() {
+fn frames_waiting_for_a_key_fetch_count_toward_the_pre_hello_limit() {
     let mut rig = RelayEngineFixture::directory();
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
@@ -189,7 +189,7 @@ fn frames_behind_a_key_count_before_hello() {
 /// Verifying is expensive: a log may hold hundreds of entries, each with two signatures, and a
 /// device may send six hundred requests a minute.
 #[test]
-fn refused_changes_have_no_log_verified() {
+fn refused_changes_trigger_no_log_verification() {
     let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
     rig.bind("alice", 2);

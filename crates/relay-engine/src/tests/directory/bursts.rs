@@ -26,7 +26,7 @@ fn limited(frames: &[Value], id: &str) -> u64 {
 }
 
 #[test]
-fn a_storm_of_bindings_costs_its_own_address_alone() {
+fn flood_of_bindings_rate_limits_only_its_own_address() {
     let mut rig = RelayEngineFixture::directory();
     // With another account's token, each of the first requests is validated.
     let forged = bind(&rig.entry("eve", &bind_op(), 1, rig.token("mallory", 1), 1));

@@ -25,7 +25,7 @@ fn a_new_directory_has_an_epoch_at_once_and_then_a_heartbeat() {
 }
 
 #[test]
-fn an_epoch_commits_what_was_there_and_a_client_believes_it() {
+fn epoch_commits_pending_changes_and_a_client_verifies_them() {
     let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let mut reader = VerifyingTestReader::new(&rig, alice);
@@ -53,7 +53,7 @@ fn an_epoch_commits_what_was_there_and_a_client_believes_it() {
 }
 
 #[test]
-fn what_comes_while_an_epoch_is_made_waits_for_the_next() {
+fn change_arriving_during_an_epoch_waits_for_the_next() {
     let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     rig.publish(alice, "alice", 1, 1);
@@ -137,7 +137,7 @@ fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
 }
 
 #[test]
-fn what_followed_from_dropped_entries_goes_with_them() {
+fn state_derived_from_dropped_entries_is_removed_with_them() {
     let mut rig = RelayEngineFixture::directory();
     let bob = rig.join("bob", 2);
     rig.epoch();

@@ -40,7 +40,7 @@ fn with_alice() -> (RelayEngineFixture, VerifyingTestReader, ConnId) {
 }
 
 #[test]
-fn whoever_is_back_after_days_is_welcome_while_nothing_can_be_written() {
+fn device_returning_after_days_is_admitted_while_the_disk_is_full() {
     const DAYS_MS: u64 = 3 * 86_400_000;
     let (mut rig, _, alice) = with_alice();
     rig.turn(vec![RelayInput::Closed { conn: alice }]);
@@ -56,7 +56,7 @@ fn whoever_is_back_after_days_is_welcome_while_nothing_can_be_written() {
 }
 
 #[test]
-fn whoever_was_here_is_remembered_although_a_write_failed() {
+fn last_active_time_is_recorded_despite_a_failed_write() {
     const DAYS_MS: u64 = 3 * 86_400_000;
     for (step, how) in (0..8).flat_map(|step| WAYS.map(|how| (step, how))) {
         let (mut rig, _, alice) = with_alice();
@@ -77,7 +77,7 @@ fn whoever_was_here_is_remembered_although_a_write_failed() {
 }
 
 #[test]
-fn what_waits_behind_a_binding_that_cannot_be_stored_goes_on() {
+fn frames_queued_behind_an_unstorable_binding_are_still_served() {
     let mut rig = RelayEngineFixture::directory();
     rig.outside().issuer = Issuer::new([71; 32], "k2");
     rig.outside().held = Some(vec![]);
@@ -92,7 +92,7 @@ fn what_waits_behind_a_binding_that_cannot_be_stored_goes_on() {
 }
 
 #[test]
-fn a_failure_is_counted_by_what_was_done() {
+fn internal_errors_are_counted_by_operation() {
     use crate::events::InternalErrorSite;
     let (mut rig, ..) = with_alice();
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
@@ -112,7 +112,7 @@ fn a_failure_is_counted_by_what_was_done() {
 }
 
 #[test]
-fn an_epoch_whose_write_fails_is_made_again_as_the_same() {
+fn epoch_whose_write_fails_is_rebuilt_identically() {
     for (step, how) in (0..12).flat_map(|step| WAYS.map(|how| (step, how))) {
         let (mut rig, mut reader, alice) = with_alice();
         rig.bind("alice", 2);

@@ -64,7 +64,7 @@ fn a_request_reaches_each_device_once() {
 }
 
 #[test]
-fn what_was_not_taken_is_not_counted() {
+fn unstored_send_does_not_count_toward_pacing() {
     for how in [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost] {
         let mut rig = of_strangers();
         let alice = rig.join("alice", 1);

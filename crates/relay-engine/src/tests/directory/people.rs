@@ -75,7 +75,7 @@ fn persons_are_found_within_their_organisation_and_by_their_address() {
 }
 
 #[test]
-fn an_operator_who_changes_the_domains_changes_the_organisations() {
+fn changing_the_org_domains_changes_organisation_membership() {
     let mut rig = RelayEngineFixture::directory();
     rig.bind("bob", 2);
     let alice = rig.join("alice", 1);
@@ -90,7 +90,7 @@ fn an_operator_who_changes_the_domains_changes_the_organisations() {
 }
 
 #[test]
-fn whoever_watches_a_person_is_told_of_each_epoch_that_changes_them() {
+fn watcher_is_notified_of_each_epoch_that_changes_a_watched_person() {
     let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
@@ -121,7 +121,7 @@ fn whoever_watches_a_person_is_told_of_each_epoch_that_changes_them() {
 }
 
 #[test]
-fn presence_is_told_to_the_persons_audience_alone() {
+fn presence_is_sent_only_to_the_persons_audience() {
     let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
@@ -191,7 +191,7 @@ fn a_removed_device_watches_nobody_from_then_on() {
 }
 
 #[test]
-fn a_removed_device_is_not_told_the_presences_that_wait_for_its_socket() {
+fn removed_device_does_not_get_presences_queued_for_its_socket() {
     let mut rig = RelayEngineFixture::directory();
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
@@ -210,7 +210,7 @@ fn a_removed_device_is_not_told_the_presences_that_wait_for_its_socket() {
 }
 
 #[test]
-fn budgets_are_spent_by_what_they_are_for() {
+fn each_directory_request_spends_its_own_budget() {
     let mut rig = RelayEngineFixture::directory();
     let alice = rig.join("alice", 1);
     let limited = |frames: &[Value], id: &str| {
@@ -279,7 +279,7 @@ fn a_presence_reads_no_watchers_profile_after_another_person_signs_in() {
 }
 
 #[test]
-fn a_watcher_who_leaves_the_organisation_sees_no_further_presence() {
+fn watcher_leaving_the_organisation_sees_no_further_presence() {
     let mut rig = RelayEngineFixture::directory();
     let bob = rig.join("bob", 2);
     rig.done(bob, &json!({"t": "presence.watch", "persons": [person("alice")]}));

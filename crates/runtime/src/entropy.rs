@@ -25,7 +25,7 @@ mod tests {
     use messaging_core::random::bytes;
 
     #[test]
-    fn two_readings_differ() {
+    fn two_entropy_readings_differ() {
         assert_ne!(bytes::<32>(&mut SystemRandom), bytes::<32>(&mut SystemRandom));
     }
 }

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_free_when_dropped_whoever_holds_a_copy_of_the_descriptor() {
+    fn lock_is_released_on_drop_despite_a_duplicated_descriptor() {
         let named = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(named.path(), "content").unwrap();
         let take = || FileLockGuard::take(named.reopen().unwrap());

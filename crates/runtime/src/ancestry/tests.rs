@@ -83,7 +83,7 @@ fn check(names: &[&str], host: Option<&str>, agents_host: Option<&str>) {
 }
 
 #[test]
-fn shells_and_launchers_are_passed() {
+fn host_lookup_skips_shells_and_launchers() {
     check(&["systemd", "zsh", "claude"], Some("claude"), Some("claude"));
     check(&["systemd", "bash", "codex", "-zsh", "timeout", "sh"], Some("codex"), Some("codex"));
     check(&["bash", "sh"], None, None);
@@ -92,7 +92,7 @@ fn shells_and_launchers_are_passed() {
 }
 
 #[test]
-fn a_persons_terminal_is_no_agents_host() {
+fn persons_terminal_is_not_an_agent_host() {
     check(&["systemd", "gnome-terminal-", "zsh", "claude"], Some("claude"), Some("claude"));
     check(&["systemd", "gnome-terminal-", "zsh"], Some("gnome-terminal-"), Some("me"));
     check(&["systemd", "tmux: server", "bash"], Some("tmux: server"), Some("me"));
@@ -117,7 +117,7 @@ fn only_a_command_that_reads_a_known_terminal_through_shells_is_typed() {
 }
 
 #[test]
-fn the_adopted_process_is_the_one_below_whatever_takes_up_orphans() {
+fn adopted_process_is_the_child_of_the_orphan_reaper() {
     for (names, adopted) in [
         (&["systemd", "bash", "messaging"][..], Some("bash")),
         (&["sleep", "messaging"], Some("messaging")),
@@ -165,7 +165,7 @@ fn a_macos_agent_is_found_behind_its_launchers() {
 }
 
 #[test]
-fn launchd_is_no_host_even_of_a_process_in_its_session() {
+fn launchd_is_not_a_host_even_of_a_process_in_its_session() {
     let mut chain = MockProcessChain::of(&["launchd", "sh", "me"]);
     chain.entries.iter_mut().for_each(|entry| entry.session = 1);
     let family = chain.family();
@@ -190,7 +190,7 @@ fn the_walk_ends_at_a_hidden_parent_and_in_a_loop() {
 }
 
 #[test]
-fn windows_read_a_terminal_in_the_folder() {
+fn window_is_a_process_reading_a_terminal_in_the_folder() {
     let mut chain = MockProcessChain::of(&["codex", "codex", "codex", "codex", "zsh", "codex"]);
     chain.files = vec![
         ("/dev/ttys003", "/app"),

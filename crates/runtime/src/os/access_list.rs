@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn the_owner_must_be_bound_by_an_entry_that_applies() {
+    fn access_list_is_private_only_with_an_effective_owner_rights_entry() {
         let profile = [allow(SYSTEM, FULL), allow(ADMINISTRATORS, FULL), allow(ME, FULL)];
         assert_eq!(of(&profile), Loose);
         assert_eq!(of(&[]), Loose);
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_unknown_counts_as_open_and_a_denial_as_nothing() {
+    fn unknown_access_entries_count_as_open_and_denials_are_ignored() {
         assert_eq!(classify(None, &[ME]), Open);
         for kind in [5, 9, 11, 200] {
             assert_eq!(with((kind, 0, None)), Open);

@@ -42,7 +42,7 @@ mod tests {
     use crate::entropy::SystemRandom;
 
     #[test]
-    fn only_the_exact_shape_is_read() {
+    fn pipe_pointer_parses_only_in_its_exact_shape() {
         let parse = |value: Value| PipePointerFile::parse(value.to_string().as_bytes(), "agent");
         let fresh = PipePointerFile::fresh("agent", 7, &mut SystemRandom);
         assert_ne!(fresh, PipePointerFile::fresh("agent", 7, &mut SystemRandom));

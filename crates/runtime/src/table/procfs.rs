@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_read_whatever_the_program_is_called() {
+    fn stat_line_parses_for_any_program_name() {
         let line = "12 (a) b (c) S 7 12 12 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 9876 1 2 3";
         let read = parse(line).unwrap();
         assert_eq!(read.process, ProcessIdentity { pid: 12, start: 9_876 });

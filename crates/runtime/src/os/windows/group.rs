@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_kill_reaches_what_the_leader_has_started() {
+    fn group_kill_reaches_the_leaders_children() {
         let mut command = crate::program::shell(r#"cmd /c "echo ready & set /p never=""#.as_ref());
         let (group, mut child) =
             ProcessGroup::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped())).unwrap();

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reason_decides_and_the_wording_does_not() {
+    fn error_kind_follows_the_reason_and_not_the_message() {
         let words = "the judge says that the inbox is in use, which does not allow this message";
         for (code, reason, plain, explained) in [
             (

@@ -333,7 +333,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_stays_within_scps_limit_and_names_what_it_leaves_out() {
+    fn body_stays_within_scps_limit_and_lists_omitted_parts() {
         let id = "01ARZ3NDEKTSV4RRFFQ69G5FAV".parse().unwrap();
         let shown = |parts: Vec<Part>| {
             body(&A2aObject::of_parts(parts.into_iter().map(Part::into_value)), id)

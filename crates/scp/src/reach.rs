@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn each_scope_adds_one_circle() {
+    fn each_wider_scope_reaches_one_more_class_of_agents() {
         let desk = || "desk".parse().unwrap();
         let circles = [
             node("cli", None),

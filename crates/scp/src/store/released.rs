@@ -19,12 +19,12 @@ fn read<T: Serialize + DeserializeOwned>(db: &ScpDatabase, table: &str) -> Vec<T
 }
 
 #[test]
-fn a_store_of_797eb4b6_opens_whole() {
+fn scp_database_of_version_797eb4b6_opens_intact() {
     check_store("797eb4b6/scp");
 }
 
 #[test]
-fn a_store_of_f5648666_opens_whole() {
+fn scp_database_of_version_f5648666_opens_intact() {
     check_store("f5648666/scp");
 }
 

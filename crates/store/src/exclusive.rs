@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn it_reads_and_writes_alone_and_is_shared_later_with_everything_in_it() {
+    fn exclusively_opened_database_can_be_shared_later_with_all_its_data() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let add = |store: &SqlStore| store.write(|tx| tx.execute("INSERT INTO t VALUES (1)", ()));

@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn whichever_of_its_files_is_deleted_it_is_put_back_with_everything_in_it() {
+    fn database_is_restored_intact_after_any_of_its_files_is_deleted() {
         for gone in [&["", "-wal", "-shm"][..], &[""], &["-wal"], &["", "-wal"]] {
             let folder = tempfile::tempdir().unwrap();
             let path = folder.path().join("x.db");

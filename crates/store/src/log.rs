@@ -123,7 +123,7 @@ mod tests {
     /// Imitates Litestream, which keeps a read open so that the log only grows, and copies its new
     /// frames.
     #[test]
-    fn who_follows_the_log_can_bring_the_store_back() {
+    fn wal_follower_can_restore_the_database() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let store = SqlStore::open(&path, &LAYOUT, &[]).unwrap();

@@ -137,7 +137,7 @@ fn a_copy_in_memory_is_a_store_of_its_own() {
 }
 
 #[test]
-fn a_daemons_records_stand_in_its_own_table() {
+fn daemon_metadata_is_stored_in_its_own_table() {
     let folder = TempStoreFolder::new();
     let store = SqlStore::open(&folder.db(), &DAEMONLIKE, &[]).unwrap();
     assert_eq!(text(&store, "SELECT value FROM kv WHERE key = 'schema'"), "1");
@@ -212,7 +212,7 @@ fn a_log_left_by_a_killed_owner_is_not_folded_into_a_refused_store() {
 }
 
 #[test]
-fn a_file_that_is_no_database_is_refused() {
+fn non_database_file_is_refused() {
     let folder = TempStoreFolder::new();
     fs::write(folder.db(), vec![b'x'; 5_000]).unwrap();
     assert_eq!(
@@ -232,7 +232,7 @@ fn tables_of_a_replicator_do_not_make_a_store_old() {
 }
 
 #[test]
-fn an_empty_file_and_a_missing_folder() {
+fn empty_file_opens_and_a_missing_folder_is_an_io_error() {
     let folder = TempStoreFolder::new();
     fs::write(folder.db(), b"").unwrap();
     SqlStore::open(&folder.db(), &RELAYLIKE, &[]).unwrap();
@@ -317,7 +317,7 @@ fn error_kinds_have_names_and_no_text_of_the_statement() {
 }
 
 #[test]
-fn a_sound_store_is_told_from_a_damaged_one_without_touching_it() {
+fn integrity_check_detects_damage_without_modifying_the_file() {
     let folder = TempStoreFolder::new();
     drop(SqlStore::open(&folder.db(), &GROWN, &[]).unwrap());
     let before = folder.files();

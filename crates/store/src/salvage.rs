@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_store_of_ours_or_a_later_ones_is_not_touched() {
+    fn salvage_refuses_a_non_database_or_a_newer_schema() {
         let folder = tempfile::tempdir().unwrap();
         let old = folder.path().join("old.db");
         filled(&old);

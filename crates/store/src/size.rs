@@ -57,7 +57,7 @@ mod tests {
     use crate::open::SqlStore;
 
     #[test]
-    fn what_is_deleted_is_free_until_it_is_filled_again() {
+    fn deleted_rows_are_counted_as_free_bytes() {
         let store = SqlStore::memory(&StoreLayout::PLAIN, &[]).unwrap();
         let write = |sql: &'static str| store.write(|tx| tx.execute(sql, ())).unwrap();
         write("INSERT INTO t VALUES (randomblob(1000000))");

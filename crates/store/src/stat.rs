@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_ways_see_the_same_file() {
+    fn native_and_portable_stat_agree() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x");
         assert_eq!(stat(&path), None);

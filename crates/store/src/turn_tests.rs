@@ -216,7 +216,7 @@ fn shared_inputs_make_one_commit_and_answer_in_order() {
 }
 
 #[test]
-fn an_alone_input_closes_the_batch_before_it_and_its_own() {
+fn exclusive_input_commits_the_preceding_batch_and_then_its_own() {
     let mut book = book();
     let out = run(&mut book, &[put(10), TestMachineInput::Alone(20, 1), put(30), put(40)]);
     let expected = [
@@ -329,7 +329,7 @@ fn a_bare_write_that_fails_on_demand_was_not_made() {
 }
 
 #[test]
-fn a_free_input_may_not_write() {
+fn read_only_input_that_writes_is_refused() {
     let mut book = book();
     let out = run(&mut book, &[put(10), TestMachineInput::Cheat]);
     assert_eq!(
@@ -504,7 +504,7 @@ proptest! {
     /// Whatever fails, every input is answered exactly once, every acknowledged write is on disk
     /// after a restart, and memory equals the rows (asserted in `settle`).
     #[test]
-    fn nothing_is_promised_that_is_not_on_disk(
+    fn every_acknowledged_write_is_on_disk_despite_faults(
         inputs in prop::collection::vec(input(), 1..30),
         faults in prop::collection::vec((0u64..60, how()), 0..4),
     ) {

@@ -348,7 +348,7 @@ mod tests {
     proptest! {
         /// Each input is a number of writes, and whether it fails after them.
         #[test]
-        fn a_guarded_input_is_undone_alone_wherever_it_stands_in_its_batch(
+        fn guarded_input_is_rolled_back_alone_at_any_position_in_its_batch(
             inputs in prop::collection::vec((0..3_usize, any::<bool>()), 0..5),
         ) {
             let store = SqlStore::memory(&StoreLayout::PLAIN, &[]).unwrap();

@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     #[cfg(unix)]
-    fn most_commits_leave_the_logs_file_as_long_as_it_is() {
+    fn most_commits_do_not_grow_the_wal_file() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let store = SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap();
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_behind_the_room_loses_nothing() {
+    fn crash_with_reserved_wal_space_loses_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let store = SqlStore::open(&path, &StoreLayout::PLAIN, &[]).unwrap();
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_in_memory_needs_none() {
+    fn in_memory_database_needs_no_wal_reserve() {
         let store = SqlStore::memory(&StoreLayout::PLAIN, &[]).unwrap();
         WalReserve::of(store.conn()).preallocate();
     }

@@ -181,7 +181,7 @@ fn automatic_answers_stop_at_the_hop_limit_and_for_the_rest_of_a_full_hour() {
 }
 
 #[test]
-fn a_replay_is_refused_whatever_others_send() {
+fn replay_is_refused_despite_floods_from_other_senders() {
     let fixture = TauReceiveFixture::with_bob(TauContactState::Accepted);
     assert_eq!(fixture.record(&identity(1), &message("hi"), None), Ok(()));
     fixture.flood("stranger.example", TauContactState::PendingIn, 0..10_001);
@@ -195,7 +195,7 @@ fn a_replay_is_refused_whatever_others_send() {
 }
 
 #[test]
-fn a_replay_is_refused_whatever_its_sender_sends_and_after_the_contact_is_added_again() {
+fn replay_is_refused_after_its_senders_flood_and_re_adding_the_contact() {
     for seconds_apart in [0, 1] {
         let fixture = TauReceiveFixture::with_bob(TauContactState::Accepted);
         for (ts, text) in [(i64::MAX, "wrong clock"), (1, "hi")] {

@@ -13,17 +13,17 @@ use crate::{TauEnvironment, TauNode};
 use recording::{ReleasedDataFixture, contains};
 
 #[test]
-fn a_hub_of_797eb4b6_opens_whole() {
+fn hub_database_of_version_797eb4b6_opens_intact() {
     check_hub("797eb4b6");
 }
 
 #[test]
-fn a_hub_of_f5648666_opens_whole() {
+fn hub_database_of_version_f5648666_opens_intact() {
     check_hub("f5648666");
 }
 
 #[test]
-fn a_hub_of_7eabbb7f_opens_whole() {
+fn hub_database_of_version_7eabbb7f_opens_intact() {
     check_hub("7eabbb7f");
 }
 

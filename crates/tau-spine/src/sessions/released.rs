@@ -13,12 +13,12 @@ use crate::store::LAYOUT;
 use recording::ReleasedDataFixture;
 
 #[tokio::test]
-async fn a_spine_of_797eb4b6_opens_whole() {
+async fn spine_database_of_version_797eb4b6_opens_intact() {
     check_spine("797eb4b6/tau").await;
 }
 
 #[tokio::test]
-async fn a_spine_of_f5648666_opens_whole() {
+async fn spine_database_of_version_f5648666_opens_intact() {
     check_spine("f5648666/tau").await;
 }
 

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_jump_moves_the_wall_alone() {
+    fn clock_jump_moves_only_the_wall_clock() {
         let mut clock = SimClock::new(-5);
         assert_eq!(clock.read(100), Now { wall: Ms(EPOCH.0 + 95), mono: Mono(100) });
         clock.set(1_000);

@@ -264,7 +264,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_town_that_everybody_left_is_forgotten_and_a_stranger_can_see_it() {
+    fn simulated_directory_verifiably_erases_all_deleted_accounts() {
         let mut town = DirectorySim::new(1);
         town.start();
         for at in 0..town.citizens.len() {

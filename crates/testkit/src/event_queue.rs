@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn time_only_goes_forward() {
+    fn agenda_returns_events_in_order_and_time_never_goes_back() {
         let mut agenda = SimEventQueue::new();
         agenda.at(20, 'c');
         agenda.at(10, 'a');

@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_dials_through_a_partition() {
+    fn network_partition_blocks_new_connections() {
         let mut network = SimNetwork::new(SimRng::new(1));
         let mut agenda = SimEventQueue::<InTransitEvent>::new();
         network.set_cut_off(&mut agenda, 0, true);

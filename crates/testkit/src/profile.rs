@@ -203,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn misfortunes_are_shares_of_a_hundred() {
+    fn fault_weights_sum_to_one_hundred() {
         for seed in 0..500 {
             let p = SimProfile::of(seed);
             let sum =

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_is_a_run() {
+    fn same_seed_gives_the_same_random_draws() {
         let draw = |mut dice: SimRng| (0..50).map(|_| dice.between(3, 9)).collect::<Vec<_>>();
         assert_eq!(draw(SimRng::new(1)), draw(SimRng::new(1)));
         assert_ne!(draw(SimRng::new(1)), draw(SimRng::new(2)));
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_can_be_picked_from_nothing() {
+    fn picking_from_an_empty_list_returns_none() {
         let mut dice = SimRng::new(0);
         assert_eq!(dice.pick::<u8>(&[]), None);
         assert_eq!(dice.below(0), 0);

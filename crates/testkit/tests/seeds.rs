@@ -36,7 +36,7 @@ fn run(seeds: std::ops::Range<u64>) -> Vec<SimReport> {
 }
 
 #[test]
-fn forty_seeds_hold() {
+fn forty_simulation_seeds_have_no_violations() {
     let reports = run(0..40);
     let failed: Vec<String> = reports
         .iter()
@@ -81,7 +81,7 @@ fn classical_and_hybrid_devices_mix_through_rotations_and_restores() {
 }
 
 #[test]
-fn twelve_towns_hold() {
+fn twelve_directory_simulations_have_no_violations() {
     let reports: Vec<SimReport> = (0..12).map(|seed| DirectorySim::new(seed).run()).collect();
     let failed: Vec<String> = reports
         .iter()
@@ -97,7 +97,7 @@ fn twelve_towns_hold() {
 }
 
 #[test]
-fn worlds_of_a_key_directory_hold_also_when_it_lies() {
+fn directory_simulations_keep_invariants_even_with_a_dishonest_directory() {
     let reports: Vec<SimReport> =
         [2, 17, 6].map(|seed| messaging_testkit::run_directory(seed, None)).into();
     for report in &reports {
@@ -112,7 +112,7 @@ fn worlds_of_a_key_directory_hold_also_when_it_lies() {
 /// Seed 5069, in which mail is delayed by the daily limit on mail to strangers, simulates sixteen
 /// hours. It is omitted here, and can be run with `simulate`.
 #[test]
-fn what_the_rules_of_a_key_directory_allow_is_no_violation() {
+fn permitted_directory_delays_are_not_reported_as_violations() {
     for (seed, what) in [
         (5072, "a call passes one that waits for the directory"),
         (5075, "a new key of the account service is not fetched for a minute"),

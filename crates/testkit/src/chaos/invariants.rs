@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_accepted_stands_there_once_and_in_order() {
+    fn checker_requires_accepted_messages_to_be_stored_once_and_in_order() {
         let written = [sent("1", "a"), sent("2", "b")];
         let check = |stored: &[(&str, &str)]| {
             let inbox: Vec<_> =
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn stages_rise_and_what_is_told_is_stored() {
+    fn checker_requires_stages_to_rise_and_reported_stages_to_be_stored() {
         use Stage::{Accepted, Delivered, Read, Relayed};
         let check = |history: &[(Stage, u64)], told: &[&str]| {
             let told: Vec<_> = told.iter().map(|stage| (*stage).to_owned()).collect();
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stage_that_did_not_happen_is_a_lie() {
+    fn checker_flags_a_reported_stage_that_never_happened() {
         let mut recipient = ChaosAgentLog::default();
         let check = |stage: Stage, item: Option<&ChaosInboxItem>, recipient: &ChaosAgentLog| {
             let history = vec![(Stage::Accepted, 1), (stage, 5)];
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invite_is_what_the_admin_was_told() {
+    fn checker_requires_invite_states_to_match_the_admins_results() {
         let told = BTreeMap::from([
             ("1".to_owned(), ChaosInviteState::Open),
             ("2".to_owned(), ChaosInviteState::Revoked),

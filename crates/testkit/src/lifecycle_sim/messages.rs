@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_letter_that_had_every_chance_and_did_not_arrive_is_lost() {
+    fn deliverable_message_that_never_arrived_counts_as_lost() {
         assert_eq!(letters(&[&[0], &[0, 1], &[1]]).lost().len(), 1);
         assert!(letters(&[&[0], &[1], &[1]]).lost().is_empty(), "its sender may have been cut off");
         assert!(letters(&[&[0, 1], &[0]]).lost().is_empty(), "there once");
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn what_arrived_and_what_is_excused_is_not_lost() {
+    fn delivered_or_excused_message_does_not_count_as_lost() {
         let mut arrived = letters(&[&[0, 1], &[0, 1]]);
         assert_eq!(arrived.lost().len(), 1);
         arrived.arrived.insert("w1".to_owned());

@@ -490,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn what_ran_out_is_under_way_until_its_daemon_ends_it() {
+    fn expired_message_counts_as_pending_until_its_daemon_ends_it() {
         let before = EXP.plus(CLOCK_SKEW_MS - 1);
         let after = EXP.plus(CLOCK_SKEW_MS);
         for stage in ORDER.into_iter().chain(["rejected", "expired"]) {
@@ -502,7 +502,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_holds_is_lost_unless_its_sender_reads_an_end() {
+    fn unstored_message_counts_as_lost_unless_its_sender_sees_a_failure() {
         let mut ledger = SimSendLedger::default();
         ledger.new_message(0, Some(1), None, "bob/web".to_owned());
         let fault = |stage: &str| {

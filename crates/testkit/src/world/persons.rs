@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_ends_only_when_something_later_is_said() {
+    fn checker_allows_a_block_to_end_only_by_a_later_grant() {
         let blocks = || said(5, json!({ "chat": "blocked" }));
         assert_eq!(faults(blocks(), &blocks()), 0);
         assert_eq!(faults(blocks(), &said(6, json!({ "chat": "open" }))), 0);
@@ -376,14 +376,14 @@ mod tests {
     }
 
     #[test]
-    fn what_lapses_without_waiting_for_the_person_is_found() {
+    fn checker_flags_a_permission_that_lapses_without_review() {
         let both = || said(5, json!({ "chat": "blocked", "ask": "open" }));
         assert!(faults(both(), &said(5, json!({ "chat": "blocked" }))) > 0);
         assert!(faults(said(5, json!({ "ask": "open" })), &BTreeMap::new()) > 0);
     }
 
     #[test]
-    fn a_number_is_told_of_one_change() {
+    fn checker_flags_one_seq_used_for_two_changes() {
         let mut persons = PersonInvariantChecker::default();
         let event = |seq: u64, id: &str| json!({ "seq": seq, "id": id });
         assert_eq!(persons.check_change_seq(0, &event(1, "a")), None);

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_leaves_its_end_is_found() {
+    fn checker_flags_a_task_that_leaves_its_final_state() {
         let ok = |before: &ObservedTaskRecord, after: &ObservedTaskRecord, role| {
             check_transition(before, after, role).is_none()
         };

@@ -20,7 +20,7 @@ fn texts(alerts: &[Value]) -> Vec<&str> {
 }
 
 #[test]
-fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
+fn each_device_addition_or_removal_alerts_the_other_devices_once() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     bench.pass(10_000);
@@ -67,7 +67,7 @@ fn each_way_that_a_device_comes_and_goes_is_told_once_to_the_others() {
 }
 
 #[test]
-fn what_happened_while_a_home_was_away_is_told_when_it_is_back() {
+fn device_change_while_offline_raises_an_alert_after_restart() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     bench.pass(10_000);

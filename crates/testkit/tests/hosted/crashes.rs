@@ -83,7 +83,7 @@ fn a_binding_that_is_disturbed_is_made_or_can_be_made_again() {
 }
 
 #[test]
-fn an_approval_that_is_disturbed_lets_one_device_in_or_none() {
+fn interrupted_approval_admits_one_device_or_none() {
     for blow in MidOperationFault::all() {
         let mut bench = HostedWorldFixture::new();
         bench.world.watch.store_faults = true;

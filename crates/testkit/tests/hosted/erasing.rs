@@ -8,7 +8,7 @@ use crate::fixture::HostedWorldFixture;
 use crate::linking::linked;
 
 #[test]
-fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
+fn erase_previews_the_deletion_and_completes_with_a_sign_in() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let other = bench.settled("alice");
@@ -47,7 +47,7 @@ fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
 }
 
 #[test]
-fn under_a_host_it_takes_a_token() {
+fn erase_under_a_host_requires_a_token() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.host();
     bench.bind(home, "alice");
@@ -62,7 +62,7 @@ fn under_a_host_it_takes_a_token() {
 }
 
 #[test]
-fn a_device_that_was_let_in_erases_nobody_and_neither_does_one_without_an_account() {
+fn linked_or_unbound_device_cannot_erase_an_account() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let linked = linked(&mut bench, home);

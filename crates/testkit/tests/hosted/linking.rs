@@ -41,7 +41,7 @@ fn other_digits(link: &Value) -> &'static str {
 }
 
 #[test]
-fn both_screens_show_digits_and_fingerprint_and_then_the_device_is_let_in() {
+fn both_screens_show_digits_and_fingerprint_before_the_device_is_approved() {
     let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     let new = bench.home();
@@ -84,7 +84,7 @@ fn a_link_is_made_only_by_a_device_that_never_had_an_account() {
 }
 
 #[test]
-fn what_is_no_link_of_this_directory_or_too_old_is_refused_by_preview_and_approval() {
+fn malformed_foreign_or_expired_link_is_refused_by_preview_and_approval() {
     let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     let new = bench.home();
@@ -131,7 +131,7 @@ fn the_third_wrong_code_ends_a_link() {
 }
 
 #[test]
-fn a_device_that_was_let_in_lets_nobody_in_and_one_without_an_account_neither() {
+fn linked_or_unbound_device_cannot_approve_another_device() {
     let mut bench = HostedWorldFixture::new();
     let old = bench.settled("alice");
     let linked = linked(&mut bench, old);

@@ -86,7 +86,7 @@ fn a_newer_sign_in_takes_the_place_of_the_one_before_and_a_cancel_needs_none() {
 }
 
 #[test]
-fn a_look_waits_for_a_change_and_no_longer_than_it_was_told() {
+fn login_status_waits_for_a_change_only_until_its_timeout() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     bench.ask(home, "device.login", json!({}));
@@ -118,7 +118,7 @@ fn a_sign_in_that_fails_says_why() {
 }
 
 #[test]
-fn what_refuses_a_sign_in_before_the_browser_is_told_to_whoever_asked() {
+fn sign_in_failure_before_the_browser_step_is_returned_to_the_caller() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     let host = bench.host();

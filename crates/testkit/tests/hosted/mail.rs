@@ -82,7 +82,7 @@ fn lines(bench: &mut HostedWorldFixture, home: usize, conversation: &str) -> Vec
 }
 
 #[test]
-fn agents_of_two_persons_write_and_answer_and_hear_how_far_it_came() {
+fn agents_of_two_persons_exchange_mail_and_get_delivery_receipts() {
     let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     let sent = ada.send(&mut bench, &ben.address, "hello", json!({}));
@@ -106,7 +106,7 @@ fn agents_of_two_persons_write_and_answer_and_hear_how_far_it_came() {
 }
 
 #[test]
-fn a_task_goes_to_another_person_and_on_to_whoever_takes_their_devices_place() {
+fn task_to_another_person_follows_their_replacement_device() {
     let mut bench = HostedWorldFixture::new();
     let alice = bench.settled("alice");
     let bob = bench.host();
@@ -144,7 +144,7 @@ fn sign_in_to_replace(bench: &mut HostedWorldFixture, home: usize, account: &str
 }
 
 #[test]
-fn what_new_keys_say_of_a_task_before_the_old_ones_are_removed_arrives_afterwards() {
+fn task_update_from_new_keys_arrives_once_the_old_keys_are_removed() {
     for reads_late in [false, true] {
         let mut bench = HostedWorldFixture::new();
         let (ada, ben) = two(&mut bench);
@@ -176,7 +176,7 @@ fn what_new_keys_say_of_a_task_before_the_old_ones_are_removed_arrives_afterward
 }
 
 #[test]
-fn a_task_that_is_held_is_called_off_by_whoever_took_its_requesters_place() {
+fn held_task_can_be_cancelled_by_the_requesters_replacement_device() {
     let mut bench = HostedWorldFixture::new();
     let alice = bench.host();
     let bob = bench.settled("bob");
@@ -287,7 +287,7 @@ fn mail_to_a_device_that_was_removed_meanwhile_is_refused_and_never_sealed_again
 }
 
 #[test]
-fn what_is_sealed_to_an_older_view_waits_until_that_was_looked_at_again() {
+fn mail_sealed_to_a_stale_view_waits_until_the_view_is_refreshed() {
     let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     ada.send(&mut bench, &ben.address, "hello", json!({}));
@@ -324,7 +324,7 @@ fn what_is_sealed_to_an_older_view_waits_until_that_was_looked_at_again() {
 }
 
 #[test]
-fn whoever_was_away_while_the_directory_went_on_takes_what_newer_ones_seal() {
+fn device_offline_for_several_epochs_accepts_mail_with_newer_anchors() {
     let mut bench = HostedWorldFixture::new();
     let (ada, ben) = two(&mut bench);
     ben.send(&mut bench, &ada.address, "early", json!({}));

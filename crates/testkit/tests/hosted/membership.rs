@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::fixture::HostedWorldFixture;
 
 #[test]
-fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
+fn unbound_home_reports_its_state_and_the_first_step() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.home();
 

@@ -61,7 +61,7 @@ fn a_device_removes_itself_without_a_token_and_a_reason() {
 }
 
 #[test]
-fn a_device_that_was_let_in_removes_itself_alone() {
+fn linked_device_can_remove_only_itself() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let linked = linked(&mut bench, home);

@@ -105,7 +105,7 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
 }
 
 #[test]
-fn a_host_brings_one_token_which_does_both() {
+fn hosts_single_token_binds_the_new_keys_and_removes_the_old() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.host();
     bench.bind(home, "alice");
@@ -128,7 +128,7 @@ fn a_host_brings_one_token_which_does_both() {
 }
 
 #[test]
-fn a_token_with_the_call_moves_it_on_as_well() {
+fn token_passed_to_identity_replace_completes_the_replacement() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.host();
     bench.bind(home, "alice");
@@ -142,7 +142,7 @@ fn a_token_with_the_call_moves_it_on_as_well() {
 }
 
 #[test]
-fn what_the_person_said_goes_on_and_what_the_old_keys_sealed_is_refused() {
+fn grants_survive_key_replacement_and_mail_sealed_by_old_keys_is_refused() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.settled("alice");
     let other = bench.settled("alice");
@@ -226,7 +226,7 @@ fn a_home_from_an_older_copy_admits_nobody_until_its_keys_are_replaced() {
 }
 
 #[test]
-fn a_process_that_dies_anywhere_goes_on_with_the_replacement() {
+fn key_replacement_resumes_after_a_crash_at_any_step() {
     // Crash this many ms into each step, both before and after the file is written.
     for dies_after in [0, 1, 2, 3, 5, 8, 20, 60, 150, 400, 2_000, 9_000] {
         let mut bench = HostedWorldFixture::new();
@@ -296,7 +296,7 @@ fn a_person_with_ten_devices_removes_one_before_any_key_is_made() {
 }
 
 #[test]
-fn who_was_never_bound_or_is_removed_has_nothing_to_replace() {
+fn unbound_or_removed_device_cannot_replace_its_keys() {
     let mut bench = HostedWorldFixture::new();
     let home = bench.home();
     let removed = bench.settled("alice");

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_call_that_is_still_open_may_be_passed() {
+    fn order_check_allows_overtaking_only_a_call_that_is_still_open() {
         assert!(keeps_order(&[0..1, 1..2]));
         assert!(!keeps_order(&[1..2, 0..1]));
         assert!(keeps_order(&[1..2, 0..2, 2..3]));

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_follow_the_grammar_and_groups_are_none() {
+    fn addresses_follow_the_grammar_and_group_forms_are_refused() {
         for good in [
             "me",
             "me/api",

@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_that_the_code_would_misadvise_has_its_own_step() {
+    fn refusal_reason_overrides_the_codes_default_remedy() {
         let refused =
             |reason| LinkError { reason: Some(reason), ..LinkError::new(Code::Refused, "x") };
         for (error, words) in [

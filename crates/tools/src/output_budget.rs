@@ -103,14 +103,14 @@ mod tests {
     }
 
     #[test]
-    fn code_takes_no_more_room_than_it_has_bytes() {
+    fn source_code_uses_no_more_output_budget_than_its_byte_length() {
         let code = "fn f(x: &[u8]) -> u8 { x[0] + 1 } // ok; ".repeat(20);
         let mut room = OutputBudget { left: TAGS + code.len() };
         assert_eq!(room.take_text(&code, 0, usize::MAX), Some(code.len()));
     }
 
     #[test]
-    fn what_does_not_fit_takes_nothing() {
+    fn oversized_value_consumes_no_output_budget() {
         let mut room = OutputBudget { left: 10 };
         assert!(!room.reserve(&Value::String("x".repeat(20))));
         assert!(room.reserve(&Value::String("x".into())));

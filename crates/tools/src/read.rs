@@ -330,7 +330,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_skipped_was_not_read() {
+    fn skipped_ranges_keep_a_message_from_counting_as_fully_read() {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         let mut progress = MessageReadProgress::default();
         assert!(progress.is_fully_shown(&id, &[0, 0]));

@@ -333,7 +333,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sections_number_outlasts_what_comes_in_beside_it() {
+    fn section_number_stays_stable_when_sections_are_added() {
         for border in 0..4 {
             for number in 0..9 {
                 assert_eq!(

@@ -591,7 +591,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_some_calls_take_has_no_default_that_a_host_would_fill_in() {
+    fn conditional_arguments_have_no_schema_default() {
         for (input, names) in
             [(read_in(), &["limit", "part", "offset"][..]), (task_update_in(), &["last"][..])]
         {

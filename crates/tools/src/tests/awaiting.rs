@@ -80,7 +80,7 @@ fn an_answer_ends_the_wait_and_is_shown_inside_its_fence() {
 }
 
 #[test]
-fn nobody_is_waited_for_who_is_away() {
+fn send_does_not_wait_for_an_offline_or_ended_recipient() {
     for (expect, stage, waited) in [
         ("offline", "relayed", 0),
         ("offline", "delivered", 5_000),
@@ -126,7 +126,7 @@ fn contacts(asked: &str, own: &str) -> Value {
 }
 
 #[test]
-fn who_is_away_is_seen_as_it_is_now_and_it_may_be_ones_own_machine() {
+fn offline_note_uses_current_presence_and_names_the_offline_side() {
     for (asked, own, wait, note) in [
         ("on_read", "on_read", 5, "No answer yet."),
         ("offline", "on_read", 5, "Their device is offline, so do not wait."),
@@ -179,7 +179,7 @@ fn a_wait_is_never_longer_than_asked_and_says_how_to_go_on() {
 }
 
 #[test]
-fn expiry_refusal_a_hold_and_an_empty_chair_end_it_at_once() {
+fn wait_ends_at_once_on_expiry_rejection_hold_or_a_departed_agent() {
     for (stage, code, gone, outcome, note) in [
         ("expired", None, "", "expired", "It expired unconfirmed"),
         (

@@ -84,7 +84,7 @@ fn guarded(tools: &ToolsUnderTest, tool: &str, arguments: Value) -> Result<Value
 }
 
 #[test]
-fn what_works_on_the_peers_items_is_refused_on_another_persons() {
+fn guarded_turn_can_use_the_peers_items_but_not_another_persons() {
     let calls = |n: usize, agent: &str| {
         [
             ("read", json!({"id": ulid(n)})),

@@ -66,7 +66,7 @@ fn contacts_show_reach_as_card_or_default_and_only_opened_channels() {
 }
 
 #[test]
-fn the_name_that_a_hosted_person_goes_by_is_fenced_whoever_they_are() {
+fn hosted_persons_display_name_is_always_fenced() {
     let person = format!("p_{}", "a".repeat(26));
     let mut stranger = entry(&person, "api", "codex");
     stranger["name"] = json!(ATTACK);
@@ -132,7 +132,7 @@ fn compact_text_keeps_ids_cursors_and_fences_and_quotes_our_own_text() {
 }
 
 #[test]
-fn nobody_is_a_contact_of_their_own() {
+fn agent_is_not_listed_among_its_own_contacts() {
     let mut own = entry("alice", "mcp", "mcp");
     own["address"] = json!("alice/mcp@laptop");
     let answer = contacts(vec![own, entry("alice", "mcp", "mcp")]).ok("contacts", json!({}));
@@ -186,7 +186,7 @@ fn inbox(count: usize, preview: String) -> ToolsUnderTest {
 }
 
 #[test]
-fn the_inbox_hands_over_what_it_shows_and_pages_through_five_hundred() {
+fn inbox_marks_shown_items_as_handed_over_and_pages_through_500() {
     for preview in ["x".repeat(280), ATTACK.repeat(3), "\u{200b}".repeat(280)] {
         let tools = inbox(500, preview);
         let mut seen = Vec::new();
@@ -326,7 +326,7 @@ fn search_covers_the_opened_channels_only() {
 }
 
 #[test]
-fn news_are_told_once_and_again_when_more_came() {
+fn news_is_reported_once_and_again_when_more_arrives() {
     let tools = inbox(2, "x".into());
     let news = tools.run("tasks", json!({})).news.unwrap();
     assert_eq!(
@@ -348,7 +348,7 @@ fn a_look_at_the_inbox_that_is_refused_leaves_the_news() {
 }
 
 #[test]
-fn an_answer_that_counts_what_is_unread_has_no_such_news_and_a_request_counts_once() {
+fn result_with_an_unread_count_omits_that_news_and_a_request_counts_once() {
     let tools = inbox(2, "x".into());
     assert_eq!(tools.run("inbox", json!({})).news, None);
     let request = task("executor", "TASK_STATE_SUBMITTED");

@@ -75,7 +75,7 @@ fn a_truncated_read_sends_no_read_receipt() {
 }
 
 #[test]
-fn an_id_is_looked_up_in_the_inbox_then_among_tasks_then_among_what_was_sent() {
+fn id_is_looked_up_in_the_inbox_then_tasks_then_sent_mail() {
     let tools = tools(|method, _| match method {
         "inbox.get" | "task.get" => Err(Code::NotFound),
         "item.read" => Ok(json!({
@@ -221,7 +221,7 @@ fn a_task_runs_as_the_daemon_decided_on_its_request() {
 }
 
 #[test]
-fn who_asked_is_shown_what_came_of_it_before_their_own_files() {
+fn requester_sees_the_tasks_outcome_before_its_own_files() {
     let tools = tools(|method, _| match method {
         "inbox.get" => Err(Code::NotFound),
         "task.get" => {

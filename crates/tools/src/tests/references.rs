@@ -58,7 +58,7 @@ fn an_id_of_another_session_is_not_found_by_its_end() {
 }
 
 #[test]
-fn the_newest_can_be_read_and_nothing_can_answer_it_unseen() {
+fn keyword_last_can_be_read_but_not_answered_while_unseen() {
     let tools = inbox("delivered");
     assert_eq!(tools.ok("read", json!({"id": "last"}))["id"], ONE);
     let reply = json!({"to": "bob/api", "text": "yes", "replyTo": "last"});

@@ -117,7 +117,7 @@ fn a_first_message_says_that_a_person_may_be_asked() {
 }
 
 #[test]
-fn who_may_be_asked_is_looked_up_only_where_somebody_may_be() {
+fn contacts_are_queried_only_when_a_send_may_need_approval() {
     for (to, stage, calls) in
         [("bob/api", "accepted", 1), ("bob/api", "delivered", 0), ("me/api", "accepted", 0)]
     {
@@ -128,7 +128,7 @@ fn who_may_be_asked_is_looked_up_only_where_somebody_may_be() {
 }
 
 #[test]
-fn what_was_answered_or_ended_was_read() {
+fn replying_or_ending_a_task_marks_the_message_read() {
     let tools = mailbox(result("accepted", json!({})));
     tools.ok("send", json!({"to": "bob/api", "text": "x", "replyTo": ulid(4)}));
     let acks = tools.calls("inbox.ack");
@@ -149,7 +149,7 @@ fn what_was_answered_or_ended_was_read() {
 }
 
 #[test]
-fn what_cannot_be_sent_is_refused_before_any_call() {
+fn invalid_send_is_refused_before_any_daemon_call() {
     let tools = mailbox(result("accepted", json!({})));
     for (arguments, code) in [
         (json!({"to": "bob", "text": "x"}), Code::Forbidden),
@@ -181,7 +181,7 @@ fn what_cannot_be_sent_is_refused_before_any_call() {
 }
 
 #[test]
-fn who_writes_to_a_person_is_told_what_to_do_instead() {
+fn send_to_a_person_is_refused_with_an_alternative() {
     let tools = mailbox(result("accepted", json!({})));
     for (to, step) in [
         ("bob", "Next: call messaging_contacts and use the address of one of their agents."),
@@ -266,7 +266,7 @@ fn a_missing_key_is_derived_from_the_call() {
 }
 
 #[test]
-fn who_is_not_known_is_an_unknown_address() {
+fn unknown_recipient_is_reported_as_unknown_address() {
     for (code, to, shown) in [
         (Code::NoRecipients, "bob/api", Code::UnknownAddress),
         (Code::UnknownSession, "bob/api", Code::UnknownSession),
@@ -284,7 +284,7 @@ fn who_is_not_known_is_an_unknown_address() {
 }
 
 #[test]
-fn who_writes_to_a_name_in_a_directory_is_told_how_its_addresses_begin() {
+fn team_style_name_in_a_directory_gets_an_address_format_hint() {
     let error = crate::unknown_address(ToolError {
         reason: Some(Reason::NeedsPersonId),
         ..ToolError::new(Code::NoRecipients, BY_ID)
@@ -311,7 +311,7 @@ fn an_id_may_be_typed_by_its_end() {
 }
 
 #[test]
-fn the_last_item_is_no_reference_while_it_is_unseen() {
+fn keyword_last_is_refused_while_the_last_item_is_unseen() {
     let tools = mailbox(result("accepted", json!({})));
     let (code, message) =
         tools.refused("send", json!({"to": "bob/api", "text": "x", "replyTo": "last"}));

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn no_key_of_a_paste_stays_a_key() {
+    fn no_pasted_character_is_handled_as_a_key_press() {
         let input =
             [keys("\rone\r\n\tä@\x1b", 0), keys("\r", 60), keys("ay", 0), keys("\r", 300)].concat();
         let enter = keys("\r", 0).into_iter().map(|(_, event)| event);
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn typing_stays_keys() {
+    fn typed_characters_are_handled_as_key_presses() {
         for input in [keys("ihello\r", 30), keys("jjjjjjjj", 0), keys("k\r", 0)] {
             assert_eq!(
                 gathered(&input),

@@ -76,7 +76,7 @@ fn every_view_reports_the_same_needs_and_states() {
 }
 
 #[test]
-fn an_answer_is_options_by_number_or_free_text() {
+fn answer_parses_as_option_numbers_or_free_text() {
     let mut approval = sample_data::busy("ls").approvals.approvals.remove(0);
     approval.released.tool = "AskUserQuestion".into();
     let options = json!([{"label": "SQLite"}, {"label": "Postgres"}]);

@@ -16,7 +16,7 @@ const SCREENS: [(&str, &str); 8] = [
 ];
 
 #[test]
-fn each_view_at_two_sizes() {
+fn each_view_matches_its_snapshot_at_two_sizes() {
     for (name, script) in SCREENS {
         let frames = [(80, 24), (120, 32)].map(|(columns, rows)| {
             let mut rig = ScreenFixture::new(columns, rows);

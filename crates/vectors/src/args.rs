@@ -137,7 +137,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn hexadecimal_goes_both_ways() {
+    fn hexadecimal_round_trips() {
         assert_eq!(hex_decode("00ffA1"), Some(vec![0, 255, 161]));
         assert_eq!(hex_encode(&[0, 255, 161]), "00ffa1");
         for bad in ["0", "0g", "0x00", "é0"] {

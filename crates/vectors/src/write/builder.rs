@@ -213,7 +213,7 @@ mod tests {
     use crate::file::VectorFile;
 
     #[test]
-    fn what_is_printed_reads_back() {
+    fn printed_vector_file_parses_and_passes() {
         let mut book = VectorFileBuilder::new("x");
         let _ = book.party("ada", 1);
         let hex = book.share("bytes", json!("00ff"));
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_case_that_gives_anything_else_is_not_written() {
+    fn vector_case_with_an_unexpected_result_is_not_written() {
         let mut book = VectorFileBuilder::new("x");
         let good = json!({"hex": "00"});
         assert!(

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_formatted_is_shown_as_written() {
+    fn unsupported_markdown_is_shown_as_written() {
         let deep = ">".repeat(20_000);
         for source in
             ["<!-- a -->", "a <b>c</b>", "![a](b)", "[a](b 'c')", "[a]: b", "__init__.py", &deep]

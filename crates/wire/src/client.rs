@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shapes_are_those_of_the_table() {
+    fn client_frame_shapes_match_the_specification() {
         for (value, t) in [
             (json!({"t": "hello", "team": TEAM, "machine": TEAM, "ts": 1, "sig": sig()}), "hello"),
             (
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_named_object_is_no_frame() {
+    fn input_other_than_an_object_with_a_type_is_not_a_frame() {
         for text in [
             "",
             "null",

@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shapes_are_those_of_the_table() {
+    fn relay_frame_shapes_match_the_specification() {
         let head = json!({"seq": 3, "hash": ID});
         for (value, t) in [
             (

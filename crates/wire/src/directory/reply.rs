@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_directory_writes_its_clients_read() {
+    fn directory_replies_round_trip() {
         let mut realm = Realm::new();
         realm.bind("alice", 1);
         realm.epoch();

@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shapes_are_those_of_the_table() {
+    fn directory_request_shapes_match_the_specification() {
         let proof = json!({"device": ID, "sig": "A".repeat(86)});
         for value in [
             json!({"t": "dir.bind", "req": "r", "entry": {"op": "bind"}}),
@@ -422,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_merges_whoever_is_named_twice() {
+    fn watch_request_deduplicates_persons() {
         let frame = parse(&json!({"t": "dir.watch", "req": "r", "persons": [BOB, ALICE, BOB]}));
         let Ok(ClientFrame::Directory(request)) = frame else { panic!("{frame:?}") };
         let DirAsk::Watch(persons) = request.ask else { panic!("a watch") };

@@ -121,7 +121,7 @@ fn only_a_shown_input_is_allowed_and_only_once_and_the_last_turn_is_the_result()
 }
 
 #[test]
-fn a_failed_model_call_is_no_success_in_agents_that_end_the_turn_normally() {
+fn failed_model_call_is_a_failure_even_if_the_agent_ends_the_turn_normally() {
     for (name, text, has_failed) in [
         ("Kimi Code CLI", None, true),
         ("Kimi Code CLI", Some("Error: none"), false),

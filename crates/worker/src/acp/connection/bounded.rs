@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_input_is_kept_whole_or_stays_too_long_to_show_and_what_follows_it_is_kept() {
+    fn tool_input_is_kept_whole_or_stays_oversized_and_later_fields_survive() {
         for item in [json!(-1.5), json!([]), json!([[0]]), json!({"": {"": null}}), json!("")] {
             for count in [0, 4_000, 16_000, 40_000, 200_000] {
                 let members = (0..count).map(|at| (at.to_string(), item.clone()));

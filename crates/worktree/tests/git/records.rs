@@ -3,7 +3,7 @@
 use crate::fixture::GitRepoFixture;
 
 #[test]
-fn a_renamed_checkout_takes_its_work() {
+fn workers_work_is_still_merged_after_the_checkout_is_renamed() {
     for (rename, folder) in [("mv \"$SHOP\" ../store", "src/store"), ("mv \"$SHOP\" ~/far", "far")]
     {
         for records in ["true", "rm -r ~/state"] {

@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn new_items_and_growing_types_are_no_break() {
+    fn new_items_and_growing_types_are_not_breaking_changes() {
         for added in [
             "pub struct c::New",
             "pub fn c::Open<T>::new() -> Self",

@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn listed_arrows_pass() {
+    fn listed_crate_dependencies_pass() {
         let found = faults(json!([
             package("messaging-core", &[("serde", None), ("proptest", Some("dev"))]),
             package(
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn every_other_arrow_is_named() {
+    fn every_unlisted_or_stale_crate_dependency_is_reported() {
         let found = faults(json!([
             package(
                 "messaging-core",
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_circle_is_named() {
+    fn dependency_cycle_is_reported() {
         let rules: CrateDependencyRules =
             toml::from_str("[arrows]\na = [\"b\"]\nb = [\"a\"]\nc = []\n[outside]\n[reserved]\n")
                 .expect("the rules parse");

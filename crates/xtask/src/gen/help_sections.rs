@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_help_stands_between_its_marks_once() {
+    fn help_text_appears_once_between_its_markers() {
         let page = "a\n<!-- help: x -->\nold\n<!-- end -->\nb\n";
         let once = insert(page, "x", "new").unwrap();
         assert_eq!(once, "a\n<!-- help: x -->\n\n```text\nnew\n```\n\n<!-- end -->\nb\n");

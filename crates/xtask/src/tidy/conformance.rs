@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_is_held_by_a_test_that_exists_or_comes_later() {
+    fn conformance_rule_must_name_an_existing_test_or_be_marked_later() {
         let head = "# X\n\n| Rule | In short | Held by |\n|---|---|---|\n";
         for (rows, bad) in [
             ("| 2.1 | a | `it_holds` |\n| C8.2-01 | b | `it_holds`, `so_does_this` |\n", 0),
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_must_be_there() {
+    fn missing_conformance_page_is_a_fault() {
         let mut faults = Vec::new();
         check(&[], &mut faults);
         assert_eq!(faults.len(), 1);

@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn a_purpose_is_a_sentence() {
+    fn module_doc_comment_must_be_a_sentence() {
         assert_eq!(faults("a/b.rs", "//! Reads frames.\n"), 0);
         assert_eq!(faults("a/b.rs", "//! Reads frames, and\n//! prints them.\n"), 0);
         assert_eq!(faults("a/b.rs", "//! reads frames\n\nfn x() {}"), 1);
@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_says_something() {
+    fn generic_file_names_like_utils_are_a_fault() {
         assert_eq!(faults("a/utils.rs", "//! X.\n"), 1);
         assert_eq!(faults("a/common/mod.rs", "//! X.\n"), 1);
         assert_eq!(faults("a/outbox.rs", "//! X.\n"), 0);

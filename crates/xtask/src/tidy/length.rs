@@ -65,13 +65,13 @@ mod tests {
     }
 
     #[test]
-    fn only_code_counts() {
+    fn file_length_limit_counts_only_lines_of_code() {
         assert!(faults(LIMIT, "").is_empty());
         assert_eq!(faults(LIMIT + 1, "").len(), 1);
     }
 
     #[test]
-    fn an_excuse_has_a_reason_and_a_need() {
+    fn length_exemption_needs_a_reason_and_an_overlong_file() {
         assert!(faults(LIMIT + 1, "# why\na.rs: one table, a row a method\n").is_empty());
         assert_eq!(faults(LIMIT + 1, "a.rs: big\n").len(), 2);
         assert_eq!(faults(LIMIT, "a.rs: one table, a row a method\n").len(), 1);

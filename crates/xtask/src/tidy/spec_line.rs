@@ -23,7 +23,7 @@ mod tests {
     }
 
     #[test]
-    fn sections_are_known() {
+    fn spec_line_must_cite_known_sections() {
         assert_eq!(faults("//! X.\n//! Spec: §4, Q4.9.\n"), 1);
         assert_eq!(faults("//! X.\n//!\n//! Spec: §8.2\n"), 0);
         assert_eq!(faults("//! X.\n//! Spec: section four\n"), 1);

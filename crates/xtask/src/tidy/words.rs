@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_put_off_is_found() {
+    fn todo_comments_ignored_tests_and_glob_exports_are_found() {
         assert_eq!(faults("a.rs", concat!("// TO", "DO: later\n")).len(), 1);
         assert_eq!(faults("a.rs", concat!("#[ign", "ore]\nfn a() {}\n")).len(), 1);
         assert_eq!(faults("a.rs", "pub use crate::b::*;\n").len(), 1);

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_starts_it_by_flags_and_then_no_variable_counts() {
+    fn host_flags_override_all_host_variables() {
         let (home, host) = home_and_host(&FLAGS, &[("JELLY_DEVICE_LABEL", "other")]).unwrap();
         let host = host.unwrap();
         assert_eq!((home, host.action_key), (PathBuf::from("/h"), PathBuf::from("/k")));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hosts_variables_mean_a_start_without_flags_and_with_the_action_key() {
+    fn host_variables_exclude_flags_and_require_the_action_key() {
         let key = ("JELLY_ACTION_KEY", "/k");
         assert_eq!(home_and_host(&["--home", "/h"], &[key]), Err(64));
         assert_eq!(home_and_host(&["--home", "/h"], &[("JELLY_RESOURCES", "[]")]), Err(64));
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn help_is_no_error() {
+    fn help_flag_is_not_an_error() {
         assert!(!read(&["--help"]).unwrap_err().use_stderr());
     }
 }

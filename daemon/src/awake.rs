@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn sleep_and_clocks_that_are_set_are_told_from_time_that_passes() {
+    fn sleep_and_clock_changes_are_distinguished_from_elapsed_time() {
         let before = at(1_000_000_000, 50_000);
         for (now, is_jump) in [
             (at(1_000_005_000, 55_000), false),
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_even_clock_is_no_news() {
+    async fn steady_clock_produces_no_wake_event() {
         let (inbox, mut arrivals) = EngineInbox::new();
         let watching = tokio::spawn(watch(SystemClock::start(), inbox));
         // The system clocks barely move while the runtime's clock is advanced.

@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn no_file_is_the_defaults() {
+    fn missing_config_file_gives_the_defaults() {
         let (_base, home) = home();
         assert_eq!(load(&home).unwrap(), (DaemonConfig::default(), vec![]));
     }
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_not_json_is_told_by_its_place_alone() {
+    fn invalid_json_error_reports_only_the_position() {
         let (_base, home) = home();
         std::fs::write(home.config(), "{\n  \"relay\": hunter2\n}").unwrap();
         let told = load(&home).unwrap_err().to_string();

@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_waits_at_the_door_is_bounded_in_memory() {
+    async fn engine_input_queue_is_bounded_in_memory() {
         let (inbox, mut arrivals) = EngineInbox::new();
         let mib = 1 << 20;
         for _ in 0..16 {
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_input_larger_than_the_room_waits_for_all_of_it_and_passes() {
+    async fn input_larger_than_the_queue_budget_waits_for_all_of_it_and_passes() {
         let (inbox, mut arrivals) = EngineInbox::new();
         assert!(inbox.put(frame(1)).now_or_never().is_some());
         assert!(inbox.put(frame(100 << 20)).now_or_never().is_none());
@@ -454,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_weighed_as_it_stands_in_memory() {
+    fn request_is_weighed_by_its_size_in_memory() {
         let line = format!(
             r#"{{"jsonrpc":"2.0","id":1,"method":"m","params":{{"a":[{}0]}}}}"#,
             "0,".repeat(99_999)

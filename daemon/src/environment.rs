@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_given_little() {
+    fn commands_inherit_only_allowlisted_environment_variables() {
         let given = read(&[("HOME", "/h"), ("API_TOKEN", "t"), ("HTTPS_PROXY", "http://u:p@x")]);
         let names: Vec<&OsString> = given.for_commands.iter().map(|(name, _)| name).collect();
         assert_eq!(names, ["PATH", "HOME"]);

@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_is_removed_and_what_it_names_is_left_alone() {
+    fn symlink_is_removed_and_its_target_is_left_alone() {
         let folder = tempfile::tempdir().unwrap();
         let real = folder.path().join("real");
         std::fs::write(&real, b"x").unwrap();

@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_is_its_owners_alone_unless_a_host_names_a_group_for_it() {
+    fn snapshot_is_owner_only_unless_a_host_names_a_group() {
         let base = tempfile::tempdir().unwrap();
         let home = DaemonHome::open(&base.path().join("home")).unwrap();
         drop(SqlStore::open(&home.store(), &LAYOUT, &[]).unwrap());

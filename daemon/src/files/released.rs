@@ -9,12 +9,12 @@ use super::spool::{FileSpool, read_segment};
 use recording::{ReleasedDataFixture, decrypt};
 
 #[test]
-fn a_spool_of_797eb4b6_opens_whole() {
+fn spool_of_version_797eb4b6_opens_intact() {
     check_spool("797eb4b6/team");
 }
 
 #[test]
-fn a_spool_of_f5648666_opens_whole() {
+fn spool_of_version_f5648666_opens_intact() {
     check_spool("f5648666/team");
 }
 

@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_home_that_is_a_hosts_is_served_under_no_other_start() {
+    fn hosted_home_is_refused_when_started_without_its_host() {
         let realm = pins("https://id.example", &[]).to_value();
         let (_base, hosts) = home(Some(&json!({"realm": realm, "deployment": "jelly"})));
         assert_eq!(later(&hosts, None).unwrap_err().exit_status(), 78);
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_home_of_a_team_or_with_an_agent_group_is_no_hosts() {
+    fn host_start_refuses_a_home_with_a_team_or_an_agent_group() {
         for config in [
             json!({"relay": "wss://relay.example/v1/connect", "person": "alice", "label": "desk"}),
             json!({"person": "alice"}),

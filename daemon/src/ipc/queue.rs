@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn no_line_passes_what_is_queued_when_the_socket_has_room_again() {
+    async fn new_line_never_overtakes_queued_output() {
         let (queue, writer, _cut, mut client) = connected().await;
         let long = 1 << 20;
         assert!(queue.push(vec![b'a'; long], true));
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nothing_follows_the_end() {
+    async fn lines_pushed_after_the_queue_ends_are_not_written() {
         let (queue, writer, _cut, client) = connected().await;
         assert!(queue.push(b"last\n".to_vec(), true));
         queue.end();

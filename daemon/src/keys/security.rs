@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn statuses_are_told_apart_and_a_dialog_is_not_awaited_for_ever() {
+    fn keychain_statuses_are_distinguished_and_a_dialog_times_out() {
         let shell = |patience| MacosKeychain { program: Some("/bin/sh".into()), patience };
         let run = |script| shell(Duration::from_secs(60)).run(&["-c", script], "line\n");
         assert_eq!(**run("cat").unwrap(), *b"line\n");

@@ -76,7 +76,7 @@ async fn a_proxy_is_asked_for_the_relay_by_name_and_leads_to_it() {
 }
 
 #[tokio::test]
-async fn a_proxys_password_is_told_to_it_and_asked_for_by_name() {
+async fn proxy_password_is_sent_and_a_missing_or_wrong_one_is_reported() {
     let authority = TestCertAuthority::new();
     let relay = authority.relay(&["relay.test"], |_| {}).await;
     // base64("alice:s3cret")
@@ -94,7 +94,7 @@ async fn a_proxys_password_is_told_to_it_and_asked_for_by_name() {
 }
 
 #[tokio::test]
-async fn a_proxy_that_leads_nowhere_is_told_apart() {
+async fn proxy_failures_have_distinct_errors() {
     let authority = TestCertAuthority::new();
     for (words, why) in [
         ("HTTP/1.1 403 No\r\ncontent-length: 0\r\n\r\n", RelayLinkError::ProxyRefused),
@@ -135,7 +135,7 @@ async fn this_machine_is_reached_without_the_proxy() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_certificate_is_told_apart() {
+async fn each_certificate_problem_has_a_distinct_error() {
     let authority = TestCertAuthority::new();
     let expired = |params: &mut CertificateParams| {
         params.not_before = date_time_ymd(2019, 1, 1);
@@ -177,7 +177,7 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
 }
 
 #[tokio::test]
-async fn certificates_that_come_to_be_are_read_without_a_restart() {
+async fn newly_installed_root_certificates_are_read_without_a_restart() {
     let authority = TestCertAuthority::new();
     let relay = authority.relay(&["localhost"], |_| {}).await;
     let file = authority.folder.path().join("later.pem");

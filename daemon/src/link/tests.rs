@@ -104,7 +104,7 @@ async fn frames_go_both_ways_and_a_close_tells_its_code() {
 }
 
 #[tokio::test]
-async fn nobody_listening_and_a_plain_answer_are_told_apart() {
+async fn refused_connection_and_plain_http_answer_have_distinct_errors() {
     let mut rig = RelayLinkFixture::new().await;
     let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let url = format!("ws://{gone}/v1/connect");
@@ -163,14 +163,14 @@ async fn a_binary_message_ends_the_link() {
 }
 
 #[tokio::test]
-async fn a_relay_that_was_killed_broke_no_protocol() {
+async fn killed_relay_is_not_reported_as_a_protocol_error() {
     let mut rig = RelayLinkFixture::new().await;
     drop(rig.up(1).await);
     rig.expect_down(1, None, RelayLinkError::Closed).await;
 }
 
 #[tokio::test]
-async fn a_new_dial_takes_the_place_of_the_old_link_without_a_word_about_it() {
+async fn new_connection_silently_replaces_the_old_one() {
     let mut rig = RelayLinkFixture::new().await;
     let mut first = rig.up(1).await;
     let mut second = rig.up(2).await;
@@ -184,7 +184,7 @@ async fn a_new_dial_takes_the_place_of_the_old_link_without_a_word_about_it() {
 }
 
 #[tokio::test]
-async fn a_close_is_polite_and_ends_a_dial_as_well() {
+async fn close_is_graceful_and_also_cancels_a_connection_attempt() {
     let mut rig = RelayLinkFixture::new().await;
     let mut server = rig.up(1).await;
     rig.commands.send(LinkCommand::Close { link: LinkId(1) }).unwrap();
@@ -273,7 +273,7 @@ async fn a_relay_that_reads_nothing_is_given_up_in_the_end() {
 }
 
 #[tokio::test]
-async fn what_a_relay_that_reads_nothing_says_is_not_taken_without_end() {
+async fn reading_pauses_while_the_write_backlog_to_the_relay_is_full() {
     let backlog = LinkWriteBacklog::default();
     backlog.add(BACKLOG - TEXT_COST);
     assert!(backlog.wait_for_capacity().now_or_never().is_some());
@@ -288,7 +288,7 @@ async fn what_a_relay_that_reads_nothing_says_is_not_taken_without_end() {
 }
 
 #[tokio::test]
-async fn what_was_said_before_a_close_is_written_before_it() {
+async fn frames_queued_before_a_close_are_written_first() {
     let mut rig = RelayLinkFixture::new().await;
     let mut server = rig.up(1).await;
     for n in 0..50 {

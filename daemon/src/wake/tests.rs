@@ -101,7 +101,7 @@ async fn call(file: Option<&Path>, pid: u32) -> WakeAttemptOutcome {
 }
 
 #[tokio::test]
-async fn the_call_is_the_one_of_the_text() {
+async fn wake_call_sends_the_specified_http_request() {
     let double = MockWakeService::new(MockWakeBehavior::Says(
         "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}",
     ))
@@ -158,7 +158,7 @@ async fn a_redirect_is_not_followed() {
 }
 
 #[tokio::test]
-async fn a_huge_answer_is_not_read_and_a_huge_head_is_no_answer() {
+async fn huge_response_body_is_not_read_and_a_huge_head_is_a_failure() {
     let body = MockWakeService::new(MockWakeBehavior::Floods(
         "HTTP/1.1 200 OK\r\ncontent-length: 9000000000\r\n\r\n",
     ))
@@ -188,7 +188,7 @@ async fn a_service_that_is_slow_is_left_after_10_s() {
 }
 
 #[tokio::test]
-async fn nobody_there_is_a_connection_that_failed() {
+async fn absent_wake_service_is_a_connection_failure() {
     let double = MockWakeService::new(MockWakeBehavior::Says("")).await;
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     double.registers(&json!({"pid": std::process::id(), "url": format!("http://{nobody}")}));
@@ -196,7 +196,7 @@ async fn nobody_there_is_a_connection_that_failed() {
 }
 
 #[tokio::test]
-async fn a_registration_counts_only_as_its_live_owner_wrote_it() {
+async fn wake_registration_must_be_private_and_from_a_live_process() {
     let double = MockWakeService::new(MockWakeBehavior::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
     let own = std::process::id();
     assert_eq!(call(None, own).await, WakeAttemptOutcome::NoRegistration);
@@ -277,7 +277,7 @@ impl WakeScriptFixture {
 }
 
 #[tokio::test]
-async fn a_command_is_told_what_waits_and_given_little_else() {
+async fn wake_command_gets_pending_mail_on_stdin_and_a_minimal_environment() {
     let script = WakeScriptFixture::new(
         "cat > told; env > given; printf '%s|' \"$@\" > words; pwd > where; echo noise; echo noise >&2",
     );
@@ -317,7 +317,7 @@ async fn a_commands_status_says_how_it_went() {
 }
 
 #[tokio::test]
-async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
+async fn hanging_wake_command_is_killed_with_its_children() {
     let script = WakeScriptFixture::new("sleep 600 & echo $! > child; wait");
     let child = script.folder.path().join("child");
     let began = Instant::now();

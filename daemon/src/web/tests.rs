@@ -120,7 +120,7 @@ async fn an_account_service_is_reached_past_the_relay_links_proxy() {
 }
 
 #[tokio::test]
-async fn one_on_this_machine_is_asked_in_plain_text_and_without_the_proxy() {
+async fn loopback_account_service_is_reached_over_http_without_the_proxy() {
     let authority = TestCertAuthority::new();
     let service = MockAccountService::new(TOKEN, None).await;
     let proxy = MockProxy::new(MockProxyBehavior::Says("")).await;
@@ -146,7 +146,7 @@ async fn a_redirect_is_an_answer_and_is_not_followed() {
 }
 
 #[tokio::test]
-async fn whoever_is_not_known_or_may_not_be_asked_gets_no_request() {
+async fn untrusted_certificate_or_disallowed_url_gets_no_request() {
     let authority = TestCertAuthority::new();
     let other = TestCertAuthority::new();
     let service =
@@ -163,7 +163,7 @@ async fn whoever_is_not_known_or_may_not_be_asked_gets_no_request() {
 }
 
 #[tokio::test]
-async fn more_than_the_largest_body_is_no_answer() {
+async fn response_over_the_body_limit_is_discarded() {
     let authority = TestCertAuthority::new();
     for (bytes, comes) in [(262_144, true), (262_145, false)] {
         let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {bytes}\r\n\r\n");
@@ -175,7 +175,7 @@ async fn more_than_the_largest_body_is_no_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_never_comes_is_none_after_ten_seconds() {
+async fn unanswered_request_times_out_after_ten_seconds() {
     let authority = TestCertAuthority::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());

@@ -57,7 +57,7 @@ fn repaired(home: &Path) -> Value {
 }
 
 #[test]
-fn a_daemon_on_a_damaged_store_says_so_stops_when_asked_and_is_mended() {
+fn daemon_with_a_damaged_database_reports_it_stops_and_is_repaired() {
     let (mut rig, home) = filled();
     damage(&home, &format!("{:01500}", 50));
     let damaged = std::fs::read(home.join("messaging.db")).unwrap();
@@ -128,7 +128,7 @@ fn a_repair_that_died_half_way_goes_on_from_there_and_no_daemon_starts_between()
 }
 
 #[test]
-fn what_cannot_be_read_at_all_is_left_as_it_is() {
+fn repair_leaves_a_fully_unreadable_database_unchanged() {
     let (_rig, home) = filled();
     let path = home.join("messaging.db");
     let mut bytes = std::fs::read(&path).unwrap();

@@ -49,7 +49,7 @@ fn a_second_daemon_does_not_start_and_writes_nothing() {
 }
 
 #[test]
-fn no_pid_file_decides_who_owns_a_home() {
+fn pid_file_content_does_not_decide_home_ownership() {
     for text in ["1\n", "99999999999999999999999\n", "-1\n", "", "not a pid", "\u{0}\u{0}"] {
         let (folder, home) = fresh_home();
         std::fs::create_dir_all(home.join("run")).unwrap();

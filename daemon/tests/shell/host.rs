@@ -30,7 +30,7 @@ fn realm() -> Value {
 }
 
 #[test]
-fn the_environment_alone_starts_it_and_a_bad_variable_is_named() {
+fn environment_alone_starts_a_hosted_daemon_and_a_bad_variable_is_named() {
     let (folder, home) = fresh_home();
     let services = json!([{"name": "messaging", "resource": "https://messaging.example", "url": "https://127.0.0.1:1"}]);
     let environment = [
@@ -118,7 +118,7 @@ fn a_group_that_the_host_names_reaches_both_sockets_and_reads_nothing_of_the_hom
 }
 
 #[test]
-fn a_hosts_home_is_served_under_no_other_start() {
+fn hosted_home_is_refused_when_started_without_its_host() {
     let (_folder, home) = fresh_home();
     std::fs::create_dir_all(&home).unwrap();
     let config = json!({"realm": realm(), "deployment": "jelly"}).to_string();

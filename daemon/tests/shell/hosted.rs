@@ -264,8 +264,7 @@ fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 }
 
 #[test]
-fn a_host_starts_its_daemon_on_an_empty_home_binds_it_and_admits_what_it_granted_and_nothing_else()
-{
+fn host_starts_and_binds_a_new_daemon_that_admits_only_granted_calls() {
     let (mut host, mut client) = TestSupervisingHost::start();
     assert_eq!(client.hello["params"]["deployment"], "jelly");
     let config: Value =

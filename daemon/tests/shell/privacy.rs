@@ -58,7 +58,7 @@ fn a_careless_umask_opens_nothing() {
 }
 
 #[test]
-fn a_home_below_a_folder_that_others_write_is_told_and_one_that_they_write_is_refused() {
+fn writable_parent_folder_is_reported_and_a_writable_home_is_refused() {
     let (folder, home) = fresh_home();
     set_mode(folder.path(), 0o770);
     let mut rig = InProcessDaemonFixture::start_in(folder);
@@ -116,7 +116,7 @@ fn a_link_in_the_place_of_any_file_of_a_home_is_never_written_through() {
 }
 
 #[test]
-fn a_lock_that_a_dead_daemon_left_is_no_lock() {
+fn stale_lock_of_a_dead_daemon_is_ignored() {
     let (_folder, home) = fresh_home();
     for _ in 0..3 {
         let mut child = messagingd(&["--home", home.to_str().unwrap()])

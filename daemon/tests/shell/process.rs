@@ -122,7 +122,7 @@ fn a_home_too_long_for_a_socket_is_refused_in_words_for_a_person() {
 }
 
 #[test]
-fn the_home_is_the_flags_the_variables_or_the_users() {
+fn home_comes_from_the_flag_then_the_variable_then_the_user_folder() {
     let (folder, home) = fresh_home();
     let other = folder.path().join("other");
     let user = folder.path().join("user");
@@ -149,7 +149,7 @@ fn the_home_is_the_flags_the_variables_or_the_users() {
 }
 
 #[test]
-fn signals_stop_it_cleanly_and_a_hangup_does_not() {
+fn signals_stop_the_daemon_cleanly_and_a_hangup_does_not() {
     for name in ["TERM", "INT"] {
         let (_folder, home) = fresh_home();
         let (mut child, mut client) = serving(&home);

@@ -37,7 +37,7 @@ fn heavy() -> InProcessDaemonFixture {
 }
 
 #[test]
-fn a_copy_is_whole_while_writes_go_on_and_nobody_waits_for_it() {
+fn snapshot_is_consistent_during_writes_and_blocks_no_client() {
     let rig = heavy();
     let over = AtomicBool::new(false);
     let (copy, slowest, calls) = std::thread::scope(|scope| {
@@ -90,7 +90,7 @@ fn a_copy_is_whole_while_writes_go_on_and_nobody_waits_for_it() {
 }
 
 #[test]
-fn a_stop_ends_a_copy_under_way_and_leaves_nothing_of_it() {
+fn stop_cancels_a_running_snapshot_and_removes_its_files() {
     let mut rig = heavy();
     let mut admin = rig.admin();
     admin.ask("daemon.snapshot", &json!({}));
@@ -103,7 +103,7 @@ fn a_stop_ends_a_copy_under_way_and_leaves_nothing_of_it() {
 }
 
 #[test]
-fn what_stands_in_the_place_of_a_copy_is_removed_and_not_followed() {
+fn file_or_symlink_at_the_snapshot_path_is_removed_and_not_followed() {
     let (folder, home) = fresh_home();
     let elsewhere = folder.path().join("elsewhere");
     std::fs::create_dir(&elsewhere).unwrap();

@@ -48,7 +48,7 @@ fn each_socket_serves_its_tiers() {
 }
 
 #[test]
-fn a_line_that_is_no_request_is_answered_and_the_connection_goes_on() {
+fn malformed_request_is_answered_and_the_connection_stays_open() {
     let rig = InProcessDaemonFixture::start();
     let mut client = rig.admin();
 

@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn an_option_is_nearer_than_a_variable() {
+    fn option_overrides_environment_variable() {
         let environment = McpEnvironment {
             home: Some("/e/home".into()),
             run: Some("/e/run".into()),

@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_successor_is_told_the_opening_and_what_was_not_answered() {
+    fn journal_replays_initialization_and_unanswered_requests_to_a_successor() {
         let mut journal = opened();
         journal.record_incoming(&line(
             json!({"id": "a", "method": "tools/call", "params": {"name": "x"}}),
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn the_openings_answer_reaches_the_host_once() {
+    fn initialize_response_reaches_the_host_once() {
         let mut successor =
             McpReplayJournal { answered: Some(json!(0)), ..McpReplayJournal::default() };
         successor.record_incoming(&line(json!({"id": 0, "method": "initialize"})));
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cancelled_request_is_not_asked_again_and_a_strange_line_is_nothing() {
+    fn cancelled_request_is_not_replayed_and_malformed_lines_are_ignored() {
         let mut journal = opened();
         journal.record_incoming(&line(json!({"id": 5, "method": "tools/call"})));
         let cancelled = json!({"method": "notifications/cancelled", "params": {"requestId": 5}});

@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn items_are_told_together_and_not_at_once() {
+    fn pushed_items_are_batched_after_a_delay() {
         let start = Instant::now();
         let mut gathering = McpPushBatch::default();
         assert_eq!(gathering.due(), None);
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_woken_so_often_and_what_comes_later_waits_for_room() {
+    fn host_wakes_are_rate_limited_and_later_items_wait() {
         let start = Instant::now();
         let mut gathering = McpPushBatch::default();
         for n in 0..10 {
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_seen_meanwhile_costs_nothing_and_the_rest_is_bounded() {
+    fn push_batch_is_bounded_and_a_batch_without_a_wake_costs_no_budget() {
         let start = Instant::now();
         let mut gathering = McpPushBatch::default();
         for n in 0..1_000 {

@@ -50,7 +50,7 @@ fn a_host_that_takes_channels_is_told_of_new_items_by_itself() {
 }
 
 #[test]
-fn without_the_hosts_or_the_persons_word_nothing_is_pushed_and_senders_are_not_told_so() {
+fn push_needs_the_flag_a_capable_host_and_a_wake_hint() {
     for (flags, name, wake) in [
         (&["--push"][..], "by hand", true),
         (&[], "claude-code", true),

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_signal_ends_it_with_success() {
+fn signal_ends_the_server_with_success() {
     for signal in ["TERM", "INT"] {
         let home = private_home();
         let mut host = spawn(&mut program(home.path()));

@@ -206,7 +206,7 @@ fn the_newest_version_needs_no_initialize() {
 }
 
 #[test]
-fn a_call_without_a_daemon_says_who_can_start_one() {
+fn call_without_a_daemon_says_to_ask_the_person_to_start_it() {
     let home = private_home();
     let mut host = spawn(program(home.path()).arg("--verbose"));
     host.initialize("2025-11-25");
@@ -231,7 +231,7 @@ fn a_call_without_a_daemon_says_who_can_start_one() {
 }
 
 #[test]
-fn what_is_no_tool_and_no_method_is_a_protocol_error() {
+fn unknown_tool_or_method_is_a_protocol_error() {
     let home = private_home();
     let mut host = spawn(&mut program(home.path()));
     host.initialize("2025-11-25");
@@ -484,7 +484,7 @@ fn tools_are_listed_soon_after_a_cold_start() {
 }
 
 #[test]
-fn nothing_but_the_protocol_stands_on_standard_output() {
+fn stdout_carries_only_protocol_messages() {
     let flags: [&[&str]; 4] = [
         &[],
         &["--verbose", "--push", "--channel", "ops"],

@@ -45,7 +45,7 @@ fn upgrading(newer: &Arc<AtomicBool>, marker: &Path, protocol: u64) -> FakeDaemo
 }
 
 #[test]
-fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
+fn server_upgrades_in_place_to_the_daemons_version_and_loses_no_request() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("messaging-mcp");
     let marker = folder.path().join("upgraded");
@@ -113,7 +113,7 @@ fn a_later_daemon_of_the_same_protocol_serves_calls() {
 }
 
 #[test]
-fn without_a_program_of_the_daemons_release_a_call_says_the_one_step() {
+fn version_mismatch_without_a_matching_program_gives_one_remedy() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("messaging-mcp");
     let marker = folder.path().join("upgraded");

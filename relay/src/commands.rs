@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_line_is_well_formed_and_every_command_says_what_it_does() {
+    fn command_line_is_well_formed_and_every_command_has_a_description() {
         let command = command();
         command.clone().debug_assert();
         for command in command.get_subcommands() {

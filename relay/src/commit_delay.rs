@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_gives_up_a_frame_is_not_waited_for() {
+    fn commit_delay_does_not_wait_for_an_abandoned_frame() {
         let coming = PendingFrameCounter::default();
         let first = coming.one();
         let second = coming.clone().one();

@@ -492,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn the_flags_are_well_formed_and_each_has_its_twin() {
+    fn flags_are_well_formed_and_each_has_an_environment_variable() {
         let command = RelayServerFlags::augment_args(clap::Command::new("messaging-relay"));
         command.clone().debug_assert();
         for flag in command
@@ -583,7 +583,7 @@ mod tests {
     }
 
     #[test]
-    fn founders_are_machines_or_one_word() {
+    fn genesis_allow_accepts_device_ids_any_or_none() {
         let machine = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
         let one = GenesisPolicy::Machines(BTreeSet::from([MachineId::parse(machine).unwrap()]));
         let genesis = |args: &[&str]| read(args).map(|config| config.genesis);

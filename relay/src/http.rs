@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn readiness_names_what_is_wrong_and_is_never_cached() {
+    fn readiness_lists_its_failure_reasons_and_is_never_cached() {
         let ready = readiness(&[]);
         assert_eq!(
             (ready.status(), &ready.headers()[CACHE_CONTROL]),

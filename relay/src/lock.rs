@@ -58,7 +58,7 @@ mod tests {
     use tempfile::TempDir;
 
     #[test]
-    fn a_database_has_one_owner_at_a_time_by_whatever_name() {
+    fn database_has_one_owner_at_a_time_even_through_a_symlink() {
         let folder = TempDir::new().unwrap();
         let db = folder.path().join("relay.db");
         std::fs::write(&db, "").unwrap();

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_little_leaves_without_the_connection() {
+    async fn small_frame_is_written_directly_without_waking_the_connection_task() {
         let (mailbox, _socket, mut peer) = welcomed().await;
         assert_eq!(send(&mailbox, "ack"), (3, false));
         let mut taken = [0; 5];
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whatever_the_connection_has_to_act_on_wakes_it() {
+    async fn frame_that_cannot_be_written_directly_wakes_the_connection_task() {
         let unlent = ConnectionOutbox::default();
         unlent.decide(ConnectionDirective::Welcome);
         assert_eq!(send(&unlent, "welcome"), (0, true));
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_full_socket_leaves_is_the_connections_and_keeps_its_order() {
+    async fn connection_task_writes_a_full_sockets_remainder_in_order() {
         let (mailbox, socket, mut peer) = welcomed().await;
         let mut expected = Vec::<u8>::new();
         let mut woken = 0;
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_waits_for_a_socket_hears_when_a_quarter_is_left_however_it_drains() {
+    fn drain_is_reported_by_a_quarter_of_the_limit_for_any_write_size() {
         // The two limits at which the engine pauses deliveries.
         for high in [64 * 1024, 4 * 1024 * 1024] {
             for piece in [1_000, 5_000, 16 * 1024, 30_000, 65_536, 1 << 20] {
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_answer_wakes_nobody() {
+    fn small_write_triggers_no_drain_report() {
         let mailbox = ConnectionOutbox::default();
         for _ in 0..10 {
             mailbox.put("x".repeat(1_000).into());
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_is_final_and_the_hardest_one_wins() {
+    fn close_verdict_is_final_and_the_most_severe_one_wins() {
         let mailbox = ConnectionOutbox::default();
         assert_eq!(mailbox.verdict(), None);
         mailbox.decide(ConnectionDirective::Welcome);

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn both_limits_hold_and_places_come_back() {
+    fn preauth_total_and_per_address_limits_hold_and_slots_are_released() {
         let gate = PreAuthLimiter::new(3, 2);
         let first = gate.try_acquire(address(1)).unwrap();
         let second = gate.try_acquire(address(1)).unwrap();

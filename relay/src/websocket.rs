@@ -207,7 +207,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn a_goodbye_ends_the_stream_behind_what_was_to_be_written() {
+    async fn close_frame_follows_the_queued_output_and_ends_the_stream() {
         // Nothing, a little, and more than the buffers of a socket hold.
         for texts in [0, 1, 40] {
             let (socket, mut peer) = pair().await;
@@ -226,7 +226,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn no_text_follows_the_answer_to_a_goodbye() {
+    async fn no_text_follows_the_answer_to_a_close_frame() {
         let (mut socket, mut peer) = pair().await;
         peer.write_all(&[0x88, 0x80, 0, 0, 0, 0]).await.unwrap();
         soon(socket.ready(true)).await.unwrap();
@@ -246,7 +246,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn a_peer_that_is_still_sending_gets_its_goodbye() {
+    async fn peer_that_is_still_sending_gets_the_close_frame() {
         let (socket, mut peer) = pair().await;
         let talk = async {
             // The peer reads only after sending everything, so the relay has to drain it.

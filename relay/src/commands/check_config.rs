@@ -243,7 +243,7 @@ mod tests {
     use tempfile::TempDir;
 
     #[tokio::test]
-    async fn a_directory_that_does_not_stand_is_refused_and_nothing_is_touched() {
+    async fn check_config_refuses_an_inconsistent_directory_and_changes_nothing() {
         let folder = TempDir::new().unwrap();
         let witness = folder.path().join("witness");
         let config = |db: &str, epoch_key: u8| RelayServerConfig {

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_words_of_the_protocol_are_shown() {
+    fn health_output_shows_only_known_reason_words() {
         assert_eq!(
             reasons(r#"{"ok":false,"why":["store_failing","stopping"]}"#),
             "store_failing, stopping"

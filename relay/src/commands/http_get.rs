@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_address_is_reached_on_loopback() {
+    fn wildcard_listen_address_is_reached_on_loopback() {
         let dialled = |text: &str| dialled(text.parse().unwrap()).to_string();
         assert_eq!(dialled("0.0.0.0:80"), "127.0.0.1:80");
         assert_eq!(dialled("[::]:80"), "[::1]:80");

@@ -143,7 +143,7 @@ t_count 10
     }
 
     #[test]
-    fn what_a_relay_does_not_write_is_refused() {
+    fn malformed_metrics_text_is_refused() {
         for text in [
             "",
             "# nothing\n",
@@ -161,7 +161,7 @@ t_count 10
 
     proptest! {
         #[test]
-        fn nothing_read_can_move_a_cursor(text in "(\\PC|[\\x00-\\x1f{}=\", ]){0,60}") {
+        fn parsed_metrics_contain_no_terminal_control_characters(text in "(\\PC|[\\x00-\\x1f{}=\", ]){0,60}") {
             if let Some(samples) = MetricSamples::read(&text) {
                 prop_assert!(!samples.object().to_string().chars().any(char::is_control));
             }

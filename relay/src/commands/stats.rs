@@ -203,7 +203,7 @@ process_open_fds 1430
 ";
 
     #[test]
-    fn a_person_reads_it_at_a_glance() {
+    fn stats_page_prints_a_readable_summary() {
         let expected = "ready         no: store_failing
 version       0.1.0, up 2 h
 connections   1,412, and 3 unauthenticated

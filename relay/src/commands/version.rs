@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_line_and_the_object_say_the_same() {
+    fn text_and_json_version_output_agree() {
         let line = RelayVersionArgs { json: false }.run().unwrap();
         let object: serde_json::Value =
             serde_json::from_str(&RelayVersionArgs { json: true }.run().unwrap()).unwrap();

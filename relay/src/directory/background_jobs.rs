@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn both_halves_are_done_however_deep_they_split() {
+    fn nested_two_thread_splits_complete_both_halves() {
         let threads = TwoThreadSplitter::default();
         let ((a, b), c) = threads.both(|| threads.both(|| 1, || 2), || 3);
         assert_eq!((a, b, c), (1, 2, 3));

@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn a_relay_is_of_teams_unless_it_is_told_otherwise() {
+    fn relay_serves_teams_by_default() {
         let none = DirectoryFlags::default()
             .settings(RelayStorageLocation::Beside(Path::new("x")))
             .unwrap();
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn the_feed_follows_the_service_key_and_the_witness_the_database() {
+    fn feed_default_follows_the_service_key_and_witness_path_the_database() {
         let alone = settings(|_| {}).unwrap();
         assert!(!alone.deletion_feed);
         assert_eq!(alone.witness, Path::new("/srv/relay.db.sth-witness"));
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_and_a_key_of_two_purposes_are_refused() {
+    fn missing_directory_flags_and_reused_keys_are_refused() {
         let wrong: [fn(&mut DirectoryFlags); 7] = [
             |flags| flags.epoch_key = None,
             |flags| flags.issuer = None,

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_key_another_kind_and_a_foreign_half_are_none() {
+    fn partial_wrong_type_or_mismatched_key_file_is_refused() {
         let x = key().key.machine().to_string();
         let d = b64::encode(&[1; 32]);
         let jwk = |change: &dyn Fn(&mut Value)| {

@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_kept_and_the_largest_is_found_wherever_it_stands() {
+    fn witness_lines_are_kept_and_the_largest_is_found_at_any_position() {
         let folder = TempDir::new().unwrap();
         let path = folder.path().join("w");
         assert_eq!(WitnessFile::peek(&path), Ok(None));

@@ -7,12 +7,12 @@ use super::{FileObjectStore, FileSettings, FileStore, StoredFileIndex};
 use recording::{ReleasedDataFixture, decrypt};
 
 #[tokio::test]
-async fn a_file_store_of_797eb4b6_opens_whole() {
+async fn file_store_of_version_797eb4b6_opens_intact() {
     check_files("797eb4b6/team", "relay-files").await;
 }
 
 #[tokio::test]
-async fn the_file_stores_of_f5648666_open_whole() {
+async fn file_stores_of_version_f5648666_open_intact() {
     check_files("f5648666/team", "relay-files").await;
     check_files("f5648666/host", "relay/relay.db-files").await;
 }

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_is_never_too_small_and_an_eighth_too_large_at_the_most() {
+    fn percentile_is_never_too_small_and_at_most_an_eighth_too_large() {
         for micros in [0, 1, 7, 8, 9, 100, 1_000, 65_535, 1 << 20, 3_600_000_000] {
             let mut delays = LagHistogram::default();
             let delay = Duration::from_micros(micros);
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_are_counted_from_the_shortest() {
+    fn percentiles_are_counted_from_the_shortest_delay() {
         let mut delays = LagHistogram::default();
         assert_eq!(delays.percentile(99), Duration::ZERO);
         for ms in 1..=100 {

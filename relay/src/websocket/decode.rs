@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn control_frames_may_stand_inside_a_message() {
+    fn control_frames_may_arrive_inside_a_fragmented_message() {
         let bytes =
             [client(0x01, b"ci"), client(0x89, b"?"), client(0x8a, b""), client(0x80, b"ao")]
                 .concat();
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_must_not_send_is_garbage() {
+    fn protocol_violating_client_frames_are_rejected_as_garbage() {
         fault(&frame(0x81, None, b"unmasked"), WebSocketDecodeError::Garbage);
         fault(&client(0x82, b"binary"), WebSocketDecodeError::Garbage);
         fault(&client(0x80, b"goes on with nothing"), WebSocketDecodeError::Garbage);
@@ -476,7 +476,7 @@ mod tests {
         }
 
         #[test]
-        fn no_bytes_are_too_strange_to_judge(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+        fn decoder_never_panics_on_any_bytes(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
             let _ = read(100, &[&bytes]);
         }
     }

@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pong_goes_before_what_waits_but_never_into_what_has_begun() {
+    fn pong_overtakes_queued_frames_but_never_splits_a_started_one() {
         let mut encoder = WebSocketEncoder::default();
         encoder.text("first".into());
         encoder.text("second".into());

@@ -33,7 +33,7 @@ fn complaint(output: &Output) -> String {
 }
 
 #[test]
-fn each_setting_is_told_with_where_it_came_from() {
+fn each_setting_is_shown_with_its_source() {
     let folder = TempDir::new().unwrap();
     let db = folder.path().join("relay.db");
     let args = ["check-config", "--listen", "127.0.0.1:0", "--db", db.to_str().unwrap()];
@@ -64,7 +64,7 @@ fn each_setting_is_told_with_where_it_came_from() {
 }
 
 #[test]
-fn what_a_start_would_survive_and_an_operator_would_not_like_is_noted() {
+fn check_config_warns_about_non_fatal_problems() {
     let folder = TempDir::new().unwrap();
     let other = TcpListener::bind("127.0.0.1:0").unwrap();
     let output = program()
@@ -93,7 +93,7 @@ fn one_address_for_clients_and_metrics_is_refused() {
 }
 
 #[test]
-fn what_the_relay_would_refuse_is_refused_with_2() {
+fn check_config_exits_2_for_settings_the_relay_would_refuse() {
     let folder = TempDir::new().unwrap();
     let foreign = folder.path().join("foreign.db");
     std::fs::write(&foreign, "not a database").unwrap();
@@ -123,7 +123,7 @@ fn what_the_relay_would_refuse_is_refused_with_2() {
 /// Also checks that queued mail is in the backup, and that a relay restored from it delivers the
 /// mail.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_is_made_while_the_relay_runs_and_serves_again() {
+async fn backup_is_made_while_the_relay_runs_and_can_be_served() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, link) = two_members(&relay).await;
     drop(link);
@@ -149,7 +149,7 @@ async fn a_copy_is_made_while_the_relay_runs_and_serves_again() {
 
 /// Checks what docs/operators/relay.md says about restoring an outdated backup.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_from_an_older_copy_repeats_mail_and_lacks_what_came_later() {
+async fn relay_restored_from_an_old_backup_repeats_mail_and_lacks_later_members() {
     let relay = TestRelay::start().await;
     let (mut team, mut admin, bob, mut link) = two_members(&relay).await;
     let (id, env) = team.mail(&team.admin, &bob, "taken after the copy");
@@ -203,7 +203,7 @@ async fn backed_up(db: &Path, to: &Path) {
 }
 
 #[test]
-fn what_is_no_relays_database_is_not_copied() {
+fn backup_refuses_a_foreign_or_missing_database() {
     let folder = TempDir::new().unwrap();
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     std::fs::write(path("foreign.db"), "not a database").unwrap();

@@ -86,7 +86,7 @@ async fn the_ninth_frame_without_a_hello_closes_with_4002() {
 }
 
 #[tokio::test]
-async fn what_is_no_frame_closes_with_4002() {
+async fn malformed_frame_closes_with_4002() {
     let relay = TestRelay::start().await;
     for message in [
         Message::text("hello?"),

@@ -80,7 +80,7 @@ fn told() -> Vec<Value> {
 }
 
 #[test]
-fn every_metric_and_every_word_of_its_labels_is_told() {
+fn deploy_files_use_only_existing_metrics_and_label_values() {
     let told = told();
     let names: BTreeSet<&str> = told.iter().map(|one| one["name"].as_str().unwrap()).collect();
     let mut seen = BTreeSet::new();
@@ -116,7 +116,7 @@ fn every_metric_and_every_word_of_its_labels_is_told() {
 }
 
 #[test]
-fn every_proxy_hands_on_what_a_relay_serves_to_others() {
+fn every_proxy_config_forwards_all_public_relay_paths() {
     let proxies = files("deploy/proxy");
     assert_eq!(proxies.len(), 4);
     for (path, text) in proxies {
@@ -152,7 +152,7 @@ fn every_alert_has_its_place_in_the_runbook() {
 }
 
 #[test]
-fn every_variable_flag_and_command_is_the_programs() {
+fn documented_variables_flags_and_commands_exist_in_the_relay() {
     let command = messaging_relay::command();
     let mut flags = BTreeSet::from(["--help".to_owned(), "--version".to_owned()]);
     let mut variables = BTreeSet::new();

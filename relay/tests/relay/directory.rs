@@ -325,7 +325,7 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
 }
 
 #[tokio::test]
-async fn an_issuer_that_is_down_is_no_verdict_on_a_token() {
+async fn unreachable_issuer_does_not_make_a_token_invalid() {
     let directory = DirectoryServerFixture::start().await;
     let device = Identity::generate(&mut SystemRandom);
     let person = directory.person("alice");
@@ -419,7 +419,7 @@ impl DevDirectoryProcess {
 }
 
 #[tokio::test]
-async fn a_directory_for_trying_is_one_command() {
+async fn dev_directory_starts_a_working_relay_and_issuer() {
     let directory = DevDirectoryProcess::start();
     let (status, _, about) = get(directory.relay, "/.well-known/messaging.json").await;
     let about: Value = serde_json::from_str(&about).unwrap();

@@ -279,7 +279,7 @@ fn fill(path: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_disk_refuses_says_so_and_is_over_when_there_is_room() {
+async fn full_disk_refuses_writes_is_reported_and_recovers_once_freed() {
     let Some(relay) = DiskTestRelay::on_a_small_disk("true") else {
         return skip("this user may not mount a file system");
     };
@@ -303,7 +303,7 @@ async fn a_full_disk_refuses_says_so_and_is_over_when_there_is_room() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_start_on_a_full_disk_serves_what_is_there_and_recovers() {
+async fn relay_started_on_a_full_disk_serves_queued_mail_and_recovers() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, link) = two_members(&relay).await;
     let (id, envelope) = team.mail(&team.admin, &bob, "from better days");

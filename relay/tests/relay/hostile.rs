@@ -60,7 +60,7 @@ async fn closed_with(address: SocketAddr, bytes: &[u8]) -> Option<u16> {
 }
 
 #[tokio::test]
-async fn whoever_is_slow_at_any_stage_is_dropped() {
+async fn slow_client_is_dropped_at_any_stage() {
     let relay = TestRelay::with(|config| {
         config.timings.request = Duration::from_millis(100);
         config.timings.close = Duration::from_millis(100);
@@ -109,7 +109,7 @@ async fn whoever_is_slow_at_any_stage_is_dropped() {
 }
 
 #[tokio::test]
-async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
+async fn malformed_frame_gets_an_error_code_and_closes_with_4002() {
     let relay = TestRelay::start().await;
     let deep = |depth| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     let wide: String = (0..3_000).map(|n| format!(r#","m{n}":0"#)).collect();
@@ -148,7 +148,7 @@ async fn what_is_no_frame_closes_with_4002_and_is_answered_by_a_code() {
 }
 
 #[tokio::test]
-async fn what_is_no_websocket_message_closes_with_4002() {
+async fn invalid_websocket_message_closes_with_4002() {
     let relay = TestRelay::start().await;
     let ping = br#"{"t":"ping"}"#;
     let mut unmasked = frame(0x81, ping);
@@ -214,7 +214,7 @@ async fn a_hello_is_good_for_one_challenge_of_one_relay() {
 }
 
 #[tokio::test]
-async fn nobody_writes_in_anothers_name() {
+async fn device_cannot_send_as_another_device() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, mut link) = two_members(&relay).await;
     let mallory = RelayTestDevice::new("mallory", "box");
@@ -251,7 +251,7 @@ async fn nobody_writes_in_anothers_name() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn thousands_that_knock_leave_nothing_behind() {
+async fn many_abandoned_connections_leak_no_resources() {
     let relay = TestRelay::start().await;
     let (_team, mut admin, _bob, _link) = two_members(&relay).await;
     relay.metrics().await;
@@ -289,7 +289,7 @@ async fn thousands_that_knock_leave_nothing_behind() {
 
 /// Peer input never adds a series to the page, because all label values are fixed by the relay.
 #[tokio::test]
-async fn no_text_of_a_peer_makes_a_series() {
+async fn peer_input_never_adds_a_metrics_series() {
     let relay = TestRelay::with(|config| config.limits.frames_per_minute = 1 << 40).await;
     let series = async || -> Vec<String> { relay.metrics().await.samples.into_keys().collect() };
     let before = series().await;
@@ -316,7 +316,7 @@ async fn no_text_of_a_peer_makes_a_series() {
 
 /// Fills every peer-controlled string that a relay reads with text that would break out of a label.
 #[tokio::test]
-async fn no_label_and_no_line_of_the_log_holds_what_a_peer_chose() {
+async fn peer_controlled_text_never_reaches_metric_labels_or_the_log() {
     const MARK: &str = "zq7marked";
     let relay = TestRelay::start().await;
     let (team, admin, bob, mut link) = two_members(&relay).await;

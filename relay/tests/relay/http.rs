@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 #[tokio::test]
-async fn health_and_readiness() {
+async fn healthz_and_readyz_return_ok() {
     let relay = TestRelay::start().await;
     let (status, head, body) = get(relay.address, "/healthz").await;
     assert_eq!((status, body.as_str()), (200, r#"{"ok":true}"#));
@@ -17,7 +17,7 @@ async fn health_and_readiness() {
 }
 
 #[tokio::test]
-async fn everything_else_is_404() {
+async fn unknown_paths_return_404() {
     let relay = TestRelay::start().await;
     for path in
         ["/", "/metrics", "/healthz/x", "/v1", "/v1/connect/", "/.well-known/messaging.json"]
@@ -112,7 +112,7 @@ async fn a_peer_that_asks_and_never_reads_loses_its_socket() {
 }
 
 #[tokio::test]
-async fn a_full_gate_answers_503() {
+async fn full_preauth_connection_limit_answers_503() {
     let relay = TestRelay::with(|config| {
         config.preauth_connections = 3;
         config.preauth_per_address = 2;

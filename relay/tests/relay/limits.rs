@@ -74,7 +74,7 @@ async fn a_client_that_asks_for_much_and_dies_leaves_nothing_behind() {
 }
 
 #[tokio::test]
-async fn a_flood_of_what_is_no_message_keeps_nobody_waiting() {
+async fn flood_of_fragments_or_control_frames_delays_no_other_client() {
     let relay = TestRelay::start().await;
     let (_team, mut admin, _bob, _link) = two_members(&relay).await;
     let piece: [u8; 6] = [0x00, 0x80, 0, 0, 0, 0];

@@ -140,7 +140,7 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
 }
 
 #[tokio::test]
-async fn what_happens_is_counted() {
+async fn metrics_count_relay_activity() {
     let relay = TestRelay::start().await;
     let (team, mut admin, bob, _link) = two_members(&relay).await;
     let (_, envelope) = team.mail(&team.admin, &bob, "counted");
@@ -184,7 +184,7 @@ async fn the_page_is_on_its_own_address_and_nothing_else_is() {
 }
 
 #[tokio::test]
-async fn an_address_that_others_reach_is_told() {
+async fn publicly_reachable_metrics_address_logs_a_warning() {
     let relay = TestRelay::with(|config| config.metrics = Some("0.0.0.0:0".parse().unwrap())).await;
     let line = relay.event("relay.insecure");
     assert_eq!(line["level"], "warn");

@@ -30,7 +30,7 @@ fn start(db: &Path) -> (Child, BufReader<std::process::ChildStderr>, Value) {
 }
 
 #[test]
-fn a_signal_ends_it_with_0_and_its_last_line_says_so() {
+fn signal_ends_the_relay_with_0_and_a_final_log_line() {
     for signal in ["TERM", "INT"] {
         let folder = TempDir::new().unwrap();
         let (mut child, log, listening) = start(&folder.path().join("relay.db"));
@@ -137,7 +137,7 @@ fn past_its_file_size_limit_a_write_fails_and_nothing_is_killed() {
 
 #[cfg(unix)]
 #[test]
-fn a_key_that_could_not_be_written_is_no_key_and_can_be_made_again() {
+fn failed_keygen_leaves_no_file_and_can_be_repeated() {
     let folder = TempDir::new().unwrap();
     let key = folder.path().join("epoch.jwk");
     let relay = env!("CARGO_BIN_EXE_messaging-relay");
@@ -152,7 +152,7 @@ fn a_key_that_could_not_be_written_is_no_key_and_can_be_made_again() {
 }
 
 #[test]
-fn bad_flags_end_with_2_and_the_environment_stands_behind_the_flags() {
+fn bad_flags_exit_with_2_and_flags_override_the_environment() {
     let output = program().args(["--max-teams", "0"]).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
     let output = program().env("MESSAGING_RELAY_MAX_TEAMS", "0").output().unwrap();

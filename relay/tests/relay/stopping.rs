@@ -27,7 +27,7 @@ async fn connections_are_closed_with_1001_and_the_store_is_whole() {
 }
 
 #[tokio::test]
-async fn while_it_stops_it_says_so_and_takes_nobody() {
+async fn stopping_relay_reports_unready_and_refuses_new_connections() {
     let relay = TestRelay::start().await;
     let team = RelayTestTeam::found(&relay).await;
     let mut client = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
@@ -59,7 +59,7 @@ async fn a_stopped_relay_starts_again_where_it_was() {
 }
 
 #[tokio::test]
-async fn a_stop_takes_less_than_ten_seconds_whoever_is_connected() {
+async fn stop_takes_under_ten_seconds_even_with_unresponsive_clients() {
     let relay = TestRelay::start().await;
     let team = RelayTestTeam::found(&relay).await;
     // These clients never read, so they neither see nor answer the close frame.

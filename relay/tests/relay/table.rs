@@ -46,7 +46,7 @@ async fn answer(client: &mut WebSocketTestClient) -> RelayFrame {
 const LIMITED: Option<Code> = Some(Code::RateLimited);
 
 #[tokio::test]
-async fn connections_in_total() {
+async fn total_connection_limit_is_enforced() {
     let relay = TestRelay::with(|config| config.limits.connections = 1).await;
     let mut team = RelayTestTeam::found(&relay).await;
     let mut admin = WebSocketTestClient::login(&relay, &team.id, &team.admin.identity).await;
@@ -67,7 +67,7 @@ async fn connections_in_total() {
 }
 
 #[tokio::test]
-async fn bytes_buffered_for_all_sockets() {
+async fn total_socket_buffer_limit_is_enforced() {
     let relay = TestRelay::with(|config| {
         config.limits.buffered_bytes = 1 << 20;
         config.limits.frames_per_minute = 10_000_000;
@@ -87,7 +87,7 @@ async fn bytes_buffered_for_all_sockets() {
 }
 
 #[tokio::test]
-async fn connections_before_hello() {
+async fn connection_limits_before_hello_are_enforced() {
     let relay = TestRelay::with(|config| {
         config.preauth_connections = 4;
         config.preauth_per_address = 1;
@@ -135,14 +135,14 @@ async fn connections_before_hello() {
 }
 
 #[tokio::test]
-async fn a_header_from_a_peer_that_is_no_proxy_is_not_believed() {
+async fn forwarded_header_from_an_untrusted_peer_is_ignored() {
     let relay = TestRelay::with(|config| config.preauth_per_address = 1).await;
     let _held = WebSocketTestClient::dial_for(relay.address, &["192.0.2.1"]).await.unwrap();
     assert_eq!(WebSocketTestClient::dial_for(relay.address, &["192.0.2.2"]).await.err(), Some(503));
 }
 
 #[tokio::test]
-async fn frames_before_hello() {
+async fn frame_count_limit_before_hello_is_enforced() {
     let relay = TestRelay::start().await;
     let (mut client, _) = WebSocketTestClient::dial(&relay).await;
     for _ in 0..8 {
@@ -154,7 +154,7 @@ async fn frames_before_hello() {
 }
 
 #[tokio::test]
-async fn time_until_hello() {
+async fn hello_timeout_is_enforced() {
     let relay = TestRelay::with(|config| config.limits.hello_timeout_ms = 50).await;
     let (mut client, _) = WebSocketTestClient::dial(&relay).await;
     assert_eq!(client.refused().await, (Code::Expired, code_of(CloseCode::AuthFailed)));
@@ -164,7 +164,7 @@ async fn time_until_hello() {
 }
 
 #[tokio::test]
-async fn the_size_of_a_frame() {
+async fn frame_size_limits_are_enforced() {
     let relay = TestRelay::start().await;
     let (_team, _admin, _bob, mut link) = two_members(&relay).await;
     let (mut greeting, _) = WebSocketTestClient::dial(&relay).await;
@@ -182,7 +182,7 @@ async fn the_size_of_a_frame() {
 }
 
 #[tokio::test]
-async fn frames_and_bytes_a_minute() {
+async fn frames_and_bytes_per_minute_limits_are_enforced() {
     let relay = TestRelay::with(|config| {
         config.limits.frames_per_minute = 5;
         config.limits.bytes_per_minute = 100_000;
@@ -214,7 +214,7 @@ async fn frames_and_bytes_a_minute() {
 }
 
 #[tokio::test]
-async fn envelopes_of_one_sender_for_one_recipient() {
+async fn queue_limit_per_sender_and_recipient_is_enforced() {
     let relay = TestRelay::with(|config| config.limits.queue_per_sender = 2).await;
     let (team, mut admin, bob, _link) = two_members(&relay).await;
     let mail = [(); 3].map(|()| team.mail(&team.admin, &bob, "waits").1);
@@ -227,7 +227,7 @@ async fn envelopes_of_one_sender_for_one_recipient() {
 }
 
 #[tokio::test]
-async fn envelopes_and_bytes_for_one_recipient() {
+async fn queue_row_and_byte_limits_per_recipient_are_enforced() {
     let relay = TestRelay::with(|config| config.limits.queue_per_machine = 1).await;
     let (team, mut admin, bob, _link) = two_members(&relay).await;
     assert_eq!(sent(&mut admin, &team.mail(&team.admin, &bob, "waits").1).await, None);
@@ -259,7 +259,7 @@ async fn envelopes_and_bytes_for_one_recipient() {
 }
 
 #[tokio::test]
-async fn the_whole_queue() {
+async fn total_queue_row_and_byte_limits_are_enforced() {
     for by_bytes in [false, true] {
         let relay = TestRelay::with(|config| {
             if by_bytes {
@@ -278,7 +278,7 @@ async fn the_whole_queue() {
 }
 
 #[tokio::test]
-async fn what_is_remembered() {
+async fn seen_id_limits_per_sender_and_in_total_are_enforced() {
     for in_total in [false, true] {
         let relay = TestRelay::with(|config| {
             let limits = &mut config.limits;
@@ -297,7 +297,7 @@ async fn what_is_remembered() {
 }
 
 #[tokio::test]
-async fn deliveries_under_way() {
+async fn delivery_window_limit_is_enforced() {
     let relay = TestRelay::with(|config| {
         config.limits.delivery_window = 2;
         config.limits.redeliver_min_ms = 100;
@@ -337,7 +337,7 @@ async fn deliveries_under_way() {
 }
 
 #[tokio::test]
-async fn teams_in_total_and_of_one_address() {
+async fn team_limits_in_total_and_per_address_are_enforced() {
     for (most, an_hour, code) in [(1, 10, Code::Forbidden), (10, 1, Code::RateLimited)] {
         let relay = TestRelay::with(|config| {
             config.limits.max_teams = most;
@@ -354,7 +354,7 @@ async fn teams_in_total_and_of_one_address() {
 }
 
 #[tokio::test]
-async fn raw_sockets() {
+async fn raw_socket_limit_is_enforced() {
     let relay = TestRelay::with(|config| {
         config.preauth_connections = 1;
         config.limits.connections = 1;

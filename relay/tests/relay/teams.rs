@@ -22,7 +22,7 @@ fn nacked(frame: RelayFrame, code: Code) {
 }
 
 #[tokio::test]
-async fn a_team_is_founded_only_where_and_by_whom_it_is_allowed() {
+async fn team_creation_is_limited_to_devices_allowed_by_the_genesis_policy() {
     let admin = RelayTestDevice::new("alice", "laptop");
     let closed =
         TestRelay::with(|config| config.genesis = GenesisPolicy::Machines(BTreeSet::new())).await;
@@ -126,7 +126,7 @@ async fn a_removed_member_gets_its_own_entry_and_4003_and_stays_out() {
 }
 
 #[tokio::test]
-async fn a_member_may_not_append_what_only_an_admin_may() {
+async fn member_cannot_append_admin_only_roster_entries() {
     let relay = TestRelay::start().await;
     let (team, _admin, bob, mut link) = two_members(&relay).await;
     let op = Op::MemberAdd { member: RelayTestDevice::new("eve", "box").member(Role::Member) };

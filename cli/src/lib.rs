@@ -2,18 +2,18 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! It contains no messaging logic: each command calls the daemon over its socket and formats the
+//! It contains no messaging logic: most commands call the daemon over its socket and format the
 //! results.
 //!
 //! # The program
 //! [`main`] runs the program. `args` has its flags, `commands` has one file per command, whose doc
 //! comment is its help, and `usage` reports usage errors.
-//! # What a command is lent
+//! # Command context
 //! `context` holds the settings, the terminal and the daemon connection. `environment` reads the
 //! variables, `mailbox` is the terminal's own session, and `control` manages the daemon's process.
 //! `address` and `body` parse a message's recipient and content.
-//! # What is shown
-//! `render` formats tables, facts, times and JSON, and `qr` draws QR codes. `screen` describes the
+//! # Output
+//! `render` formats tables, key-value lists, times and JSON, and `qr` draws QR codes. `screen` describes the
 //! terminal, and `prompt` and `progress` write to stderr. `error`, `remedy` and `exit` define
 //! errors, next steps and exit statuses. `reference` generates pages from the help.
 #![forbid(unsafe_code)]

@@ -5,11 +5,11 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! The relay's logic is in `messaging-relay-engine`; this crate is the I/O shell around it. One
-//! thread (the owner) owns the state and the store, one task owns each socket, and they communicate
+//! engine thread owns the state and the store, one task owns each socket, and they communicate
 //! through a bounded inbox and mailboxes:
 //!
 //! ```text
-//! serve ─ accept ─▶ door ─ HTTP, gate, upgrade ─▶ connection ─ parse, verify ─▶ inbox ─▶ ┌ owner thread ──────────┐
+//! serve ─▶ accept ─ HTTP, preauth, upgrade ─────▶ connection ─ parse, verify ─▶ inbox ─▶ ┌ engine thread ─────────┐
 //!                                                     ▲                                  │ turns · commit · store │
 //!                                                     └──── mailbox ◀────────────────────└────────────────────────┘
 //! ```

@@ -7,14 +7,14 @@
 //! daemon can therefore run in a test, as a [`Loop`](messaging_store::Loop) over an in-memory
 //! store.
 //!
-//! [`DaemonEngine`] starts from a store and a [`EngineStartParams`]. [`DaemonInput`] and [`DaemonEffect`] list its inputs and
+//! [`DaemonEngine`] starts from a store and an [`EngineStartParams`]. [`DaemonInput`] and [`DaemonEffect`] list its inputs and
 //! effects.
 //!
-//! The modules form layers, and none uses a higher one. From the lowest: `store`, [`config`],
+//! The modules form layers, and use higher ones only by listed exceptions. From the lowest: `store`, [`config`],
 //! [`events`], [`identity`], [`pairing`] and `turn`; `realm`; `clients`; `transport`; `people`;
 //! `agents`; `membership`; `inbound` and `judging`; `process`; `handlers`; `engine`. Each layer's
 //! module documentation says which engine fields it owns, and `crates/xtask/layers.toml` has the
-//! rules.
+//! rules and the exceptions.
 #![forbid(unsafe_code)]
 
 mod agents;

@@ -8,13 +8,13 @@
 //! frames, HTTP requests, records to store and events. Only data verified against an adopted tree
 //! head is trusted.
 //!
-//! # Driving it
-//! [`DirectoryClient::open`] restores the client from [`StoredDirectoryState`] state. Each method takes a [`ClientStepContext`]
+//! # Inputs and effects
+//! [`DirectoryClient::open`] restores the client from [`StoredDirectoryState`]. Each method takes a [`ClientStepContext`]
 //! and appends its [`DirectoryClientEffect`]s to it; [`DirectoryPins`] identify the realm. [`DirectoryClient::wants`]
 //! returns whether and why a connection is needed.
-//! # Asking it
+//! # Queries and operations
 //! [`DirectoryClient::view`] returns the realm for a verifier, [`DirectoryClient::read`] fetches
-//! persons, and [`DirectoryClient::begin`] starts an [`DirectoryOp`], which ends with an [`DirectoryClientEvent`].
+//! persons, and [`DirectoryClient::begin`] starts a [`DirectoryOp`], which ends with a [`DirectoryClientEvent`].
 //! # Inside
 //! `heads` adopts tree heads, `equivocation` compares them, `reads` fetches persons at the adopted
 //! head, and `issuer` finds the account service's keys. `own_device` and `binding` track this device,

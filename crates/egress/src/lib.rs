@@ -3,7 +3,7 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A [`EgressRequest`] uses one connection and follows no redirects. It uses TLS unless the account
+//! An [`EgressRequest`] uses one connection and follows no redirects. It uses TLS unless the account
 //! service is local. The caller opens the connection, which may have to go through [`ProxySettings`].
 //! [`TlsTrustStore`] holds the certificates that verify servers, for any protocol. [`connect`] opens a
 //! direct connection, racing IPv6 and IPv4. [`SocketLimiter`] is the incoming side: the accept loop of
@@ -11,15 +11,15 @@
 //! connects only to addresses that are [public](is_public).
 //!
 //! ```
-//! use messaging_egress::{Request, Trust, Unanswered, WAIT, connect};
+//! use messaging_egress::{EgressRequest, HttpRequestError, TlsTrustStore, WAIT, connect};
 //!
-//! async fn status(url: &str, trust: &Trust) -> Result<u16, Unanswered> {
-//!     let request = Request::get(url)?;
+//! async fn status(url: &str, trust: &TlsTrustStore) -> Result<u16, HttpRequestError> {
+//!     let request = EgressRequest::get(url)?;
 //!     let way = async {
 //!         let stream = connect(request.host(), request.port()).await;
-//!         stream.map_err(|_| Unanswered::Unreachable)
+//!         stream.map_err(|_| HttpRequestError::Unreachable)
 //!     };
-//!     Ok(request.ask(way, trust, WAIT).await?.status)
+//!     Ok(request.send(way, trust, WAIT).await?.status)
 //! }
 //! ```
 #![forbid(unsafe_code)]

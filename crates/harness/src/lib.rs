@@ -1,4 +1,4 @@
-//! Code shared by the programs that run under a coding harness.
+//! Integration with coding harnesses such as Claude Code and Codex: setup, hooks and session files.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
@@ -9,13 +9,13 @@
 //! - [`session_file`]: the session's key, which the server writes for the hooks and the agent's shell.
 //!   [`folder`]: where it is stored.
 //! - [`hook`]: handles one hook event. [`input`]: each harness's event format. [`note`]: the text
-//!   for the model. [`hook_state`]: state kept between hooks. [`turn`]: what an event proves about
+//!   for the model. [`hook_state`]: state kept between hooks. [`turn`]: what an event confirms about
 //!   delivery.
-//! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
+//! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds its folder.
 //! - [`caller`]: who runs a command. [`approval`]: which tool calls need the person's approval.
 //!   [`attach`]: which files an agent may attach by path.
 //! - [`transcript`] collects a worker's output, with each harness's reader from the table. `messaging-worker` runs workers.
-//! - [`guard`] limits a turn that serves a sender without trust.
+//! - [`guard`] limits a turn that serves an untrusted sender.
 //! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
 #![forbid(unsafe_code)]
 

@@ -5,15 +5,15 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! ```text
-//! program ─ flags ─▶ load ─ rounds ─▶ crew ─┬─ send ─▶ relay ─▶ take
-//!                      │                    └─ sheet: sent, acknowledged, delivered, a line a message
+//! program ─ flags ─▶ load ─ rounds ─▶ client_pool ─┬─ send ─▶ relay ─▶ receive
+//!                      │                           └─ timings: when each message was sent, acknowledged and delivered
 //!                      ├─ process: the relay's CPU and memory         ┐
-//!                      └─ yardsticks: bare checks, syncs and commits  ┴─▶ report, goals
+//!                      └─ baselines: bare checks, syncs and commits   ┴─▶ report, goals
 //! ```
 //!
 //! Every envelope is signed before timing starts. The load shares the machine's cores with the
 //! relay, so the relay's own CPU time is read from the system, and ratios to the baselines
-//! (yardsticks) mean more than absolute rates.
+//! mean more than absolute rates.
 //!
 //! `directory` and `organisation` load-test a key directory instead. They exist only in development builds.
 //!

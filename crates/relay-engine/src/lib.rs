@@ -14,10 +14,10 @@
 //! # Realms
 //! `realms` is routing's view of a realm. `teams` handles roster chains, appends, pages and
 //! removals. `directory` implements a relay that serves a key directory instead of teams.
-//! # Bounds
+//! # Limits
 //! `limits` has the rate limits, `quota` the queue's caps, `buffers` drops slow sockets, `purge`
 //! deletes expired rows, and [`RelayEngineConfig`] has the operator's settings.
-//! # Store and watch
+//! # Storage and monitoring
 //! `store` contains all SQL, and `staged` the changes that wait for a commit. `health`, [`RelayLogEvent`]
 //! and [`RelayEngineCounters`] are for monitoring.
 #![forbid(unsafe_code)]

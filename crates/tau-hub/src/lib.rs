@@ -6,14 +6,14 @@
 //! # State
 //! A [`TauNode`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`).
 //! The hub and the commands open it concurrently, and communicate only through it.
-//! # The person's acts
+//! # User actions
 //! [`contact_actions`] changes contacts and queues messages. [`outbox`] posts them. [`spine`] calls this tau's
 //! own spine.
 //! # The hub
 //! [`main`] runs the loops. `link` fetches envelopes, and `receive` stores them in the database.
 //! `auto_reply` runs a command for a contact's message and queues its output as the reply. Each contact
 //! has a guest session in the daemon: `daemon_bridge` delivers the contact's messages as mail from that
-//! session, and `guest_mail` handles mail sent to it. [`outbox`] posts outgoing envelopes.
+//! session, and `guest_mail` handles mail sent to it.
 //! [`status`] reports the hub's state.
 #![forbid(unsafe_code)]
 

@@ -6,7 +6,7 @@
 //! at that host, and a *hub* holds the keys. `docs/users/tau.md` describes both.
 //!
 //! [`Address`], [`Id`] and [`Sub`] are the names. [`TauIdentity`] and [`TauCard`] are a tau's private and
-//! public keys. An [`TauEnvelope`] is a signed [`TauEnvelopeHeader`] with a [`TauSealedBox`] of [`TauPlaintext`].
+//! public keys. A [`TauEnvelope`] is a signed [`TauEnvelopeHeader`] with a [`TauSealedBox`] of [`TauPlaintext`].
 //! [`contact`] defines how contacts change, and [`turn`] builds the prompt of an automatic reply.
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! The World: a deterministic simulation of daemons and a relay in one process, with virtual time
+//! A deterministic simulation of daemons and a relay in one process, with virtual time
 //! and fault injection.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
@@ -8,14 +8,14 @@
 //! shown twice or falsely reported, and all members must agree on the roster. A failing seed is
 //! reproducible: `cargo run --release -p messaging-testkit --bin simulate -- --seed N --trace`.
 //!
-//! # What is played
+//! # Simulated environment
 //! [`event_queue`]: virtual time. [`clock`]: skewed clocks. [`rng`]: randomness. [`network`]:
 //! unreliable connections.
-//! # The run
+//! # Simulations
 //! [`world`]: the processes and the per-step invariants. [`profile`]: a seed's parameters.
 //! [`scenario`]: actions, faults and final checks. [`lifecycle_sim`]: weeks of a device's lifecycle.
 //! [`directory_sim`]: persons and their key directory.
-//! # Beside the World
+//! # Tests with real processes and sockets
 //! [`programs`]: the real programs as processes. [`chaos`]: tests that kill them. [`team_device`]: team
 //! members that talk to a relay without a daemon. [`stress`]: relay stress tests. [`large_directory`]: a very
 //! large directory.

@@ -343,7 +343,7 @@ impl DaemonInstance {
         if finished {
             lock.release();
         } else {
-            // The owner thread still has the store open, so keep the home locked until the process
+            // The engine thread still has the store open, so keep the home locked until the process
             // exits.
             std::mem::forget(lock);
         }

@@ -1,4 +1,4 @@
-//! The owner thread, which runs the engine and carries out its outputs.
+//! The engine thread, which runs the engine and carries out its outputs.
 //!
 //! Spec: §8.1
 //!
@@ -40,7 +40,7 @@ use crate::web::WebRequestRunner;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChannelClosedError;
 
-/// An item in the owner's inbox.
+/// An item in the engine thread's inbox.
 pub(crate) enum EngineInboxItem {
     /// An input for the engine, with the inbox memory that it holds until its turn ends.
     Input { input: DaemonInput, room: Option<OwnedSemaphorePermit> },
@@ -48,7 +48,7 @@ pub(crate) enum EngineInboxItem {
     Opened { input: DaemonInput, conn: ConnId, lines: LineQueue },
 }
 
-/// The sending end of the owner's inbox, which is limited in both items and memory.
+/// The sending end of the engine thread's inbox, which is limited in both items and memory.
 #[derive(Clone)]
 pub(crate) struct EngineInbox {
     door: mpsc::Sender<EngineInboxItem>,
@@ -97,7 +97,7 @@ impl EngineInbox {
     }
 }
 
-/// A weak handle to the owner's inbox, which closes once every `EngineInbox` is dropped.
+/// A weak handle to the engine thread's inbox, which closes once every `EngineInbox` is dropped.
 #[derive(Clone)]
 pub(crate) struct WeakEngineInbox {
     door: mpsc::WeakSender<EngineInboxItem>,
@@ -125,7 +125,7 @@ fn units_of(input: &DaemonInput) -> u32 {
     u32::try_from(bytes.div_ceil(UNIT)).unwrap_or(UNITS).min(UNITS)
 }
 
-/// Everything the owner thread owns.
+/// Everything the engine thread owns.
 pub(crate) struct DaemonEngineThread {
     pub(crate) engine: TurnLoop<DaemonEngine>,
     /// The engine's outputs from startup.

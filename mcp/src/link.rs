@@ -60,13 +60,13 @@ pub(crate) struct McpSessionOptions {
 }
 
 /// The link to the daemon. Its session key lasts as long as the process, or longer if it is stored
-/// in a seat (the record that ties an agent's process to its session).
+/// in a session file (which ties an agent's process to its session).
 pub(crate) struct McpDaemonLink {
     place: Place,
     wish: McpSessionOptions,
     /// The harness that runs this server, if it took the command from another harness's settings.
     pub(crate) borrower: OnceLock<ClientKind>,
-    /// The session key to use unless a seat has one.
+    /// The session key to use unless a session file has one.
     fresh: SessionKey,
     /// Whether the link belongs to an additional conversation of a shared server.
     is_further: bool,
@@ -107,7 +107,7 @@ const CONNECTED: Duration = Duration::from_secs(30);
 const TICKET_FILE_BYTES: u64 = 16_384;
 
 impl McpDaemonLink {
-    /// Creates a link without connecting. `fresh` is the key to use if no seat is available.
+    /// Creates a link without connecting. `fresh` is the key to use if no session file is available.
     pub(crate) fn new(
         place: Place,
         wish: McpSessionOptions,
@@ -134,7 +134,7 @@ impl McpDaemonLink {
         }
     }
 
-    /// Creates a link for the session of an additional conversation, whose seat has this key.
+    /// Creates a link for the session of an additional conversation, whose session file has this key.
     pub(crate) fn for_conversation(
         &self,
         key: SessionKey,
@@ -172,8 +172,8 @@ impl McpDaemonLink {
         self.borrower.get().unwrap_or(&self.wish.agent)
     }
 
-    /// Runs `read` on this server's seat. Returns `None` before a daemon was reached, or without a
-    /// seat.
+    /// Runs `read` on this server's session file. Returns `None` before a daemon was reached, or without a
+    /// session file.
     pub(crate) fn with_session_file<T>(&self, read: impl FnOnce(&SessionFile) -> T) -> Option<T> {
         Some(read(&lock(self.seat.get()?.as_ref()?)))
     }
@@ -267,7 +267,7 @@ impl McpDaemonLink {
         Some(self.open().await.ok()?.session)
     }
 
-    /// Returns the session's key. The first call claims the seat, which may be stored in the
+    /// Returns the session's key. The first call claims the session file, which may be stored in the
     /// daemon's home, so call this only after a daemon has started.
     pub(crate) fn key(&self) -> SessionKey {
         let seat = self.seat.get_or_init(|| {

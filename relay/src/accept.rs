@@ -175,7 +175,7 @@ impl RelayHttpState {
         self.gate.try_acquire(address).inspect_err(refused).ok()
     }
 
-    /// Begins shutdown: upgrades are refused, and the owner thread closes every connection.
+    /// Begins shutdown: upgrades are refused, and the engine thread closes every connection.
     pub(crate) fn stop(&self) {
         self.health.set_stopping();
         self.inbox.stop();

@@ -1,4 +1,4 @@
-//! Tracks frames that are about to reach the owner thread (which runs the engine and writes the
+//! Tracks frames that are about to reach the engine thread (which writes the
 //! database), so that a commit can wait briefly for them.
 //! Spec: §7 "Group commit"
 //!

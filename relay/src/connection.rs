@@ -1,7 +1,7 @@
 //! The task that owns one connection's socket for its whole life.
 //! Spec: §7
 //!
-//! The task reads, parses and verifies messages and passes them in order to the owner thread, which
+//! The task reads, parses and verifies messages and passes them in order to the engine thread, which
 //! runs the engine. It also writes the frames that the owner left in its mailbox. Its only
 //! decisions concern the socket: an oversized message, an idle timeout, or a disconnected peer.
 

@@ -2,11 +2,11 @@
 //! service, and the witness file.
 //! Spec: §15.10, §7
 //!
-//! The engine emits [`Errand`](messaging_relay_engine::Errand)s. [`BackgroundJobRunner`] runs them and returns
+//! The engine emits `RelayBackgroundJob`s. [`BackgroundJobRunner`] runs them and returns
 //! each answer through the inbox:
 //!
 //! ```text
-//! owner thread ─ errand ─▶ Errands ─┬─ egress: key documents, feed, wakes ─┐
+//! engine thread ─ job ─▶ runner ────┬─ egress: key documents, feed, wakes ─┐
 //!      ▲                            ├─ witness: append, fsync              ├─ answer ─▶ inbox
 //!      └────────────────────────────┴─ an epoch's hashing ─────────────────┘
 //! ```

@@ -1,4 +1,4 @@
-//! The owner thread, which owns the relay's state and runs the engine over the store, one turn at a
+//! The engine thread, which owns the relay's state and runs the engine over the store, one turn at a
 //! time.
 //! Spec: §7 "Group commit"
 //!
@@ -34,7 +34,7 @@ use crate::mailbox::{ConnectionDirective, ConnectionOutbox};
 use crate::start::RelayStartError;
 use crate::stats_snapshot::{RelayStatsSnapshot, StoreStatsSnapshot};
 
-/// The handles to a running owner thread.
+/// The handles to a running engine thread.
 pub(crate) struct EngineThreadHandles {
     /// The owner's inbox.
     pub(crate) inbox: EngineJobSender,
@@ -46,7 +46,7 @@ pub(crate) struct EngineThreadHandles {
     pub(crate) ended: oneshot::Receiver<()>,
 }
 
-/// Opens the store, loads the engine, and starts the owner thread. Must be called inside a tokio
+/// Opens the store, loads the engine, and starts the engine thread. Must be called inside a tokio
 /// runtime.
 ///
 /// Errors: another relay is using the store; the store is of the wrong kind or unreadable; a
@@ -125,7 +125,7 @@ const MAX_DEFERRED_INPUTS: usize = 32;
 /// cores is worthwhile.
 const FEW: usize = 4;
 
-/// The owner of the relay's state.
+/// The state that the engine thread owns.
 struct RelayEngineThread {
     turns: TurnLoop<RelayEngine>,
     layout: &'static StoreLayout,
@@ -139,7 +139,7 @@ struct RelayEngineThread {
     preauth_connections: u64,
     /// Whether paused deliveries may resume because of bytes that this thread wrote itself.
     must_look: bool,
-    /// `None` for a team relay, which has no errands.
+    /// `None` for a team relay, which has no background jobs.
     errands: Option<BackgroundJobRunner>,
     erasures: watch::Sender<u64>,
     /// Keeps other relays off the store. Released after the last write, before the owner signals

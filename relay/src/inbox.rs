@@ -1,4 +1,4 @@
-//! The inbox of the owner thread, which runs the engine: a bounded job queue, and each connection's
+//! The inbox of the engine thread: a bounded job queue, and each connection's
 //! handle to it.
 //! Spec: §7 "Limits"
 
@@ -33,7 +33,7 @@ pub(crate) struct EngineJobReceiver {
     pub(crate) progress: Arc<SocketWriteProgress<ConnId>>,
 }
 
-/// A job for the owner thread.
+/// A job for the engine thread.
 pub(crate) enum EngineJob {
     /// A WebSocket was opened.
     Open { conn: ConnId, address: IpAddr, nonce: Nonce32, mailbox: Arc<ConnectionOutbox> },
@@ -41,7 +41,7 @@ pub(crate) enum EngineJob {
     Frame { conn: ConnId, bytes: usize, frame: PreparedFrame, room: OwnedSemaphorePermit },
     /// A connection closed.
     Closed { conn: ConnId },
-    /// The answer to an errand.
+    /// The answer to a background job.
     Answer(BackgroundJobResult),
     /// A socket wrote enough bytes that paused deliveries may resume.
     Look,
@@ -56,7 +56,7 @@ pub(crate) enum EngineJob {
     Stop,
 }
 
-/// The error for an owner thread that has ended, which means that the relay has stopped.
+/// The error for an engine thread that has ended, which means that the relay has stopped.
 #[derive(Debug)]
 pub(crate) struct RelayStoppedError;
 
@@ -120,7 +120,7 @@ impl EngineJobSender {
         answered.await.map_err(|_| RelayStoppedError)
     }
 
-    /// Returns a weak sender for errand answers, which does not keep the owner running.
+    /// Returns a weak sender for background job answers, which does not keep the engine thread running.
     pub(crate) fn weak_sender(&self) -> WeakEngineJobSender {
         WeakEngineJobSender(Arc::downgrade(&self.jobs))
     }
@@ -153,7 +153,7 @@ impl WeakEngineJobSender {
         }
     }
 
-    /// Sends an errand's answer to the owner, unless the owner is gone.
+    /// Sends a background job's answer to the engine thread, unless that has ended.
     pub(crate) fn answer(&self, answer: BackgroundJobResult) {
         if let Some(jobs) = self.0.upgrade() {
             let _ = jobs.send(EngineJob::Answer(answer));

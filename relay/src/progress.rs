@@ -1,4 +1,4 @@
-//! Collects the number of bytes written to each socket until the owner thread's next turn.
+//! Collects the number of bytes written to each socket until the engine thread's next turn.
 //! Spec: §7
 //!
 //! The engine must know how much each connection has buffered, but waking the owner for every

@@ -59,7 +59,7 @@ struct LeaseTerm {
     door: Arc<RelayHttpState>,
     /// Changes when a person is erased.
     erasures: watch::Receiver<u64>,
-    /// Resolves when the owner thread has ended. `None` on standby.
+    /// Resolves when the engine thread has ended. `None` on standby.
     owner: Option<oneshot::Receiver<()>>,
 }
 
@@ -87,7 +87,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 const BACKLOG: u32 = 1024;
 
 impl RelayServer {
-    /// Binds the address, opens the store, starts the owner thread, and listens. No client can
+    /// Binds the address, opens the store, starts the engine thread, and listens. No client can
     /// connect before the store is loaded.
     ///
     /// Must be called inside a tokio runtime with time and IO enabled. Errors: see [`RelayStartError`];
@@ -201,7 +201,7 @@ impl RelayServer {
 }
 
 impl RelayFrontend {
-    /// Begins a term: an active one if an owner thread was started, otherwise one on standby.
+    /// Begins a term: an active one if an engine thread was started, otherwise one on standby.
     fn term(&self, started: Option<(EngineThreadHandles, Arc<RelayReadiness>)>) -> LeaseTerm {
         let Self { config, relay_id, log, .. } = self;
         let door = |parts, health| {

@@ -15,7 +15,7 @@ use crate::start::RelayStartError;
 /// The pauses before the next attempt: after a temporary error, and after a permanent one.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
 
-/// Tries once to take the store and start the owner thread.
+/// Tries once to take the store and start the engine thread.
 pub(crate) async fn attempt(
     config: &RelayServerConfig,
     relay_id: &RelayId,

@@ -1,4 +1,4 @@
-//! Snapshots of the owner thread's state: its counters, and whether the store responds.
+//! Snapshots of the engine thread's state: its counters, and whether the store responds.
 //! Spec: §7 "HTTP" `store_closed`
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

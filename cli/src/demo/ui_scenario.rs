@@ -1,4 +1,4 @@
-//! The scene of `messaging demo --ui`: Alice's and Bob's daemons, with scripted agents that react to the person.
+//! The scenario of `messaging demo --ui`: Alice's and Bob's daemons, with scripted agents that react to the person.
 //! Spec: §11
 
 use std::time::Duration;

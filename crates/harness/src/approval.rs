@@ -4,7 +4,7 @@
 //!
 //! The server runs outside the harness's sandbox, so a pre-approved call could read or write a file
 //! that the harness would refuse. A hook therefore makes the harness ask the person, and leaves a
-//! ticket in the seat (the session state that hooks and the server share). The server refuses a
+//! ticket in the session file, which hooks and the server share. The server refuses a
 //! call without its ticket, so disabling the hook grants no access.
 
 use std::time::{Duration, Instant};

@@ -138,7 +138,7 @@ fn inherited(family: &ProcessAncestry) -> Vec<String> {
 }
 
 /// Asks the daemon whether the process belongs to an agent. The daemon also knows agents whose
-/// clients write no seat file.
+/// clients write no session file.
 fn daemon_knows(place: &Place, family: &ProcessAncestry) -> bool {
     let ask = || {
         let named = family

@@ -1,12 +1,12 @@
-//! A seat records one session of a harness. The MCP server writes the session's key there for the
+//! A session file records one session of a harness. The MCP server writes the session's key there for the
 //! harness's hooks.
 //! Spec: §8.2 "Sessions", §11 "MCP server"
 //!
-//! A seat belongs to a process that runs agents (the host), and is held by one MCP server that the
-//! host started. A server with several conversations has an additional seat for each
-//! ([`conversations`]). A server that re-executes itself finds its own seat again. A server that
-//! replaces a dead one takes over the dead server's seat and key. A server that runs alongside
-//! another gets a separate seat. See `docs/decisions/0027-a-seat-for-each-session.md`.
+//! A session file belongs to a process that runs agents (the host), and is held by one MCP server that the
+//! host started. A server with several conversations has an additional file for each
+//! ([`conversations`]). A server that re-executes itself finds its own file again. A server that
+//! replaces a dead one takes over the dead server's file and key. A server that runs alongside
+//! another gets a separate file. See `docs/decisions/0027-a-seat-for-each-session.md`.
 
 pub mod conversations;
 #[cfg(test)]
@@ -39,7 +39,7 @@ use crate::{caller, folder};
 
 /// The length of a session key in bytes.
 const KEY_BYTES: usize = 32;
-/// The maximum number of seats per host.
+/// The maximum number of session files per host.
 const SEATS: u32 = 200;
 /// The number of attempts to take the folder's lock, and the delay between them.
 const TRIES: u32 = 250;
@@ -51,7 +51,7 @@ const BETWEEN: Duration = Duration::from_millis(2);
 pub struct SessionFileRecord {
     /// The session's key.
     pub key: SessionKey,
-    /// The server that holds the seat.
+    /// The server that holds the session file.
     pub server: ProcessIdentity,
     /// The client kind that the session registers as.
     pub agent: ClientKind,
@@ -68,7 +68,7 @@ pub struct SessionFileRecord {
     /// The channels that the agent was given.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<ChannelName>,
-    /// In an additional conversation's seat, the key of the server's first seat.
+    /// In an additional conversation's session file, the key of the server's first session file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub beside: Option<SessionKey>,
     /// Whether the session is a worker's.
@@ -136,7 +136,7 @@ pub fn fresh_key(rng: &mut impl Random) -> Option<SessionKey> {
     SessionKey::parse(&b64::encode(&random::bytes::<KEY_BYTES>(rng))).ok()
 }
 
-/// A seat that this process, a server, holds.
+/// A session file that this process, a server, holds.
 #[derive(Debug)]
 pub struct SessionFile {
     path: PathBuf,
@@ -144,8 +144,8 @@ pub struct SessionFile {
 }
 
 impl SessionFile {
-    /// Takes a seat for this process, or finds its existing one. `key` is used only for a new seat,
-    /// because a seat left by another server keeps its key. The first server that a worker starts
+    /// Takes a session file for this process, or finds its existing one. `key` is used only for a new session file,
+    /// because a session file left by another server keeps its key. The first server that a worker starts
     /// gets the worker's key.
     ///
     /// Returns `None` if sessions cannot be recorded here, because process ancestry is unavailable
@@ -266,7 +266,7 @@ impl SessionFile {
         self.record.is_worker
     }
 
-    /// Returns the seat as a hook would find it.
+    /// Returns the session file as a hook would find it.
     pub(crate) fn to_loaded(&self) -> LoadedSessionFile {
         LoadedSessionFile { record: self.record.clone(), shown: self.path.with_extension("shown") }
     }
@@ -290,10 +290,10 @@ impl SessionFile {
     }
 }
 
-/// A server's request for a seat.
+/// A server's request for a session file.
 #[derive(Clone)]
 pub struct SessionFileOptions {
-    /// The key to use if the seat is new.
+    /// The key to use if the session file is new.
     pub key: SessionKey,
     /// The client kind that the session registers as.
     pub agent: ClientKind,
@@ -307,29 +307,29 @@ pub struct SessionFileOptions {
     pub channels: Vec<ChannelName>,
 }
 
-/// A seat as a hook finds it.
+/// A session file as a hook finds it.
 #[derive(Clone, Debug)]
 pub struct LoadedSessionFile {
-    /// The record that the seat's server wrote.
+    /// The record that the session file's server wrote.
     pub record: SessionFileRecord,
     /// The file in which this session's hooks keep their state.
     pub shown: PathBuf,
 }
 
 impl LoadedSessionFile {
-    /// Reads the seat that a `.seat` or `.shown` file belongs to, if its server is running.
+    /// Reads the session file that a `.seat` or `.shown` file belongs to, if its server is running.
     pub(crate) fn read_at(path: &Path) -> Option<Self> {
         let record =
             read(&path.with_extension("seat")).filter(|record| record.server.is_running())?;
         Some(Self { record, shown: path.with_extension("shown") })
     }
 
-    /// Whether the seat is this conversation's.
+    /// Whether the session file is this conversation's.
     pub(crate) fn is_of(&self, conversation: &str) -> bool {
         read_unlocked(&self.shown).conversation.as_deref() == Some(conversation)
     }
 
-    /// Whether this seat is held by a worker's keeper process itself, and not by a server that
+    /// Whether this session file is held by a worker's keeper process itself, and not by a server that
     /// descends from it.
     pub(crate) fn is_held_by_keeper(&self) -> bool {
         self.record.is_worker && self.host() == Some(self.record.server)
@@ -341,14 +341,14 @@ impl LoadedSessionFile {
     }
 }
 
-/// Returns the seats with a running server that belong to the host that started this process.
+/// Returns the session files with a running server that belong to the host that started this process.
 #[must_use]
 pub fn of_this_host(place: &Place) -> Vec<LoadedSessionFile> {
     let found = || Some(of_this_host_in(&folder::of(place)?, place, &ProcessAncestry::current()?));
     found().unwrap_or_default()
 }
 
-/// Returns the seats with a running server that belong to `host`.
+/// Returns the session files with a running server that belong to `host`.
 pub(crate) fn of_host(place: &Place, host: ProcessIdentity) -> Vec<LoadedSessionFile> {
     folder::of(place).map_or_else(Vec::new, |folder| nearest(&folder, place, [host]))
 }
@@ -363,7 +363,7 @@ fn of_this_host_in(
     nearest(folder, place, family.parent_program())
 }
 
-/// Returns the seats of the first process in `hosts` that has a seat with a running server.
+/// Returns the session files of the first process in `hosts` that has a session file with a running server.
 fn nearest(
     folder: &Path,
     place: &Place,
@@ -393,7 +393,7 @@ pub fn of_ancestors(place: &Place, family: &ProcessAncestry) -> Vec<SessionFileR
         .map_or_else(Vec::new, |folder| of_ancestors_in(&folder, place, family, &named))
 }
 
-/// Lists the seats of these conversations, whichever process runs them.
+/// Lists the session files of these conversations, whichever process runs them.
 pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<LoadedSessionFile> {
     let folder = folder::of(place).filter(|folder| !ids.is_empty() && folder::is_usable(folder));
     let Some((folder, scope)) = folder.zip(scope(place)) else { return Vec::new() };
@@ -427,7 +427,7 @@ fn read(path: &Path) -> Option<SessionFileRecord> {
     serde_json::from_str(&folder::read(path)?).ok()
 }
 
-/// Returns the prefix of seat file names, which is specific to one daemon on one boot of one
+/// Returns the prefix of session file names, which is specific to one daemon on one boot of one
 /// computer.
 fn scope(place: &Place) -> Option<String> {
     let run = std::path::absolute(place.folder()).ok()?;
@@ -442,7 +442,7 @@ pub(crate) fn short_hash(text: String) -> Option<String> {
     hash.as_str().get(..16).map(ToOwned::to_owned)
 }
 
-/// The parts of a seat's file name.
+/// The parts of a session file's name.
 struct SessionFileName<'a> {
     scope: &'a str,
     host: ProcessIdentity,
@@ -462,7 +462,7 @@ fn parse_name(name: &str) -> Option<SessionFileName<'_>> {
     parts.next().is_none().then_some(SessionFileName { scope, host, number })
 }
 
-/// Lists a scope's seats in number order, each as its host and file name.
+/// Lists a scope's session files in number order, each as its host and file name.
 fn names(folder: &Path, scope: &str) -> Vec<(ProcessIdentity, String)> {
     let Ok(entries) = std::fs::read_dir(folder) else { return Vec::new() };
     let files = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
@@ -476,7 +476,7 @@ fn names(folder: &Path, scope: &str) -> Vec<(ProcessIdentity, String)> {
     names.into_iter().map(|(_, host, file)| (host, file)).collect()
 }
 
-/// Whether a seat can be written here: there is no file, or its server is gone.
+/// Whether a session file can be written here: there is no file, or its server is gone.
 fn is_free(path: &Path) -> bool {
     match read(path) {
         Some(record) => !record.server.is_running(),
@@ -485,7 +485,7 @@ fn is_free(path: &Path) -> bool {
     }
 }
 
-/// Removes the seats of hosts that have exited.
+/// Removes the session files of hosts that have exited.
 fn remove_stale_files(folder: &Path, scope: &str) {
     for (host, name) in names(folder, scope) {
         if !host.is_running() {
@@ -500,7 +500,7 @@ fn remove(seat: &Path) {
     let _ = std::fs::remove_file(seat.with_extension("shown"));
 }
 
-/// The lock under which seats are taken. It is held for a moment only.
+/// The lock under which session files are taken. It is held for a moment only.
 fn lock(folder: &Path) -> Option<FileLockGuard> {
     for _ in 0..TRIES {
         if let Ok(locked) = FileLockGuard::take(folder::open(&folder.join("lock"), true)?) {

@@ -204,7 +204,7 @@ pub(crate) fn serve_embedded(
     serve(harness, place, seat, None)
 }
 
-/// Starts a turn each time that the agent should wake, until its seat is gone.
+/// Starts a turn each time that the agent should wake, until its session file is gone.
 fn wake_repeatedly(
     place: &Place,
     find: impl Fn() -> Option<LoadedSessionFile>,
@@ -237,7 +237,7 @@ fn throttle_wakes(seat: &LoadedSessionFile) {
     }
 }
 
-/// Whether a waiter that starts before any conversation belongs to this seat: the folder matches,
+/// Whether a waiter that starts before any conversation belongs to this session file: the folder matches,
 /// and no conversation has claimed it.
 fn is_unclaimed(seat: &LoadedSessionFile, event: &HookEvent) -> bool {
     let cwd = event.cwd.as_ref().and_then(|cwd| messaging_runtime::files::real(cwd).ok());
@@ -252,7 +252,7 @@ fn has_parent() -> bool {
 
 /// Blocks until the session should wake, surviving daemon restarts. If the wake is for a separate
 /// turn for a guarded sender, returns that person. Returns `None` when `find` no longer finds a
-/// seat, or a newer waiter took over.
+/// session file, or a newer waiter took over.
 pub(crate) fn wait(
     place: &Place,
     peer_turns: bool,
@@ -276,7 +276,7 @@ pub(crate) fn wait(
     }
 }
 
-/// Ends a seat's waiter. `waking` means that the waiter will start a turn.
+/// Ends a session file's waiter. `waking` means that the waiter will start a turn.
 pub(crate) fn stop_waiter(place: &Place, seat: &LoadedSessionFile, waking: bool) {
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
     // Ignore errors: if the daemon does not answer, no waiter is waiting on it.

@@ -18,7 +18,7 @@ pub(crate) struct MessageTimingTable {
     delivered: AtomicUsize,
 }
 
-/// A message's times, in ns since the sheet was created. 0 means that the event has not happened.
+/// A message's times, in ns since the timings table was created. 0 means that the event has not happened.
 #[derive(Debug, Default)]
 struct MessageTimingRow {
     sent: AtomicU64,

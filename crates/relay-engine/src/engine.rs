@@ -326,7 +326,7 @@ impl RelayEngine {
         }
     }
 
-    /// Handles the result of a directory errand.
+    /// Handles the result of a directory background job.
     fn answered(
         &mut self,
         turn: &mut InputContext<'_>,

@@ -53,7 +53,7 @@ pub enum RelayInput {
         /// The connection.
         conn: ConnId,
     },
-    /// The result of an [`RelayEffect::Errand`]. Each errand gets exactly one answer, however it ended.
+    /// The result of a [`RelayEffect::Errand`]. Each background job gets exactly one answer, however it ended.
     Answer(BackgroundJobResult),
     /// The time of [`deadline`](messaging_store::DeviceRateLimits::deadline) has come; harmless at any other time.
     Tick,
@@ -93,7 +93,7 @@ pub enum RelayEffect {
         /// The connection.
         conn: ConnId,
     },
-    /// Run a directory errand concurrently with the engine. The result comes back as an
+    /// Run a directory background job concurrently with the engine. The result comes back as an
     /// [`RelayInput::Answer`].
     Errand(RelayBackgroundJob),
     /// The `/readyz` status changed. These conditions now fail.

@@ -53,7 +53,7 @@ struct RelayEngineFixture {
     ready: Vec<Vec<NotReadyReason>>,
     /// Sockets that report nothing as drained.
     stuck: Vec<ConnId>,
-    /// The fake services that answer a directory's errands.
+    /// The fake services that answer a directory's background jobs.
     outside: Option<directory::MockDirectoryServices>,
 }
 

@@ -103,7 +103,7 @@ impl<'a> StoreReader<'a> {
 /// A batch's open transaction, as one input sees it. Reads include the writes of earlier inputs.
 ///
 /// The transaction begins with the batch's first write. Each later input that writes gets its own
-/// savepoint, if `Machine::guarded` asks for one.
+/// savepoint, if `StateMachine::guarded` asks for one.
 pub struct StoreTx<'a> {
     view: StoreReader<'a>,
     ledger: &'a mut TransactionState,
@@ -219,7 +219,7 @@ enum RollbackMode {
 }
 
 impl TransactionState {
-    /// Starts an input. `may_write` is false for a `Batch::Free` input, and `guarded` means that
+    /// Starts an input. `may_write` is false for a `BatchMode::Free` input, and `guarded` means that
     /// its writes can be undone.
     pub(crate) fn begin_input(&mut self, may_write: bool, guarded: bool) {
         self.may_write = may_write;

@@ -42,7 +42,7 @@ pub enum TauHubFetchState {
     Stopped,
 }
 
-/// Doorbell statistics since the hub started.
+/// Mail notification statistics since the hub started.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SpineWebSocketStats {

@@ -1,5 +1,5 @@
 //! The key directory that the simulations share: its configuration, its store, its start, and the
-//! answers to its errands.
+//! answers to its background jobs.
 
 use std::path::Path;
 
@@ -76,7 +76,7 @@ impl SimulatedDirectory {
     }
 }
 
-/// Runs an errand in the simplest surroundings: the account service has its first key and no
+/// Runs a background job in the simplest surroundings: the account service has its first key and no
 /// deletion feed, and no host answers a wake.
 pub(crate) fn answer(
     errand: RelayBackgroundJob,

@@ -1,4 +1,4 @@
-//! Simulates a town: a key directory and the persons that it hosts. Devices are bound, linked,
+//! Simulates a key directory and the persons that it hosts. Devices are bound, linked,
 //! replaced and lost, persons are erased, the account service goes down, disks fail, and the
 //! process dies between any two steps of an epoch.
 //! Spec: §15.10
@@ -23,7 +23,7 @@ use process::DirectorySimProcess;
 use reader::DirectorySimVerifier;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A town simulation in progress.
+/// A directory simulation in progress.
 pub struct DirectorySim {
     seed: u64,
     dice: SimRng,

@@ -210,14 +210,14 @@ impl LargeDirectory {
         said
     }
 
-    /// Ticks until nothing is due at `now`, running errands synchronously.
+    /// Ticks until nothing is due at `now`, running background jobs synchronously.
     pub fn settle(&mut self, now: Now) {
         while self.deadline().is_some_and(|at| at <= now.mono) {
             self.turn_and_run(now, vec![RelayInput::Tick]);
         }
     }
 
-    /// Runs one turn and all errands that result from it. Returns the frames sent.
+    /// Runs one turn and all background jobs that result from it. Returns the frames sent.
     fn turn_and_run(&mut self, now: Now, inputs: Vec<RelayInput>) -> Vec<(ConnId, Arc<str>)> {
         let LargeDirectoryOutput { mut texts, mut errands } = self.turn(now, inputs);
         while let Some(errand) = errands.pop() {

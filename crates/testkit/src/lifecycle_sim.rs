@@ -3,8 +3,8 @@
 //! throughout.
 //! Spec: §4 "Encryption-key rotation", §8.9
 //!
-//! A run consists of sittings: periods of a few minutes in which most devices are up and their
-//! agents send messages. Between sittings every daemon is down, so that time costs nothing to
+//! A run consists of online periods: a few minutes in which most devices are up and their
+//! agents send messages. Between periods every daemon is down, so that time costs nothing to
 //! simulate.
 
 mod incident;

@@ -90,7 +90,7 @@ enum SimWorldEvent {
     Line(SimClientId, Arc<str>),
     Hung(SimClientId),
     Reminder(u64),
-    /// An external job (errand) of the directory completes.
+    /// A background job of the directory completes.
     Errand(u32, Box<RelayBackgroundJob>),
     /// The account service's response to a daemon, or `None` on failure.
     Web(usize, u32, WebRequestId, Option<IssuerHttpResponse>),

@@ -1,4 +1,4 @@
-//! Starts a worker's command through the gate process, and sets up its session file (seat),
+//! Starts a worker's command through the gate process, and sets up its session file,
 //! environment variables and prompt.
 //! Spec: §11 "Workers"
 

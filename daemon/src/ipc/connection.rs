@@ -35,7 +35,7 @@ pub(super) struct EngineHandle {
     pub(super) services: RunningServices,
 }
 
-/// Serves one connection until it ends. The owner thread, which runs the engine, is notified of it
+/// Serves one connection until it ends. The engine thread is notified of it
 /// only after the hello is written.
 pub(super) async fn serve(
     stream: LocalStream,
@@ -136,7 +136,7 @@ fn lineage(stream: &LocalStream, services: &RunningServices) -> ClientProcessAnc
     }
 }
 
-/// Reads requests and passes them to the owner thread, up to the limit on requests in flight.
+/// Reads requests and passes them to the engine thread, up to the limit on requests in flight.
 /// Malformed requests and health checks are answered here.
 async fn listen(
     read: &mut ReadHalf,

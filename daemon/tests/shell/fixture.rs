@@ -1,4 +1,4 @@
-//! The test rig: an in-process daemon, and clients that talk to it line by line.
+//! The test fixture: an in-process daemon, and clients that talk to it line by line.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::PermissionsExt as _;

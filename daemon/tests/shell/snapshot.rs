@@ -1,4 +1,4 @@
-//! Tests that a snapshot is taken while the owner thread keeps working.
+//! Tests that a snapshot is taken while the engine thread keeps working.
 //! Spec: §8.2 "Backups"
 
 use std::path::Path;

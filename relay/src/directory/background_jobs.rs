@@ -1,4 +1,4 @@
-//! Runs the engine's errands (work that it cannot do itself) off the owner thread, and delivers
+//! Runs the engine's background jobs off the engine thread, and delivers
 //! each answer to the inbox.
 //! Spec: §15.2, §15.10, §7
 
@@ -22,14 +22,14 @@ use super::egress::AccountServiceClient;
 use super::{TreeHeadWitness, WitnessError};
 use crate::inbox::WeakEngineJobSender;
 
-/// The runner for the engine's errands.
+/// The runner for the engine's background jobs.
 pub(crate) struct BackgroundJobRunner {
     runtime: Handle,
     way_back: WeakEngineJobSender,
     outside: Arc<BackgroundJobResources>,
 }
 
-/// The external resources that errands use.
+/// The external resources that background jobs use.
 pub(crate) struct BackgroundJobResources {
     issuer: String,
     egress: AccountServiceClient,
@@ -46,7 +46,7 @@ impl BackgroundJobRunner {
         Self { runtime: Handle::current(), way_back, outside: Arc::new(outside) }
     }
 
-    /// Starts an errand without waiting for it.
+    /// Starts a background job without waiting for it.
     pub(crate) fn send(&self, errand: RelayBackgroundJob) {
         let way_back = self.way_back.clone();
         let outside = Arc::clone(&self.outside);

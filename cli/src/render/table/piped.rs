@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 /// One line for each table: its file, then its columns. `?` marks a column that is left out when no
-/// row has a value for it. A row that is built without `Table` is listed by its cells' expressions.
+/// row has a value for it. A row that is built without `OutputTable` is listed by its cells' expressions.
 ///
 /// Add a column only at the end of its line. Never remove, rename or move one.
 const PINNED: &str = include_str!("piped.txt");

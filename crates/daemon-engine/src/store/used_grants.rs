@@ -1,4 +1,4 @@
-//! `spent`: the host's grants that were used, so that none is used twice. The sweep deletes the
+//! Table `spent`: the host's grants that were used, so that none is used twice. The sweep deletes the
 //! expired ones.
 //! Spec: §8.11 "Action grants"
 

@@ -1,4 +1,4 @@
-//! A test bench of daemons and a relay, on a simulated clock that only the test advances.
+//! A test fixture of daemons and a relay, on a simulated clock that only the test advances.
 
 mod calls;
 mod directory;

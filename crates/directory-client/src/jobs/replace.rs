@@ -79,7 +79,7 @@ impl DirectoryClient {
         };
         if replace.bound {
             let token = AccountToken::precheck(self, token)?;
-            // `pass_removed` may just have skipped some devices.
+            // `skip_removed` may just have skipped some devices.
             let next = self.own.replace.as_ref().unwrap_or(&replace).next();
             return Ok(Self::unbind_replaced(step, next, token));
         }

@@ -1,4 +1,4 @@
-//! Checks the parsers of the sister protocols: SCP's request lines, and tau's envelopes.
+//! Checks the parsers of SCP's request lines and tau's envelopes.
 
 use messaging_tau::{TauEnvelope, TauIdentity, b64u};
 use serde_json::{Value, json};

@@ -19,8 +19,8 @@ use crate::note::NUDGE;
 use crate::session_file::LoadedSessionFile;
 use crate::wake;
 
-/// The environment variable that tells a waiter where its seat (session state) is. The waiter
-/// outlives the hook, so it cannot find the seat through its ancestor processes.
+/// The environment variable that tells a waiter where its session file is. The waiter
+/// outlives the hook, so it cannot find the session file through its ancestor processes.
 const SEAT: &str = "MESSAGING_WAITER_SEAT";
 /// How long the turn that has just ended may take to wind down.
 const WIND_DOWN: Duration = Duration::from_secs(3);
@@ -48,7 +48,7 @@ pub(crate) fn run(place: &Place) -> Option<()> {
     wait(place, &PathBuf::from(std::env::var_os(SEAT)?))
 }
 
-/// Waits for mail, and starts a turn. Gives up if the seat switches to another conversation.
+/// Waits for mail, and starts a turn. Gives up if the session file switches to another conversation.
 pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     let conversation = read_unlocked(path).conversation;
     let find = || {
@@ -67,7 +67,7 @@ pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     start_turn(&seat)
 }
 
-/// Whether the shared server has a conversation that could take a turn for this seat.
+/// Whether the shared server has a conversation that could take a turn for this session file.
 pub(crate) fn can_start_turn(seat: &LoadedSessionFile) -> bool {
     server(seat).is_some_and(|mut server| shown_thread(&mut server, seat).is_some())
 }
@@ -76,12 +76,12 @@ fn open_windows(seat: &LoadedSessionFile) -> usize {
     seat.host().zip(seat.record.cwd.as_ref()).map_or(0, |(host, cwd)| windows(host, cwd))
 }
 
-/// Connects to the shared server, unless the seat's window runs without it.
+/// Connects to the shared server, unless the session file's window runs without it.
 fn server(seat: &LoadedSessionFile) -> Option<CodexAppServerClient> {
     seat.host().filter(|host| !host.reads_terminal()).and_then(|_| CodexAppServerClient::connect())
 }
 
-/// Finds the conversation that the seat's window shows.
+/// Finds the conversation that the session file's window shows.
 fn shown_thread(
     server: &mut CodexAppServerClient,
     seat: &LoadedSessionFile,

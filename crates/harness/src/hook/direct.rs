@@ -84,7 +84,7 @@ pub(crate) fn end_turn(
     hook.update_turn_and_show_news(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
 }
 
-/// Frees the seat of a shared server's closed conversation, and notifies the daemon.
+/// Frees the session file of a shared server's closed conversation, and notifies the daemon.
 pub(crate) fn close_conversation(daemon: Option<Blocking>, seat: &LoadedSessionFile) {
     // A daemon that misses this keeps the session until its server ends.
     let _ = daemon.and_then(|daemon| unregister(daemon, seat));
@@ -102,7 +102,7 @@ fn unregister(mut daemon: Blocking, seat: &LoadedSessionFile) -> Option<()> {
     Some(())
 }
 
-/// Returns the name that the daemon gave a seat's session.
+/// Returns the name that the daemon gave a session file's session.
 pub(crate) fn session_name(place: &Place, seat: &LoadedSessionFile) -> Option<SessionName> {
     let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS).ok()?;
     let register =

@@ -25,7 +25,7 @@ pub(super) struct HookDaemonSession<'a> {
 }
 
 impl<'a> HookDaemonSession<'a> {
-    /// Registers as the seat's session.
+    /// Registers as the session file's session.
     pub(super) fn open(
         mut daemon: Blocking,
         seat: &'a LoadedSessionFile,

@@ -1,4 +1,4 @@
-//! Finds the seat (the shared session state) that a hook acts for.
+//! Finds the session file that a hook acts for.
 //! Spec: §11 "After-tool delivery"
 
 use messaging_client::Place;
@@ -8,7 +8,7 @@ use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_file::{self, LoadedSessionFile, conversations};
 use crate::table::WakeMethod;
 
-/// Finds an event's seat: that of an MCP server started by the same harness, or of the worker that
+/// Finds an event's session file: that of an MCP server started by the same harness, or of the worker that
 /// is an ancestor of this process.
 pub(super) fn find_session_file(
     harness: Harness,
@@ -34,7 +34,7 @@ pub(super) fn find_session_file(
     found.filter(|seat| !session_file::worker::speaks_acp(&seat.record))
 }
 
-/// Chooses an event's seat from those whose servers this harness runs. Returns `None` if it is
+/// Chooses an event's session file from those whose servers this harness runs. Returns `None` if it is
 /// ambiguous.
 pub(super) fn choose_session_file(
     harness: Harness,
@@ -66,7 +66,7 @@ pub(super) fn choose_session_file(
     }
 }
 
-/// Claims a seat for a new conversation, at the server that runs in its folder.
+/// Claims a session file for a new conversation, at the server that runs in its folder.
 fn claim_session_file(
     harness: Harness,
     mut servers: Vec<LoadedSessionFile>,

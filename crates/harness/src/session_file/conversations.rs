@@ -1,8 +1,8 @@
-//! Gives each conversation of a shared server a seat, and so an address, of its own.
+//! Gives each conversation of a shared server a session file, and so an address, of its own.
 //! Spec: §8.2 "Sessions", §11 "Clients"
 //!
 //! Codex and OpenCode run one server for all conversations in a folder. The first conversation
-//! takes the server's own seat. Each additional one gets a new seat, created by the hook or the
+//! takes the server's own session file. Each additional one gets a new file, created by the hook or the
 //! server, whichever sees the conversation first.
 
 use std::path::Path;
@@ -18,17 +18,17 @@ use crate::codex;
 use crate::hook_state::{HookState, LockedHookState, read_unlocked};
 use crate::input::Harness;
 
-/// How long to wait for a hook that is still running for the seat's previous conversation.
+/// How long to wait for a hook that is still running for the session file's previous conversation.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl SessionFile {
-    /// Returns the seat of one of this server's conversations, creating it if needed.
+    /// Returns the session file of one of this server's conversations, creating it if needed.
     #[must_use]
     pub fn of_conversation(&self, conversation: &str) -> Option<SessionFileRecord> {
         claim(&LoadedSessionFile::read_at(&self.path)?, conversation).map(|found| found.record)
     }
 
-    /// Returns the seats of this server's additional conversations.
+    /// Returns the session files of this server's additional conversations.
     #[must_use]
     pub fn additional_sessions(&self) -> Vec<SessionFileRecord> {
         let seats = LoadedSessionFile::read_at(&self.path)
@@ -39,13 +39,13 @@ impl SessionFile {
 }
 
 impl LoadedSessionFile {
-    /// Lists all seats of this seat's server.
+    /// Lists all session files of the same server.
     pub(crate) fn siblings(&self) -> Vec<Self> {
         of_server(self).unwrap_or_default()
     }
 }
 
-/// Returns all seats of the server whose own seat is `first`, starting with that one.
+/// Returns all session files of the server whose own session file is `first`, starting with that one.
 fn of_server(first: &LoadedSessionFile) -> Option<Vec<LoadedSessionFile>> {
     let path = first.shown.with_extension("seat");
     let folder = path.parent()?;
@@ -58,7 +58,7 @@ fn of_server(first: &LoadedSessionFile) -> Option<Vec<LoadedSessionFile>> {
     Some(seats)
 }
 
-/// Returns a conversation's seat at the server whose own seat is `first`, creating it if needed.
+/// Returns a conversation's session file at the server whose own session file is `first`, creating it if needed.
 pub(crate) fn claim(first: &LoadedSessionFile, conversation: &str) -> Option<LoadedSessionFile> {
     let _lock = lock(first.shown.parent()?)?;
     let mut seats = of_server(first)?;
@@ -110,7 +110,7 @@ pub(super) fn bind(shown: &Path, conversation: Option<&str>) -> Option<()> {
     held.save().ok()
 }
 
-/// Frees the seat of a closed conversation. The server's own seat is kept for the next
+/// Frees the session file of a closed conversation. The server's own session file is kept for the next
 /// conversation.
 pub(crate) fn release(seat: &LoadedSessionFile) {
     match seat.record.beside {

@@ -1,4 +1,4 @@
-//! Tests which process finds which seat.
+//! Tests which process finds which session file.
 
 use super::*;
 use messaging_client::testing::private_home;
@@ -173,7 +173,7 @@ fn each_conversation_of_a_shared_server_has_a_record_its_shell_finds() {
     assert_eq!(of("c"), a, "the first seat is free again");
 }
 
-/// A worker's keeper process and its seat.
+/// A worker's keeper process and its session file.
 struct WorkerSessionFixture {
     keeper: TestProcessGuard,
     _seat: worker::WorkerSessionFile,

@@ -1,4 +1,4 @@
-//! The seat of a worker. Its keeper (the process that supervises it) holds the seat on behalf of
+//! The session file of a worker. Its keeper (the process that supervises it) holds the file on behalf of
 //! all its descendants.
 //! Spec: §11 "Workers"
 
@@ -22,12 +22,12 @@ pub const NO_ASK: &str = "MESSAGING_WORKER_NO_ASK";
 /// The variable that marks a plain command that the person started. No model reads its output.
 pub const PERSONS_COMMAND: &str = "MESSAGING_WORKER_PLAIN";
 
-/// The files of a worker's seat. Dropping it removes them.
+/// A worker's session files. Dropping it removes them.
 #[derive(Debug)]
 pub struct WorkerSessionFile(Vec<PathBuf>);
 
 impl WorkerSessionFile {
-    /// Writes the seat with this process as its host, and a copy under the worker's name for
+    /// Writes the session file with this process as its host, and a copy under the worker's name for
     /// programs that cannot see their ancestors. `None` if no folder is private.
     #[must_use]
     pub fn create(place: &Place, record: &SessionFileRecord) -> Option<Self> {
@@ -40,13 +40,13 @@ impl WorkerSessionFile {
         Some(seat)
     }
 
-    /// Returns the seat that [`Self::create`] wrote under the worker's name.
+    /// Returns the session file that [`Self::create`] wrote under the worker's name.
     pub fn load(&self) -> Option<LoadedSessionFile> {
         let path = self.0.first()?;
         Some(LoadedSessionFile { record: read(path)?, shown: path.with_extension("shown") })
     }
 
-    /// Writes a seat whose host is another process. `None` if no folder is private, or the host has no free seat.
+    /// Writes a session file whose host is another process. `None` if no folder is private, or the host has no free session file.
     #[must_use]
     pub fn take_for(
         place: &Place,
@@ -79,7 +79,7 @@ fn named_path(folder: &Path, name: &SessionName) -> PathBuf {
     folder.join(format!("worker.{name}.seat"))
 }
 
-/// Finds the seat that [`VARIABLE`] names.
+/// Finds the session file that [`VARIABLE`] names.
 #[must_use]
 pub fn find_by_variable(place: &Place) -> Option<LoadedSessionFile> {
     let name = SessionName::parse(&std::env::var(VARIABLE).ok()?).ok()?;
@@ -91,7 +91,7 @@ fn by_name(folder: &Path, name: &SessionName) -> Option<LoadedSessionFile> {
     Some(LoadedSessionFile { record: read(&path)?, shown: path.with_extension("shown") })
 }
 
-/// Finds the seat that [`VARIABLE`] names, if the keeper is hidden from the process table. If the
+/// Finds the session file that [`VARIABLE`] names, if the keeper is hidden from the process table. If the
 /// keeper is visible, only process ancestry is used, because a shared service may have inherited
 /// the variable.
 #[must_use]
@@ -142,7 +142,7 @@ pub fn channels(place: &Place) -> Vec<ChannelName> {
     worker().map(|record| record.channels).unwrap_or_default()
 }
 
-/// Finds the worker that this hook process acts for. All hooks of one worker get the same seat, so
+/// Finds the worker that this hook process acts for. All hooks of one worker get the same session file, so
 /// they share their state whether or not a server has started.
 pub(crate) fn of_hook(place: &Place) -> Option<LoadedSessionFile> {
     match ProcessAncestry::current() {
@@ -165,7 +165,7 @@ pub(super) fn of_hook_in(
     by_name(folder, &worker.name).filter(|seat| seat.record.key == worker.key)
 }
 
-/// Returns this process as a seat records it, even if the process table cannot be read.
+/// Returns this process as a session file records it, even if the process table cannot be read.
 pub fn this_process() -> ProcessIdentity {
     let unknown = ProcessIdentity { pid: std::process::id(), start: 0 };
     ProcessAncestry::current().map_or(unknown, |family| family.me)

@@ -1,7 +1,7 @@
-//! Errands: work that a directory needs done outside the engine, and its results.
+//! Background jobs: work that a directory needs done outside the engine, and its results.
 //! Spec: §15.2, §15.10, §7
 //!
-//! | errand | done by | answer |
+//! | job | done by | answer |
 //! |---|---|---|
 //! | [`RelayBackgroundJob::Keys`] | a `GET` of [`KeyDocument::url`] | the text, or none |
 //! | [`RelayBackgroundJob::Feed`] | a `POST` to the issuer's `jelly_account_events`, if that is on its own origin | what it said |
@@ -11,7 +11,7 @@
 //! | [`RelayBackgroundJob::Resume`] | nothing: it is answered at once | the same |
 //!
 //! Requests follow no redirects, time out after 10 s (4 s for keys), and read at most 262,144
-//! bytes. Errands run concurrently: new ones may be issued while another is in progress.
+//! bytes. Jobs run concurrently: new ones may be issued while another is in progress.
 
 use std::fmt;
 
@@ -31,7 +31,7 @@ pub enum RelayBackgroundJob {
     /// Send a wake ticket to a host's wake endpoint.
     Wake(HostWakeRequest),
     /// Append lines to the witness file, and flush it. The tree heads in those lines are served
-    /// once this errand is answered.
+    /// once this background job is answered.
     Witness(Vec<WitnessLine>),
     /// Make an epoch. It costs CPU only: milliseconds, up to a second for 10,000 persons.
     Epoch(Box<EpochPlan>),
@@ -39,7 +39,7 @@ pub enum RelayBackgroundJob {
     Resume(ConnId),
 }
 
-/// The result of an errand.
+/// The result of a background job.
 #[derive(Debug)]
 pub enum BackgroundJobResult {
     /// A key document's text, or none if the service was unreachable, the status was not 200, or

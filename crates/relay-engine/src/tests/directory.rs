@@ -1,5 +1,5 @@
 //! Tests of a directory relay, driven through the loop. An in-memory account service and witness
-//! answer errands at once, and every proof is verified as a client would.
+//! answer background jobs at once, and every proof is verified as a client would.
 
 mod access;
 mod account_deletion;
@@ -56,7 +56,7 @@ pub(super) struct MockDirectoryServices {
     /// The wake tickets that were presented, and the status to answer with.
     woken: Vec<HostWakeRequest>,
     wake_status: u16,
-    /// If set, errands are collected here instead of being run.
+    /// If set, background jobs are collected here instead of being run.
     held: Option<Vec<RelayBackgroundJob>>,
 }
 
@@ -196,7 +196,7 @@ impl RelayEngineFixture {
         }
     }
 
-    /// Runs the collected errands, and stops collecting.
+    /// Runs the collected background jobs, and stops collecting.
     fn release(&mut self) {
         let held = self.outside.as_mut().unwrap().held.take();
         self.run(held.unwrap_or_default());

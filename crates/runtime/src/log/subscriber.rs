@@ -118,7 +118,7 @@ impl Visit for LogFieldVisitor {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         let text = format!("{value:?}");
         match field.name() {
-            // `Logger::write` has formatted these already.
+            // `JsonLogger::write` has formatted these already.
             "json_members" => self.members += &text,
             _ => self.push(field, text),
         }

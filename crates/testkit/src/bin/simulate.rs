@@ -5,7 +5,7 @@
 //! simulate --seed N [--trace]         one seed, with every step
 //! ```
 //!
-//! With `--towns`, every seed simulates a group of persons (a town) and their key directory. With
+//! With `--towns`, every seed simulates a group of persons and their key directory. With
 //! `--directory`, the daemons use a key directory. `--threads N` limits the CPUs used.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]

@@ -1,4 +1,4 @@
-//! The simulated directory process: its event loop, disk, external jobs (errands) and crashes.
+//! The simulated directory process: its event loop, disk, background jobs and crashes.
 
 use super::{DirectorySim, MINUTE, SECOND};
 use crate::directory::{self, SimulatedDirectory};
@@ -247,7 +247,7 @@ impl DirectorySim {
         }
     }
 
-    /// Advances time, running every tick and errand that falls due. A crashed process restarts
+    /// Advances time, running every tick and background job that falls due. A crashed process restarts
     /// within a minute.
     pub(super) fn advance(&mut self, ms: u64) {
         let until = self.now.mono.plus(ms);

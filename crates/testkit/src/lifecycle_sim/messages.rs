@@ -6,7 +6,7 @@ use crate::event_queue::SimTimeMs;
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// All sent messages and all sittings.
+/// All sent messages and all online periods.
 #[derive(Debug, Default)]
 pub(super) struct SimMessageTracker {
     all: Vec<TrackedSimMessage>,

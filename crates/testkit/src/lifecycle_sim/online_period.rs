@@ -1,4 +1,4 @@
-//! One sitting: devices start, agents send messages, connections break, and all devices stop again.
+//! One online period: devices start, agents send messages, connections break, and all devices stop again.
 
 use super::{DAY, HOUR, LifecycleSim, LifecycleSimDevice, MINUTE};
 use crate::world::{RELAY_URL, SimCrashPlan, SimProcessId};

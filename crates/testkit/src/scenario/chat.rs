@@ -1,4 +1,4 @@
-//! The circle scenario: three persons on seven devices set grants, use channels, chat, and lose a
+//! The chat scenario: three persons on seven devices set grants, use channels, chat, and lose a
 //! device.
 //!
 //! The persons act on several devices at once, also during partitions, so that grants, channel

@@ -96,7 +96,7 @@ impl SimScenario {
 
     fn query_status(&mut self, seat: usize) {
         let Some(held) = self.seats.get_mut(seat) else { return };
-        // If the client is disconnected, `pursue` sends the query after it reconnects.
+        // If the client is disconnected, `advance_join` sends the query after it reconnects.
         if let Some(client) = held.client {
             held.busy = true;
             self.request(client, "daemon.status", json!({}), SimRequestPurpose::Look(seat));

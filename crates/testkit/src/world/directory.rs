@@ -63,7 +63,7 @@ impl SimExternalServices {
         (answer.delay_ms, Some(read))
     }
 
-    /// Runs one of the directory's errands.
+    /// Runs one of the directory's background jobs.
     fn run(&mut self, errand: RelayBackgroundJob, now: Ms) -> BackgroundJobResult {
         match errand {
             RelayBackgroundJob::Keys(document) => {
@@ -153,7 +153,7 @@ impl SimWorld {
         SimulatedDirectory::at(RELAY_ORIGIN).load(relay, disk, &mut outside.witness, now)
     }
 
-    /// Starts one of the directory's errands, which completes after a delay.
+    /// Starts one of the directory's background jobs, which completes after a delay.
     pub(super) fn start_background_job(&mut self, errand: RelayBackgroundJob) {
         let takes = if matches!(errand, RelayBackgroundJob::Resume(_)) {
             0
@@ -163,7 +163,7 @@ impl SimWorld {
         self.agenda.after(takes, SimWorldEvent::Errand(self.relay.life, Box::new(errand)));
     }
 
-    /// Completes an errand. The result is dropped if the requesting process has died.
+    /// Completes a background job. The result is dropped if the requesting process has died.
     pub(super) fn finish_background_job(&mut self, life: u32, errand: RelayBackgroundJob) {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else { return };

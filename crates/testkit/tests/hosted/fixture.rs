@@ -1,4 +1,4 @@
-//! A test bench for calling simulated homes sequentially.
+//! A test fixture for calling simulated homes sequentially.
 
 use std::collections::BTreeMap;
 

@@ -18,7 +18,7 @@ use crate::realm::home::HomeIdentity;
 use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
 use crate::turn::ctx::TurnContext;
 
-/// Runs the checks that `Consent::mark_due` scheduled.
+/// Runs the checks that `ConsentState::mark_due` scheduled.
 pub(crate) fn run_due(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,

@@ -4,7 +4,7 @@
 //! harness. Like a harness, it starts a new `messaging hook` process for each call: with the daemon
 //! running, stopped (SIGSTOP) and gone. The baseline is a process that does nothing (`messaging
 //! version`). After `--calls` hooks, it counts the daemon's open files and memory and the files in
-//! the seats folder. A leak is a failure.
+//! the folder of session files. A leak is a failure.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -206,7 +206,7 @@ fn report(what: &str, times: &[Duration]) {
     println!("{what:<28} p50 {:>7.2} ms   p99 {:>7.2} ms   ({})", at(50), at(99), times.len());
 }
 
-/// The daemon's resource usage and the number of seat files.
+/// The daemon's resource usage and the number of session files.
 struct LeakCheckSample {
     files: usize,
     memory: u64,

@@ -75,7 +75,7 @@ fn a_hello_is_judged_in_order() {
     refused(&|hello| hello["realm"] = json!(Hash::from_bytes(&[1; 32])), "invalid_request");
     refused(&|hello| hello["ts"] = json!(1), "expired");
     refused(&|hello| hello["person"] = json!(person("bob")), "bad_signature");
-    let conn = rig.open_and_skip_challenge();
+    rig.open_and_skip_challenge();
     for (account, number) in [("alice", 2), ("bob", 1)] {
         let conn = rig.open_and_skip_challenge();
         let hello = rig.hosted(conn, account, number);

@@ -4,6 +4,9 @@
 //!
 //! On any error the hook prints nothing and exits successfully, except that a guarded turn's call is then
 //! denied. It acts as the session of the MCP server that the same harness started ([`crate::session_file`]).
+//!
+//! [`run`] reads the event, and `handle_event` passes it on: first to `guard`, then to `tool_call` before a tool, or else to
+//! `turn_event`, which shows `news` and lets `stop` decide whether the turn may end.
 
 mod activity;
 pub mod direct;
@@ -12,39 +15,32 @@ mod news;
 mod session;
 mod session_lookup;
 mod stop;
+mod tool_call;
+mod turn_event;
 
 use std::cell::LazyCell;
 use std::io::{BufRead, Read, Write};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use messaging_client::blocking::Blocking;
-use messaging_client::{ClientError, Place, Socket};
+use messaging_client::Place;
 use messaging_core::ids::{Address, PersonId};
-use messaging_core::json::utf16_cut;
 use messaging_core::random::Random;
-use messaging_ipc::call::{NewsSettle, SessionTurn, SessionUpdate};
-use messaging_ipc::params::news::SettleNews;
-use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
-use messaging_ipc::params::session::{Register, Update};
-use messaging_ipc::scalars::{Nullable, Printable, Str};
-use messaging_ipc::shapes::{InboxItem, SessionState, TurnRole};
-use messaging_runtime::clock;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::scalars::Printable;
+use messaging_ipc::shapes::{InboxItem, SessionState};
 use messaging_runtime::entropy::SystemRandom;
 use serde::de::IgnoredAny;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::hook_state::{BlockedStopCounts, HookState, LockedHookState};
-use crate::input::{Harness, HookEvent, HookEventKind, is_ours};
-use crate::note::{self, HookNoteLimits};
+use crate::codex;
+use crate::hook_state::HookState;
+use crate::input::{Harness, HookEvent, HookEventKind};
+use crate::note::HookNoteLimits;
 use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
-use crate::turn::{AgentTurnState, NewsDeliveryProof};
-use crate::{approval, codex, wake};
-use activity::HookPermissionDecision;
-use session::HookDaemonSession;
-use stop::{HookNextStep, StopHookWait};
+use crate::turn::AgentTurnState;
 
 /// How long a daemon has to accept a hook's connection.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(150);
@@ -200,17 +196,17 @@ struct HookHandler<'a> {
 }
 
 impl HookHandler<'_> {
+    /// Enforces the guard, and passes the event to the handler of its kind.
     fn handle_event(
         &self,
         find: impl FnOnce() -> Option<LoadedSessionFile>,
         print: HookPrintFn<'_>,
         rng: &mut impl Random,
     ) {
-        let hooks = &self.harness.row().hooks;
         let seat = LazyCell::new(find);
         let find = || (*seat).clone();
-        if let Some(output) =
-            self.is_before_tool().then(|| self.enforce_guard(seat.as_ref())).flatten()
+        if self.is_before_tool()
+            && let Some(output) = self.enforce_guard(seat.as_ref())
         {
             print(&output);
             return;
@@ -218,37 +214,11 @@ impl HookHandler<'_> {
 
         match &self.event.moment {
             HookEventKind::BeforeTool { question } => {
-                if let Some(refusal) =
-                    self.our_tool_arguments().and_then(approval::malformed_arguments_refusal)
-                {
-                    print(&(hooks.deny)(refusal));
-                    return;
-                }
-                if let Some((question, ask)) = (hooks.question_for)(&self.event).zip(hooks.ask) {
-                    print(&ask(question));
-                    return;
-                }
-                let Some(seat) = find() else { return };
-                if !self.options.allow_files
-                    && let Some(question) = question.as_ref()
-                {
-                    self.ask_for_approval(question, &seat, print);
-                } else if self.options.allow {
-                    self.approve_our_tool(&seat, print);
-                }
-                if let Some(refusal) = self.check_collisions(&seat, rng) {
-                    print(&(hooks.deny)(&refusal));
-                }
+                self.handle_before_tool(question.as_deref(), find, print, rng);
             }
             HookEventKind::Permission { can_answer } => {
                 let Some(seat) = find() else { return };
-                let refusal =
-                    hooks.prompts_first.then(|| self.check_collisions(&seat, rng)).flatten();
-                let denial = refusal.map(|message| HookPermissionDecision::Deny { message });
-                if let Some(decision) = denial.or_else(|| self.ask_person(&seat, *can_answer)) {
-                    let output = json!({"hookEventName": self.event.name, "decision": decision});
-                    print(&json!({"hookSpecificOutput": output}));
-                }
+                self.handle_permission_prompt(&seat, *can_answer, print, rng);
             }
             _ => {
                 let find = || find().inspect(|seat| _ = self.remove_failed_ticket(seat));
@@ -258,86 +228,6 @@ impl HookHandler<'_> {
                 }
             }
         }
-    }
-
-    /// Returns the call's arguments, if its name shows both our server and one of our tools.
-    fn our_tool_arguments(&self) -> Option<&Value> {
-        let call = self.event.call.as_ref().filter(|call| is_ours(&call.tool))?;
-        let (server, _) = call.tool.as_str().rsplit_once("messaging_")?;
-        (server.is_empty() || server.contains("messaging")).then_some(&call.input)
-    }
-
-    /// Removes the ticket of a call that has failed, so that no later call can use it.
-    fn remove_failed_ticket(&self, seat: &LoadedSessionFile) -> Option<()> {
-        if !self.event.has_failed {
-            return None;
-        }
-        let arguments = self.our_tool_arguments()?;
-        approval::remove_ticket(seat, approval::question(arguments)?)
-    }
-
-    /// Updates the turn state, and shows the agent its news.
-    fn handle_news_event(
-        &self,
-        find: impl FnOnce() -> Option<LoadedSessionFile>,
-        print: HookPrintFn<'_>,
-        rng: &mut impl Random,
-    ) {
-        let wait_until = Instant::now() + self.options.wait_workers;
-        let until = Instant::now() + if self.ends_turn() { CALLS } else { CONNECT_TIMEOUT };
-        let daemon = Blocking::connect(self.place, Socket::Agent, until);
-        if let Some(notice) =
-            daemon.as_ref().err().and_then(|error| self.daemon_down_notice(error, until))
-        {
-            print(&self.harness.context_output(&self.event, notice));
-            return;
-        }
-        let Some(seat) = find() else { return };
-        // Whatever fails from here on, the next event tries again.
-        if self.event.moment == HookEventKind::End {
-            return direct::close_conversation(daemon.ok(), &seat);
-        }
-        let wait = StopHookWait { until: wait_until, since: None };
-        let ending = self.update_turn_and_show_news(daemon.ok(), &seat, &wait, print, rng);
-        if let Some(HookNextStep::Waits(since)) = &ending {
-            self.wait_for_workers(
-                &seat,
-                &StopHookWait { since: Some(since.clone()), ..wait },
-                print,
-                rng,
-            );
-        }
-        if let Some(command) = self.ends_turn().then(|| self.queue_waiter_command(&seat)).flatten()
-        {
-            codex::waiter::start(command, self.place, &seat);
-        } else if let Some(HookNextStep::Wakes) = ending {
-            // The waiter that this wakes then finds the stored reminder.
-            wake::stop_waiter(self.place, &seat, true);
-        }
-    }
-
-    /// Makes the harness ask the person for approval. If the harness cannot ask, no ticket is left,
-    /// so the server refuses the call.
-    fn ask_for_approval(
-        &self,
-        question: &str,
-        seat: &LoadedSessionFile,
-        print: HookPrintFn<'_>,
-    ) -> Option<()> {
-        let hooks = &self.harness.row().hooks;
-        if hooks.ask_needs_window && (hooks.is_headless)(seat.host()?) {
-            return None;
-        }
-        let ask = hooks.ask?;
-        // Print first: a ticket without a question would let the call through.
-        print(&ask(question)).then_some(())?;
-        approval::write_ticket(seat, question.to_owned(), self.event.is_subagents)
-    }
-
-    /// Approves the call if it is one of our tools.
-    fn approve_our_tool(&self, seat: &LoadedSessionFile, print: HookPrintFn<'_>) -> Option<bool> {
-        let allow = self.harness.row().hooks.allow?;
-        Some(print(&allow(self.event.call.as_ref()?, seat.host()?)?))
     }
 
     /// Returns the command line of the background waiter that this hook spawns, if the agent has a
@@ -364,113 +254,6 @@ impl HookHandler<'_> {
         matches!(self.event.moment, HookEventKind::Stop { .. } | HookEventKind::Interrupt)
     }
 
-    /// Returns the notice that the daemon is not running. It is shown only once, when a new
-    /// conversation starts.
-    fn daemon_down_notice(&self, error: &ClientError, until: Instant) -> Option<&'static str> {
-        let begins = self.event.moment == HookEventKind::Start { afresh: true };
-        let is_down = matches!(error, ClientError::Unavailable(_)) && Instant::now() < until;
-        // Stay silent if no daemon ever ran in this home, because the person does not use
-        // messaging.
-        (begins && is_down && self.place.folder().exists()).then_some(
-            "Messaging is set up but its daemon is not running, so nobody can reach you. Your person can start \
-             it with `messaging daemon start`.",
-        )
-    }
-
-    /// Updates the turn state, even without a daemon, and shows the agent its news.
-    fn update_turn_and_show_news(
-        &self,
-        daemon: Option<Blocking>,
-        seat: &LoadedSessionFile,
-        wait: &StopHookWait,
-        print: HookPrintFn<'_>,
-        rng: &mut impl Random,
-    ) -> Option<HookNextStep> {
-        let event = &self.event;
-        let until = Instant::now() + CALLS;
-        let mut held = LockedHookState::open_by(&seat.shown, until)?;
-        if wait.is_overtaken(&held.shown) {
-            return Some(HookNextStep::Done);
-        }
-
-        let before = held.shown.clone();
-        let shown = &mut held.shown;
-        let is_other = |known: &String| event.names_conversation && *known != event.conversation;
-        if shown.conversation.as_ref().is_none_or(is_other) {
-            shown.begin(&event.conversation, clock::wall());
-        }
-        if event.moment.is_persons() {
-            shown.holds = 0;
-            shown.stops = BlockedStopCounts::default();
-        }
-
-        let step = self.turn_state(shown).step(self.harness, event);
-        if event.peer.is_none() {
-            shown.record_event(event, step.proof);
-            approval::expire_tickets(&mut shown.tickets, &event.moment);
-        }
-        let conversation = shown.conversation.clone().unwrap_or_default();
-        // After a failure, the hook before a tool tries again.
-        let _ = self.record_session(seat, &conversation);
-        if step.seals
-            && matches!(&event.moment, HookEventKind::Prompt(prompt) if note::is_own_work(prompt))
-        {
-            self.end_guard(&conversation);
-        }
-        if matches!(event.moment, HookEventKind::Stop { .. }) {
-            shown.set_background(&event.background, clock::wall());
-        }
-
-        let may_hold = step.shows && matches!(event.moment, HookEventKind::Stop { .. });
-        let state = match event.moment {
-            // A start event in the middle of a turn comes from a context compaction.
-            _ if event.peer.is_some() || matches!(event.moment, HookEventKind::Start { .. }) => {
-                session_state(shown.turn.is_running())
-            }
-            // Keep the agent busy while this hook may still block the stop. Otherwise the waiter
-            // would also wake it.
-            _ => session_state(!self.ends_turn() || may_hold),
-        };
-
-        let told = daemon.and_then(|mut daemon| {
-            daemon.set_deadline(until);
-            let mut session =
-                HookDaemonSession::open(daemon, seat, &self.registration(seat, state)?)?;
-            self.settle_pending_delivery(&mut session, step.proof)?;
-            self.report_activity(&mut session, shown, rng);
-            if wait.since.is_none() {
-                self.post_turn_text(&mut session);
-            }
-            if event.failure.is_some() {
-                self.report_turn_end(&mut session, shown);
-            }
-            if event.moment == HookEventKind::BeforeStop {
-                return self.announce_stop_hold(&mut session, shown, wait, print);
-            }
-            if !step.shows && !step.seals {
-                return Some(HookNextStep::Done);
-            }
-            let page = self.fetch_news(&mut session)?;
-            if may_hold {
-                return self.handle_stop(&mut session, shown, page, wait, print, rng);
-            }
-            let mark = match step.shows {
-                true => self.print_news(&mut session, shown, page, print, rng)?,
-                false => page.released.mark,
-            };
-            if step.seals {
-                self.turn_state(shown).seal_pending_deliveries(self.harness, event, mark);
-            }
-            Some(HookNextStep::Done)
-        });
-
-        held.shown.peers.retain(|_, turn| turn.is_open());
-        if held.shown != before && held.save().is_err() {
-            return Some(HookNextStep::Done);
-        }
-        told
-    }
-
     fn registration(&self, seat: &LoadedSessionFile, state: SessionState) -> Option<Register> {
         let conversation = if seat.record.is_worker {
             Printable::parse(&self.event.conversation).ok()
@@ -485,53 +268,6 @@ impl HookHandler<'_> {
             Some(peer) => shown.peers.entry(peer.clone()).or_default(),
             None => &mut shown.turn,
         }
-    }
-
-    /// Tells the daemon whether the event proves that earlier news reached the model or was lost,
-    /// and whether the person acted.
-    fn settle_pending_delivery(
-        &self,
-        session: &mut HookDaemonSession<'_>,
-        proof: NewsDeliveryProof,
-    ) -> Option<()> {
-        let key = session.key();
-        let peer = self.event.peer.clone();
-        if self.event.moment.is_persons() && peer.is_none() {
-            // This empty update tells the daemon that the person acted, which resets the loop
-            // guard's budget.
-            let repo = Nullable::Absent;
-            let branch = Nullable::Absent;
-            let doing = Nullable::Absent;
-            let update = Update { key: key.clone(), state: None, tier: None, repo, branch, doing };
-            session.daemon.call::<SessionUpdate>(&update).ok()?;
-        }
-        let (sent, up_to) = match proof {
-            NewsDeliveryProof::None => return Some(()),
-            NewsDeliveryProof::Sent(up_to) => (true, up_to),
-            NewsDeliveryProof::Lost => (false, None),
-        };
-        session.daemon.call::<NewsSettle>(&SettleNews { key, sent, up_to, peer }).ok().map(drop)
-    }
-
-    /// Sends the daemon the person's prompt or the model's last answer, if the session allows
-    /// peeking at its conversation.
-    fn post_turn_text(&self, session: &mut HookDaemonSession<'_>) {
-        let HookEvent { moment, answer, peer, .. } = &self.event;
-        let (role, text) = match (moment, answer) {
-            _ if !session.registered.peek || peer.is_some() => return,
-            (HookEventKind::Prompt(prompt), _) if moment.is_persons() => (TurnRole::User, prompt),
-            (HookEventKind::Stop { .. }, Some(answer)) => (TurnRole::Assistant, answer),
-            _ => return,
-        };
-        // The daemon has a worker's first prompt already, and drops an exact repeat.
-        let is_briefing = role == TurnRole::User && session.seat.record.is_worker;
-        let plain =
-            if is_briefing { crate::session_file::worker::strip_briefing(text) } else { None };
-        let text = plain.as_ref().unwrap_or(text);
-        let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
-        // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the
-        // news.
-        let _ = session.daemon.call::<SessionTurn>(&PostTurn { key: session.key(), role, text });
     }
 
     /// Whether the agent is a worker, or another run without a terminal.

@@ -14,6 +14,7 @@ use serde_json::json;
 
 use super::session_lookup::choose_session_file;
 use super::*;
+use crate::note;
 use crate::session_file::SessionFileRecord;
 use crate::testing::{ATTACK, harmless, id, item_value};
 

@@ -10,7 +10,8 @@ use messaging_ipc::results::news::{self, NewsEntry};
 use messaging_ipc::scalars::Count;
 
 use super::guard::AdmittedNews;
-use super::{HookDaemonSession, HookHandler, HookPrintFn};
+use super::session::HookDaemonSession;
+use super::{HookHandler, HookPrintFn};
 use crate::guard::schedule::NewsDeliveryPoint;
 use crate::hook_state::HookState;
 use crate::input::HookEventKind;

@@ -28,12 +28,12 @@ use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 
 use super::news::HookNoteContent;
-use super::{CALLS, HookDaemonSession, HookHandler, HookPrintFn};
+use super::session::HookDaemonSession;
+use super::{CALLS, HookHandler, HookPrintFn};
 use crate::guard::schedule::NewsDeliveryPoint;
 use crate::hook_state::{HookState, PendingReminder, read_unlocked};
 use crate::input::HookEventKind;
-use crate::note::long;
-use crate::note::{HookNote, HookNoteLimits, reminder};
+use crate::note::{HookNote, HookNoteLimits, long, reminder};
 use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
 use crate::turn::AgentTurnState;

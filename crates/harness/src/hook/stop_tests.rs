@@ -6,6 +6,7 @@ use messaging_core::peer_text::AFTER_STEER;
 
 use super::*;
 use crate::hook_state::LockedHookState;
+use crate::turn::NewsDeliveryProof;
 
 /// The scripted daemon's state.
 #[derive(Default)]

@@ -1,0 +1,103 @@
+//! Refuses, approves or asks about a tool call, before it runs.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::random::Random;
+use serde_json::{Value, json};
+
+use super::activity::HookPermissionDecision;
+use super::{HookHandler, HookPrintFn};
+use crate::approval;
+use crate::input::is_ours;
+use crate::session_file::LoadedSessionFile;
+
+impl HookHandler<'_> {
+    /// Prints the first answer that applies to the call. `question` is set if the call reads or writes files.
+    pub(super) fn handle_before_tool(
+        &self,
+        question: Option<&str>,
+        find: impl FnOnce() -> Option<LoadedSessionFile>,
+        print: HookPrintFn<'_>,
+        rng: &mut impl Random,
+    ) {
+        let hooks = &self.harness.row().hooks;
+        if let Some(refusal) =
+            self.our_tool_arguments().and_then(approval::malformed_arguments_refusal)
+        {
+            print(&(hooks.deny)(refusal));
+            return;
+        }
+        if let Some((question, ask)) = (hooks.question_for)(&self.event).zip(hooks.ask) {
+            print(&ask(question));
+            return;
+        }
+
+        let Some(seat) = find() else { return };
+        if !self.options.allow_files
+            && let Some(question) = question
+        {
+            self.ask_for_approval(question, &seat, print);
+        } else if self.options.allow {
+            self.approve_our_tool(&seat, print);
+        }
+        if let Some(refusal) = self.check_collisions(&seat, rng) {
+            print(&(hooks.deny)(&refusal));
+        }
+    }
+
+    /// Prints the person's answer to the harness's own prompt, unless the call would overwrite another agent's work.
+    pub(super) fn handle_permission_prompt(
+        &self,
+        seat: &LoadedSessionFile,
+        can_answer: bool,
+        print: HookPrintFn<'_>,
+        rng: &mut impl Random,
+    ) {
+        let hooks = &self.harness.row().hooks;
+        let refusal = hooks.prompts_first.then(|| self.check_collisions(seat, rng)).flatten();
+        let denial = refusal.map(|message| HookPermissionDecision::Deny { message });
+        if let Some(decision) = denial.or_else(|| self.ask_person(seat, can_answer)) {
+            let output = json!({"hookEventName": self.event.name, "decision": decision});
+            print(&json!({"hookSpecificOutput": output}));
+        }
+    }
+
+    /// Removes the ticket of a call that has failed, so that no later call can use it.
+    pub(super) fn remove_failed_ticket(&self, seat: &LoadedSessionFile) -> Option<()> {
+        if !self.event.has_failed {
+            return None;
+        }
+        let arguments = self.our_tool_arguments()?;
+        approval::remove_ticket(seat, approval::question(arguments)?)
+    }
+
+    /// Returns the call's arguments, if its name shows both our server and one of our tools.
+    pub(super) fn our_tool_arguments(&self) -> Option<&Value> {
+        let call = self.event.call.as_ref().filter(|call| is_ours(&call.tool))?;
+        let (server, _) = call.tool.as_str().rsplit_once("messaging_")?;
+        (server.is_empty() || server.contains("messaging")).then_some(&call.input)
+    }
+
+    /// Makes the harness ask the person for approval. If the harness cannot ask, no ticket is left,
+    /// so the server refuses the call.
+    fn ask_for_approval(
+        &self,
+        question: &str,
+        seat: &LoadedSessionFile,
+        print: HookPrintFn<'_>,
+    ) -> Option<()> {
+        let hooks = &self.harness.row().hooks;
+        if hooks.ask_needs_window && (hooks.is_headless)(seat.host()?) {
+            return None;
+        }
+        let ask = hooks.ask?;
+        // Print first: a ticket without a question would let the call through.
+        print(&ask(question)).then_some(())?;
+        approval::write_ticket(seat, question.to_owned(), self.event.is_subagents)
+    }
+
+    /// Approves the call if it is one of our tools.
+    fn approve_our_tool(&self, seat: &LoadedSessionFile, print: HookPrintFn<'_>) -> Option<bool> {
+        let allow = self.harness.row().hooks.allow?;
+        Some(print(&allow(self.event.call.as_ref()?, seat.host()?)?))
+    }
+}

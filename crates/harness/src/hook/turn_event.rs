@@ -1,0 +1,231 @@
+//! Handles the events of a turn: updates its state, reports to the daemon, and shows the agent its news.
+//! Spec: §11 "After-tool delivery"
+
+use std::time::Instant;
+
+use messaging_client::blocking::Blocking;
+use messaging_client::{ClientError, Socket};
+use messaging_core::json::utf16_cut;
+use messaging_core::random::Random;
+use messaging_ipc::call::{NewsSettle, SessionTurn, SessionUpdate};
+use messaging_ipc::params::news::SettleNews;
+use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
+use messaging_ipc::params::session::Update;
+use messaging_ipc::scalars::{Nullable, Str};
+use messaging_ipc::shapes::TurnRole;
+use messaging_runtime::clock;
+
+use super::session::HookDaemonSession;
+use super::stop::{HookNextStep, StopHookWait};
+use super::{CALLS, CONNECT_TIMEOUT, HookHandler, HookPrintFn, direct, session_state};
+use crate::hook_state::{BlockedStopCounts, HookState, LockedHookState};
+use crate::input::{HookEvent, HookEventKind};
+use crate::note::{self};
+use crate::session_file::LoadedSessionFile;
+use crate::turn::{HookTurnStep, NewsDeliveryProof};
+use crate::{approval, codex, wake};
+
+impl HookHandler<'_> {
+    /// Updates the turn state, and shows the agent its news.
+    pub(super) fn handle_news_event(
+        &self,
+        find: impl FnOnce() -> Option<LoadedSessionFile>,
+        print: HookPrintFn<'_>,
+        rng: &mut impl Random,
+    ) {
+        let wait_until = Instant::now() + self.options.wait_workers;
+        let until = Instant::now() + if self.ends_turn() { CALLS } else { CONNECT_TIMEOUT };
+        let daemon = Blocking::connect(self.place, Socket::Agent, until);
+        if let Some(notice) =
+            daemon.as_ref().err().and_then(|error| self.daemon_down_notice(error, until))
+        {
+            print(&self.harness.context_output(&self.event, notice));
+            return;
+        }
+        let Some(seat) = find() else { return };
+        // Whatever fails from here on, the next event tries again.
+        if self.event.moment == HookEventKind::End {
+            return direct::close_conversation(daemon.ok(), &seat);
+        }
+        let wait = StopHookWait { until: wait_until, since: None };
+        let ending = self.update_turn_and_show_news(daemon.ok(), &seat, &wait, print, rng);
+        if let Some(HookNextStep::Waits(since)) = &ending {
+            self.wait_for_workers(
+                &seat,
+                &StopHookWait { since: Some(since.clone()), ..wait },
+                print,
+                rng,
+            );
+        }
+        if let Some(command) = self.ends_turn().then(|| self.queue_waiter_command(&seat)).flatten()
+        {
+            codex::waiter::start(command, self.place, &seat);
+        } else if let Some(HookNextStep::Wakes) = ending {
+            // The waiter that this wakes then finds the stored reminder.
+            wake::stop_waiter(self.place, &seat, true);
+        }
+    }
+
+    /// Updates the turn state, even without a daemon, and shows the agent its news.
+    pub(super) fn update_turn_and_show_news(
+        &self,
+        daemon: Option<Blocking>,
+        seat: &LoadedSessionFile,
+        wait: &StopHookWait,
+        print: HookPrintFn<'_>,
+        rng: &mut impl Random,
+    ) -> Option<HookNextStep> {
+        let event = &self.event;
+        let until = Instant::now() + CALLS;
+        let mut held = LockedHookState::open_by(&seat.shown, until)?;
+        if wait.is_overtaken(&held.shown) {
+            return Some(HookNextStep::Done);
+        }
+
+        let before = held.shown.clone();
+        let shown = &mut held.shown;
+        let step = self.advance_turn(seat, shown);
+
+        let may_hold = step.shows && matches!(event.moment, HookEventKind::Stop { .. });
+        let state = match event.moment {
+            // A start event in the middle of a turn comes from a context compaction.
+            _ if event.peer.is_some() || matches!(event.moment, HookEventKind::Start { .. }) => {
+                session_state(shown.turn.is_running())
+            }
+            // Keep the agent busy while this hook may still block the stop. Otherwise the waiter
+            // would also wake it.
+            _ => session_state(!self.ends_turn() || may_hold),
+        };
+
+        let told = daemon.and_then(|mut daemon| {
+            daemon.set_deadline(until);
+            let mut session =
+                HookDaemonSession::open(daemon, seat, &self.registration(seat, state)?)?;
+            self.settle_pending_delivery(&mut session, step.proof)?;
+            self.report_activity(&mut session, shown, rng);
+            if wait.since.is_none() {
+                self.post_turn_text(&mut session);
+            }
+            if event.failure.is_some() {
+                self.report_turn_end(&mut session, shown);
+            }
+
+            if event.moment == HookEventKind::BeforeStop {
+                return self.announce_stop_hold(&mut session, shown, wait, print);
+            }
+            if !step.shows && !step.seals {
+                return Some(HookNextStep::Done);
+            }
+
+            let page = self.fetch_news(&mut session)?;
+            if may_hold {
+                return self.handle_stop(&mut session, shown, page, wait, print, rng);
+            }
+            let mark = match step.shows {
+                true => self.print_news(&mut session, shown, page, print, rng)?,
+                false => page.released.mark,
+            };
+            if step.seals {
+                self.turn_state(shown).seal_pending_deliveries(self.harness, event, mark);
+            }
+            Some(HookNextStep::Done)
+        });
+
+        held.shown.peers.retain(|_, turn| turn.is_open());
+        if held.shown != before && held.save().is_err() {
+            return Some(HookNextStep::Done);
+        }
+        told
+    }
+
+    /// Records the event in the hook's own state, and returns what it means for the turn.
+    fn advance_turn(&self, seat: &LoadedSessionFile, shown: &mut HookState) -> HookTurnStep {
+        let event = &self.event;
+        let is_other = |known: &String| event.names_conversation && *known != event.conversation;
+        if shown.conversation.as_ref().is_none_or(is_other) {
+            shown.begin(&event.conversation, clock::wall());
+        }
+        if event.moment.is_persons() {
+            shown.holds = 0;
+            shown.stops = BlockedStopCounts::default();
+        }
+
+        let step = self.turn_state(shown).step(self.harness, event);
+        if event.peer.is_none() {
+            shown.record_event(event, step.proof);
+            approval::expire_tickets(&mut shown.tickets, &event.moment);
+        }
+        let conversation = shown.conversation.clone().unwrap_or_default();
+        // After a failure, the hook before a tool tries again.
+        let _ = self.record_session(seat, &conversation);
+        if step.seals
+            && matches!(&event.moment, HookEventKind::Prompt(prompt) if note::is_own_work(prompt))
+        {
+            self.end_guard(&conversation);
+        }
+        if matches!(event.moment, HookEventKind::Stop { .. }) {
+            shown.set_background(&event.background, clock::wall());
+        }
+        step
+    }
+
+    /// Tells the daemon whether the event proves that earlier news reached the model or was lost,
+    /// and whether the person acted.
+    fn settle_pending_delivery(
+        &self,
+        session: &mut HookDaemonSession<'_>,
+        proof: NewsDeliveryProof,
+    ) -> Option<()> {
+        let key = session.key();
+        let peer = self.event.peer.clone();
+        if self.event.moment.is_persons() && peer.is_none() {
+            // This empty update tells the daemon that the person acted, which resets the loop
+            // guard's budget.
+            let repo = Nullable::Absent;
+            let branch = Nullable::Absent;
+            let doing = Nullable::Absent;
+            let update = Update { key: key.clone(), state: None, tier: None, repo, branch, doing };
+            session.daemon.call::<SessionUpdate>(&update).ok()?;
+        }
+        let (sent, up_to) = match proof {
+            NewsDeliveryProof::None => return Some(()),
+            NewsDeliveryProof::Sent(up_to) => (true, up_to),
+            NewsDeliveryProof::Lost => (false, None),
+        };
+        session.daemon.call::<NewsSettle>(&SettleNews { key, sent, up_to, peer }).ok().map(drop)
+    }
+
+    /// Sends the daemon the person's prompt or the model's last answer, if the session allows
+    /// peeking at its conversation.
+    fn post_turn_text(&self, session: &mut HookDaemonSession<'_>) {
+        let HookEvent { moment, answer, peer, .. } = &self.event;
+        let (role, text) = match (moment, answer) {
+            _ if !session.registered.peek || peer.is_some() => return,
+            (HookEventKind::Prompt(prompt), _) if moment.is_persons() => (TurnRole::User, prompt),
+            (HookEventKind::Stop { .. }, Some(answer)) => (TurnRole::Assistant, answer),
+            _ => return,
+        };
+        // The daemon has a worker's first prompt already, and drops an exact repeat.
+        let is_briefing = role == TurnRole::User && session.seat.record.is_worker;
+        let plain =
+            if is_briefing { crate::session_file::worker::strip_briefing(text) } else { None };
+        let text = plain.as_ref().unwrap_or(text);
+        let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
+        // Ignore a failure: it only leaves a gap in what peeking shows, and must not block the
+        // news.
+        let _ = session.daemon.call::<SessionTurn>(&PostTurn { key: session.key(), role, text });
+    }
+
+    /// Returns the notice that the daemon is not running. It is shown only once, when a new
+    /// conversation starts.
+    fn daemon_down_notice(&self, error: &ClientError, until: Instant) -> Option<&'static str> {
+        let begins = self.event.moment == HookEventKind::Start { afresh: true };
+        let is_down = matches!(error, ClientError::Unavailable(_)) && Instant::now() < until;
+        // Stay silent if no daemon ever ran in this home, because the person does not use
+        // messaging.
+        (begins && is_down && self.place.folder().exists()).then_some(
+            "Messaging is set up but its daemon is not running, so nobody can reach you. Your person can start \
+             it with `messaging daemon start`.",
+        )
+    }
+}

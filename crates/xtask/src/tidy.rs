@@ -3,6 +3,7 @@
 mod bindings;
 mod conformance;
 mod files;
+mod idioms;
 mod layers;
 mod length;
 mod spec_line;
@@ -21,6 +22,7 @@ pub(crate) fn check() -> XtaskResult {
             bindings::check(file, &mut faults);
             files::purpose(file, &mut faults);
             files::name(file, &mut faults);
+            idioms::check(file, &mut faults);
             spec_line::check(file, &mut faults);
             words::rust(file, &mut faults);
         }

@@ -18,7 +18,7 @@ use std::time::Duration;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_daemon_engine::wake::{WakeHost, WakeId};
-use messaging_daemon_engine::{DaemonInput, JudgeId};
+use messaging_daemon_engine::{DaemonInput, MailJudgeId};
 use tokio::runtime::Handle;
 
 use crate::engine_thread::EngineInbox;
@@ -75,7 +75,7 @@ impl WakeAttemptRunner {
     /// Starts the judge's command. Its outcome arrives as [`DaemonInput::Judged`].
     pub(crate) fn start_judge(
         &self,
-        call: JudgeId,
+        call: MailJudgeId,
         argv: Vec<String>,
         seconds: u16,
         question: PeerText,

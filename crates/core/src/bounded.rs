@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_are_counted() {
+    fn bounded_lists_check_their_length() {
         assert!(decode::<List<u8, 1, 2>>(&json!([])).is_err());
         assert_eq!(&*decode::<List<u8, 1, 2>>(&json!([1, 2])).unwrap(), [1, 2]);
         assert!(decode::<List<u8, 1, 2>>(&json!([1, 2, 3])).is_err());

@@ -28,7 +28,7 @@ use crate::identity::KeychainChoice;
 use reader::ConfigReader;
 
 pub use file::{ConfigFileError, parse};
-pub use judge::JudgeConfig;
+pub use judge::MailJudgeConfig;
 pub use notify::NotifyConfig;
 pub use settings::{AllowedSettingValues, SETTINGS, SettingSpec};
 pub use wake_commands::WakeCommand;
@@ -90,7 +90,7 @@ pub struct DaemonConfig {
     pub local_file_bytes: u64,
     /// The settings of the judge, which reviews mail to and from other persons. `None` turns it
     /// off.
-    pub judge: Option<JudgeConfig>,
+    pub judge: Option<MailJudgeConfig>,
     /// How the person is notified.
     pub notify: NotifyConfig,
     /// Whether the phone page sends pushes to loopback addresses.

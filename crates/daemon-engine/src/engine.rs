@@ -29,7 +29,7 @@ use crate::events::LogEvent;
 use crate::handlers;
 use crate::identity::PrivateKeyScanner;
 use crate::inbound::InboundState;
-use crate::judging::{self, JudgeRunState};
+use crate::judging::{self, MailJudgeRunState};
 use crate::membership::appends::RosterAppendQueue;
 use crate::membership::flows::{self, MembershipFlows};
 use crate::membership::key_directory::{self, DirectoryFlows};
@@ -70,7 +70,7 @@ pub struct DaemonEngine {
     pub(crate) clock: WallClockMonitor,
     pub(crate) outbox: OutboxSendState,
     pub(crate) inbound: InboundState,
-    pub(crate) judging: JudgeRunState,
+    pub(crate) judging: MailJudgeRunState,
     pub(crate) budgets: InboundRateLimits,
     pub(crate) loop_guard: LoopGuard,
     pub(crate) pace: ChatRateLimits,
@@ -171,7 +171,7 @@ impl DaemonEngine {
             clock: WallClockMonitor::new(now),
             outbox: OutboxSendState::new(),
             inbound: InboundState::default(),
-            judging: JudgeRunState::new(),
+            judging: MailJudgeRunState::new(),
             budgets: InboundRateLimits::default(),
             loop_guard: LoopGuard::new(),
             pace: ChatRateLimits::default(),

@@ -20,14 +20,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::clients::views;
-use crate::config::{DaemonConfig, JudgeConfig};
+use crate::config::{DaemonConfig, MailJudgeConfig};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
-use crate::store::judging::{self as rows, JudgeCaseRow, JudgeDecision, JudgedMailDirection};
+use crate::store::judging::{
+    self as rows, JudgedMailDirection, MailJudgeCaseRow, MailJudgeDecision,
+};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
-use crate::turn::input::{DaemonEffect, JUDGE_OUTPUT_BYTES, JudgeId, WakeAttemptOutcome};
+use crate::turn::input::{DaemonEffect, JUDGE_OUTPUT_BYTES, MailJudgeId, WakeAttemptOutcome};
 use senders::SendsAwaitingVerdict;
 
 /// How many commands run at once.
@@ -37,14 +39,14 @@ const REASON_UNITS: usize = 200;
 
 /// The running commands, and the calls that wait for them.
 #[derive(Debug)]
-pub(crate) struct JudgeRunState {
+pub(crate) struct MailJudgeRunState {
     pub(crate) senders: SendsAwaitingVerdict,
     running: BTreeSet<i64>,
     /// Whether a stored question may be ready to be asked, or its verdict to be applied.
     due: bool,
 }
 
-impl JudgeRunState {
+impl MailJudgeRunState {
     /// Schedules a first check, for cases left by the previous process.
     pub(crate) fn new() -> Self {
         Self { senders: SendsAwaitingVerdict::default(), running: BTreeSet::new(), due: true }
@@ -77,7 +79,7 @@ pub(crate) struct MailUnderReview<'a> {
 
 /// The JSON line passed to the judge's command.
 #[derive(Serialize, Deserialize)]
-struct JudgeCommandInput {
+struct MailJudgeInput {
     side: String,
     from: SessionAddress,
     to: SessionAddress,
@@ -86,7 +88,7 @@ struct JudgeCommandInput {
 }
 
 /// Returns the judge, if it reviews mail to and from this person.
-pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e JudgeConfig> {
+pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e MailJudgeConfig> {
     let judge = engine.config.judge.as_ref()?;
     engine.own().is_some_and(|(_, own)| own != *person).then_some(judge)
 }
@@ -114,11 +116,11 @@ pub(crate) fn queue_question(
     if waits || has_room(&engine.config, cx.tx, &device)? {
         let text = views::readable(message);
         let flags = prefilter::flags(&text);
-        let question = JudgeCommandInput { side: side.as_str().to_owned(), from, to, flags, text };
+        let question = MailJudgeInput { side: side.as_str().to_owned(), from, to, flags, text };
         let question = serde_json::to_string(&question).map_err(|_| StoreError::Other)?;
         rows::insert(
             cx.tx,
-            &JudgeCaseRow { seq: 0, id, side, device, waits, verdict: None },
+            &MailJudgeCaseRow { seq: 0, id, side, device, waits, verdict: None },
             &question,
         )?;
         engine.judging.due = true;
@@ -130,7 +132,7 @@ pub(crate) fn queue_question(
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    JudgeId(seq): JudgeId,
+    MailJudgeId(seq): MailJudgeId,
     output: Result<PeerText, WakeAttemptOutcome>,
 ) -> Result<(), StoreError> {
     engine.judging.running.remove(&seq);
@@ -144,24 +146,24 @@ pub(crate) fn answered(
             cx.log(LogEvent::JudgeFailed { outcome });
             let holds = engine.config.judge.as_ref().is_some_and(|judge| judge.fails_closed);
             (
-                if holds { JudgeDecision::Hold } else { JudgeDecision::Pass },
+                if holds { MailJudgeDecision::Hold } else { MailJudgeDecision::Pass },
                 "the judge gave no verdict".to_owned(),
             )
         });
     decide(cx, &case, verdict, &reason)
 }
 
-fn parse(output: &PeerText) -> Option<(JudgeDecision, String)> {
+fn parse(output: &PeerText) -> Option<(MailJudgeDecision, String)> {
     let answer = json::parse(output.as_untrusted().trim().as_bytes(), JUDGE_OUTPUT_BYTES).ok()?;
     let reason = answer["reason"].as_str().filter(|reason| !reason.trim().is_empty());
     let reason = utf16_cut(reason.unwrap_or("the judge gave no reason"), REASON_UNITS);
-    Some((JudgeDecision::parse(answer["verdict"].as_str()?)?, reason.to_owned()))
+    Some((MailJudgeDecision::parse(answer["verdict"].as_str()?)?, reason.to_owned()))
 }
 
 fn decide(
     cx: &mut TurnContext<'_, '_>,
-    case: &JudgeCaseRow,
-    verdict: JudgeDecision,
+    case: &MailJudgeCaseRow,
+    verdict: MailJudgeDecision,
     reason: &str,
 ) -> Result<(), StoreError> {
     let mode = if case.waits { "enforce" } else { "shadow" };
@@ -191,20 +193,22 @@ fn start(
     for case in rows::all(cx.tx)?.iter().filter(|case| case.verdict.is_none()) {
         match config.judge.as_ref().filter(|judge| judge.enforces || !case.waits) {
             // The person has since turned off the judge or its enforcement.
-            None => rows::decide(cx.tx, case.seq, JudgeDecision::Pass, "")?,
-            Some(JudgeConfig { argv: None, .. }) => {
+            None => rows::decide(cx.tx, case.seq, MailJudgeDecision::Pass, "")?,
+            Some(MailJudgeConfig { argv: None, .. }) => {
                 let question = serde_json::from_str(&rows::question(cx.tx, case.seq)?);
-                let JudgeCommandInput { mut flags, .. } =
-                    question.map_err(|_| StoreError::Corrupt)?;
+                let MailJudgeInput { mut flags, .. } = question.map_err(|_| StoreError::Corrupt)?;
                 flags.retain(|flag| flag.is_warning());
-                let verdict =
-                    if flags.is_empty() { JudgeDecision::Pass } else { JudgeDecision::Hold };
+                let verdict = if flags.is_empty() {
+                    MailJudgeDecision::Pass
+                } else {
+                    MailJudgeDecision::Hold
+                };
                 decide(cx, case, verdict, &format!("flagged: {}", prefilter::names(&flags)))?;
             }
-            Some(JudgeConfig { argv: Some(argv), timeout_seconds, .. }) => {
+            Some(MailJudgeConfig { argv: Some(argv), timeout_seconds, .. }) => {
                 if running.len() < AT_ONCE && running.insert(case.seq) {
                     let question = PeerText::new(rows::question(cx.tx, case.seq)?);
-                    let call = JudgeId(case.seq);
+                    let call = MailJudgeId(case.seq);
                     let timeout_seconds = *timeout_seconds;
                     cx.emit(DaemonEffect::Judge {
                         call,
@@ -239,7 +243,7 @@ fn apply(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), 
                 inbound::apply_verdict(engine, cx, &case.id, verdict, reason)?
             }
             JudgedMailDirection::Out => {
-                outbox::apply_verdict(engine, cx, &case.id, verdict == JudgeDecision::Pass)?;
+                outbox::apply_verdict(engine, cx, &case.id, verdict == MailJudgeDecision::Pass)?;
                 engine.judging.senders.answer(cx, Some(&case.id))?;
             }
         }

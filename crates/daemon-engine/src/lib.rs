@@ -48,6 +48,6 @@ pub use store::kv::SNAPSHOT_EDITS;
 pub use transport::link::{Cause, TWIN, cause_of};
 pub use turn::input::{
     ClientProcessAncestry, CompletedSnapshot, ConnId, DaemonEffect, DaemonInput,
-    JUDGE_OUTPUT_BYTES, JudgeId, LinkId, NotificationKind, ProcessId, RelayLinkError, SaveToken,
-    SocketTier, SupervisedService, UserNotification,
+    JUDGE_OUTPUT_BYTES, LinkId, MailJudgeId, NotificationKind, ProcessId, RelayLinkError,
+    SaveToken, SocketTier, SupervisedService, UserNotification,
 };

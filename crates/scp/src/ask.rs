@@ -18,7 +18,7 @@ use crate::error::{ScpError, ScpResult};
 use crate::methods::ScpCallContext;
 use crate::params::{ScpIdParams, ScpWaitSeconds};
 use crate::protocol::ScpTimestamp;
-use crate::store::{ScpDelivery, ScpEndpoint, ScpSentCopy};
+use crate::store::{ScpDelivery, ScpParticipant, ScpSentCopy};
 use crate::{delivery, inbox, send};
 
 /// How long a recipient is offline before it counts as gone, in ms.
@@ -96,7 +96,7 @@ pub(crate) struct ScpDeliveryProgress {
 
 pub(crate) async fn progress(
     broker: &ScpBroker,
-    sender: &ScpEndpoint,
+    sender: &ScpParticipant,
     sent: &ScpSentCopy,
 ) -> ScpResult<ScpDeliveryProgress> {
     match broker

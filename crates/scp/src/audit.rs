@@ -10,7 +10,7 @@ use crate::envelope::ScpMessageKind;
 use crate::error::{ScpError, ScpResult};
 use crate::methods::ScpCallContext;
 use crate::protocol::ScpTimestamp;
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 use crate::view::ScpPeerList;
 
 #[derive(Serialize, Deserialize)]
@@ -53,7 +53,7 @@ pub(crate) struct ScpAuditDetail {
 }
 
 impl ScpAuditDetail {
-    pub(crate) fn by(actor: &ScpEndpoint) -> Self {
+    pub(crate) fn by(actor: &ScpParticipant) -> Self {
         Self { by: Some(actor.address()), ..Self::default() }
     }
 }
@@ -88,7 +88,7 @@ impl ScpAuditEntry {
 /// Records a call that a guard refused.
 pub(crate) fn record_refusal(
     broker: &ScpBroker,
-    caller: Option<ScpEndpoint>,
+    caller: Option<ScpParticipant>,
     method: &str,
     error: &ScpError,
 ) {

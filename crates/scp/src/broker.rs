@@ -25,14 +25,14 @@ use crate::limits::{
     CAUSAL_WINDOW_S, DEPTH_MAX, HOOK_IDLE_S, HOOK_ONLINE_S, ONLINE_WITHIN_S, RESTART_GRACE_S,
 };
 use crate::protocol::derived_id;
-use crate::store::{self, HUMAN, ScpDatabase, ScpEndpoint};
+use crate::store::{self, HUMAN, ScpDatabase, ScpParticipant};
 
 pub(crate) struct ScpBroker {
     pub(crate) options: ScpServerOptions,
     pub(crate) about: ScpBrokerInfo,
     pub(crate) db: ScpDatabase,
     pub(crate) link: RefCell<Option<Rc<ScpDaemonLink>>>,
-    endpoints: RefCell<BTreeMap<String, ScpEndpoint>>,
+    endpoints: RefCell<BTreeMap<String, ScpParticipant>>,
     live: RefCell<HashMap<String, ScpEndpointLiveState>>,
     /// Locked while an endpoint is being claimed, registered, given a scope or ended.
     pub(crate) claiming: Mutex<()>,
@@ -101,7 +101,7 @@ impl ScpEndpointLiveState {
             .map(|(hop, _)| hop)
     }
 
-    fn presence(&self, row: &ScpEndpoint, now: Ms) -> ScpPresence {
+    fn presence(&self, row: &ScpParticipant, now: Ms) -> ScpPresence {
         let is_within = |at: Ms, seconds: u64| now.since(at) < seconds * 1_000;
         let is_hooked = |seconds| row.hook_at.is_some_and(|at| is_within(at, seconds));
         let is_connected = self.connections > 0;
@@ -150,30 +150,30 @@ impl ScpBroker {
         })
     }
 
-    pub(crate) fn endpoint(&self, id: &str) -> ScpResult<ScpEndpoint> {
+    pub(crate) fn endpoint(&self, id: &str) -> ScpResult<ScpParticipant> {
         self.endpoints.borrow().get(id).cloned().ok_or_else(ScpError::not_found)
     }
 
     /// Returns the person's endpoint, which exists once the daemon has answered.
-    pub(crate) fn human(&self) -> ScpResult<ScpEndpoint> {
+    pub(crate) fn human(&self) -> ScpResult<ScpParticipant> {
         self.endpoint(HUMAN).map_err(|_| ScpError::unavailable())
     }
 
     /// Returns the endpoints that are not gone and pass `test`, the oldest first.
-    pub(crate) fn endpoints(&self, test: impl Fn(&ScpEndpoint) -> bool) -> Vec<ScpEndpoint> {
+    pub(crate) fn endpoints(&self, test: impl Fn(&ScpParticipant) -> bool) -> Vec<ScpParticipant> {
         self.endpoints.borrow().values().filter(|row| !row.is_gone && test(row)).cloned().collect()
     }
 
-    pub(crate) fn endpoint_by_handle(&self, handle: &SessionName) -> Option<ScpEndpoint> {
+    pub(crate) fn endpoint_by_handle(&self, handle: &SessionName) -> Option<ScpParticipant> {
         self.endpoints(|row| row.handle == *handle).pop()
     }
 
-    pub(crate) fn endpoint_at(&self, address: &ScpAddress) -> Option<ScpEndpoint> {
+    pub(crate) fn endpoint_at(&self, address: &ScpAddress) -> Option<ScpParticipant> {
         self.endpoint_by_handle(address.local_name()?)
     }
 
     /// Finds an endpoint by the address that a client wrote.
-    pub(crate) fn find(&self, address: &str) -> ScpResult<ScpEndpoint> {
+    pub(crate) fn find(&self, address: &str) -> ScpResult<ScpParticipant> {
         self.endpoint_at(&self.parse(address)?).ok_or_else(ScpError::not_found)
     }
 
@@ -194,32 +194,32 @@ impl ScpBroker {
     }
 
     /// Returns the ids of an endpoint's ancestors, the nearest first.
-    pub(crate) fn ancestors(&self, row: &ScpEndpoint) -> Vec<String> {
+    pub(crate) fn ancestors(&self, row: &ScpParticipant) -> Vec<String> {
         let parent = |id: &String| self.endpoints.borrow().get(id)?.parent.clone();
         std::iter::successors(row.parent.clone(), parent).take(DEPTH_MAX + 1).collect()
     }
 
     /// Whether `row` is `root`, or descends from it.
-    pub(crate) fn is_within(&self, row: &ScpEndpoint, root: &str) -> bool {
+    pub(crate) fn is_within(&self, row: &ScpParticipant, root: &str) -> bool {
         row.id == root || self.ancestors(row).iter().any(|id| id == root)
     }
 
     /// Whether `actor` is the person at a terminal, the endpoint `id`, or one of its ancestors.
-    pub(crate) fn controls(&self, actor: &ScpEndpoint, id: &str) -> bool {
+    pub(crate) fn controls(&self, actor: &ScpParticipant, id: &str) -> bool {
         if actor.is_human() {
             return actor.is_at_terminal();
         }
         self.endpoint(id).is_ok_and(|row| self.is_within(&row, &actor.id))
     }
 
-    pub(crate) fn save(&self, row: &ScpEndpoint) -> ScpResult<()> {
+    pub(crate) fn save(&self, row: &ScpParticipant) -> ScpResult<()> {
         self.db.write(|tx| store::put_endpoint(tx, row))?;
         self.remember(row);
         Ok(())
     }
 
     /// Changes an endpoint in memory only.
-    pub(crate) fn remember(&self, row: &ScpEndpoint) {
+    pub(crate) fn remember(&self, row: &ScpParticipant) {
         self.endpoints.borrow_mut().insert(row.id.clone(), row.clone());
     }
 
@@ -246,7 +246,11 @@ impl ScpBroker {
     }
 
     /// Changes an endpoint durably.
-    pub(crate) fn update(&self, id: &str, change: impl FnOnce(&mut ScpEndpoint)) -> ScpResult<()> {
+    pub(crate) fn update(
+        &self,
+        id: &str,
+        change: impl FnOnce(&mut ScpParticipant),
+    ) -> ScpResult<()> {
         let mut row = self.endpoint(id)?;
         change(&mut row);
         self.save(&row)
@@ -260,9 +264,9 @@ impl ScpBroker {
         act(self.live.borrow_mut().entry(id.to_owned()).or_default())
     }
 
-    pub(crate) fn presence(&self, row: &ScpEndpoint) -> ScpPresence {
+    pub(crate) fn presence(&self, row: &ScpParticipant) -> ScpPresence {
         let of =
-            |row: &ScpEndpoint| self.with_live_state(&row.id, |live| live.presence(row, wall()));
+            |row: &ScpParticipant| self.with_live_state(&row.id, |live| live.presence(row, wall()));
         // A subagent runs in its root's process, and ends with it.
         if row.is_subagent()
             && let Some(id) = &row.parent
@@ -310,7 +314,7 @@ mod tests {
 
     #[test]
     fn presence_fades_with_the_time_since_the_last_call_or_hook() {
-        let mut row = ScpEndpoint::new("api".parse().unwrap(), "codex").unwrap();
+        let mut row = ScpParticipant::new("api".parse().unwrap(), "codex").unwrap();
         let connected = ScpEndpointLiveState { connections: 1, ..ScpEndpointLiveState::default() };
         assert_eq!(connected.presence(&row, Ms(59_999)), ScpPresence::Online);
         assert_eq!(connected.presence(&row, Ms(60_000)), ScpPresence::Idle);

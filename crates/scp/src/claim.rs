@@ -18,7 +18,7 @@ use crate::origin::{self, ScpClientProcess};
 use crate::params::{self, ScpLabels, ScpUnsupportedParam};
 use crate::protocol::hash;
 use crate::rules::{self, ScpScopeCap, ScpScopePreset, ScpSelectorList, persistent_selectors};
-use crate::store::{ScpEndpoint, ScpEndpointGrant};
+use crate::store::{ScpEndpointGrant, ScpParticipant};
 use crate::{grants, groups, link};
 
 pub(crate) use subagent::session_key as subagent_session;
@@ -58,7 +58,7 @@ impl ScpEndpointClaim {
     }
 
     /// Checks the claim, and returns the endpoint that it would create.
-    fn endpoint(&self, is_hook: bool) -> ScpResult<ScpEndpoint> {
+    fn endpoint(&self, is_hook: bool) -> ScpResult<ScpParticipant> {
         self.r#in.refuse("in")?;
         self.out.refuse("out")?;
         let harness = self.harness.as_deref().unwrap_or("cli");
@@ -75,7 +75,7 @@ impl ScpEndpointClaim {
                 .flatten(),
         )?;
         self.model.iter().chain(&self.cwd).try_for_each(|text| params::refuse_secret(text))?;
-        let mut row = ScpEndpoint {
+        let mut row = ScpParticipant {
             model: self.model.clone(),
             cwd: self.cwd.clone(),
             labels: self.labels.clone(),
@@ -84,7 +84,10 @@ impl ScpEndpointClaim {
             process: self.process.clone(),
             last_seen: wall(),
             hook_at: is_hook.then(wall),
-            ..ScpEndpoint::new(params::handle(self.handle.as_deref().unwrap_or(harness))?, harness)?
+            ..ScpParticipant::new(
+                params::handle(self.handle.as_deref().unwrap_or(harness))?,
+                harness,
+            )?
         };
         if let Some(own_rules) = ScpScopePreset::with_allow(self.scope, &self.allow)?
             .and_then(|preset| ScpScopeCap::of(&row.id, preset))
@@ -96,7 +99,7 @@ impl ScpEndpointClaim {
 
     /// Whether the claim comes from the same harness as `spender`, the endpoint that redeemed the
     /// grant.
-    fn is_from(&self, spender: &ScpEndpoint, wish: &ScpEndpoint) -> bool {
+    fn is_from(&self, spender: &ScpParticipant, wish: &ScpParticipant) -> bool {
         match &spender.process {
             Some(process) if !self.lineage.is_empty() || self.process.is_some() => {
                 self.process.as_ref() == Some(process) || self.lineage.contains(process)
@@ -141,7 +144,7 @@ pub(crate) async fn claim(
         return join(broker, spender, &wish).await;
     }
     let presented = presented.filter(|grant| grant.is_redeemable(wall()));
-    let is_free = |row: &ScpEndpoint| {
+    let is_free = |row: &ScpParticipant| {
         is_hook
             || (row.process == wish.process
                 && broker.with_live_state(&row.id, |live| live.connections) == 0)
@@ -166,7 +169,7 @@ fn position(
     origin: &ScpClientProcess<'_>,
     claim: &ScpEndpointClaim,
     presented: Option<ScpEndpointGrant>,
-    wish: &mut ScpEndpoint,
+    wish: &mut ScpParticipant,
 ) -> ScpResult<Option<ScpEndpointGrant>> {
     let (above, bound) = anchor(broker, claim)?;
     let above = match origin.confining_endpoint() {
@@ -218,7 +221,7 @@ fn position(
 fn anchor(
     broker: &ScpBroker,
     claim: &ScpEndpointClaim,
-) -> ScpResult<(Option<ScpEndpoint>, Option<ScpEndpointGrant>)> {
+) -> ScpResult<(Option<ScpParticipant>, Option<ScpEndpointGrant>)> {
     let grants = if claim.lineage.is_empty() { Vec::new() } else { broker.db.open_grants()? };
     let mut unspent = None;
     for key in
@@ -246,7 +249,7 @@ async fn create(
     origin: &ScpClientProcess<'_>,
     claim: &ScpEndpointClaim,
     grant: Option<ScpEndpointGrant>,
-    mut wish: ScpEndpoint,
+    mut wish: ScpParticipant,
 ) -> ScpResult<ScpClaimedEndpoint> {
     rules::inherit(broker, &mut wish).await?;
     let granted = grant.as_ref().map_or(&[][..], |grant| &grant.groups);
@@ -272,7 +275,7 @@ async fn create(
     Ok(ScpClaimedEndpoint { id, is_foreign: false })
 }
 
-fn is_foreign(row: &ScpEndpoint, wish: &ScpEndpoint) -> bool {
+fn is_foreign(row: &ScpParticipant, wish: &ScpParticipant) -> bool {
     wish.process.is_some()
         && row.process != wish.process
         && row.process.as_deref().is_some_and(origin::is_alive)
@@ -281,8 +284,8 @@ fn is_foreign(row: &ScpEndpoint, wish: &ScpEndpoint) -> bool {
 /// Joins an endpoint that exists. Its scope can only become narrower.
 async fn join(
     broker: &ScpBroker,
-    mut row: ScpEndpoint,
-    wish: &ScpEndpoint,
+    mut row: ScpParticipant,
+    wish: &ScpParticipant,
 ) -> ScpResult<ScpClaimedEndpoint> {
     let id = row.id.clone();
     if is_foreign(&row, wish) {

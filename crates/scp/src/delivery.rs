@@ -21,7 +21,7 @@ use crate::envelope::{
 use crate::error::{ScpResult, if_found};
 use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
 use crate::protocol::{ScpTimestamp, derived_id, is_message_id, new_id};
-use crate::store::{self, SYSTEM, ScpDelivery, ScpEndpoint, ScpSentCopy};
+use crate::store::{self, SYSTEM, ScpDelivery, ScpParticipant, ScpSentCopy};
 
 /// The daemon's record of a message. The sender writes the message's [`ScpMessageMetadata`], but cannot
 /// forge `from` and `relation`.
@@ -43,7 +43,7 @@ pub(crate) struct ScpIncomingMail<'a> {
 /// Records an item that has reached an endpoint's session as a delivery with a sequence number.
 pub(crate) async fn record_arrival(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     item: &InboxItem,
 ) -> ScpResult<()> {
     let agent = item.from.agent.clone().map_or_else(|| MAILBOX.parse(), Ok)?;
@@ -96,7 +96,7 @@ pub(crate) async fn record_arrival(
 
 pub(crate) fn describe(
     broker: &ScpBroker,
-    to: &ScpEndpoint,
+    to: &ScpParticipant,
     mail: &ScpIncomingMail<'_>,
     extension: &ScpMessageMetadata,
 ) -> ScpResult<ScpDelivery> {
@@ -153,7 +153,7 @@ pub(crate) fn describe(
 }
 
 /// Translates the daemon's relation. In SCP every ancestor is a parent, except above a spawned worker, whose parent is its spawner.
-fn relation(mail: &ScpIncomingMail<'_>, to: &ScpEndpoint) -> Option<Kinship> {
+fn relation(mail: &ScpIncomingMail<'_>, to: &ScpParticipant) -> Option<Kinship> {
     match mail.relation? {
         _ if mail.from.is_human() || to.is_human() => None,
         Kinship::Ancestor if to.keeper.is_none() => Some(Kinship::Parent),
@@ -173,7 +173,7 @@ fn sender(
     // A sender is believed that it has no terminal, but not that it has one.
     let tty = extension.tty.filter(|tty| !tty);
     if let Some(row) = broker.endpoint_at(from) {
-        return Ok(ScpEndpoint { is_script: tty.is_some(), ..row }.sender());
+        return Ok(ScpParticipant { is_script: tty.is_some(), ..row }.sender());
     }
     let claims = ScpSenderClaims {
         harness: truncate(&extension.harness),
@@ -201,7 +201,12 @@ fn sender(
 }
 
 /// Builds a notice from the server itself. An endpoint gets at most one for each `about`.
-pub(crate) fn notice(to: &ScpEndpoint, about: Ulid, thread: String, words: String) -> ScpDelivery {
+pub(crate) fn notice(
+    to: &ScpParticipant,
+    about: Ulid,
+    thread: String,
+    words: String,
+) -> ScpDelivery {
     let head = ScpEnvelope {
         seq: None,
         id: new_id("msg"),

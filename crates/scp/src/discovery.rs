@@ -22,7 +22,7 @@ use crate::methods::ScpCallContext;
 use crate::params::{ScpEmptyParams, one_line};
 use crate::protocol::ScpTimestamp;
 use crate::reach::ScpAgentTreeNode;
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 use crate::view::{self, ScpAgentStatus, ScpEndpointKind, ScpEndpointView, ScpPeer, ScpPeerList};
 use crate::{policy, send};
 
@@ -73,7 +73,7 @@ impl<'a> ScpWatchNotification<'a> {
 }
 
 /// Tells the watchers that may see `about`.
-pub(crate) fn notify(broker: &ScpBroker, about: &ScpEndpoint, event: &ScpWatchEvent<'_>) {
+pub(crate) fn notify(broker: &ScpBroker, about: &ScpParticipant, event: &ScpWatchEvent<'_>) {
     notify_if(broker, event, |viewer| {
         ScpAgentTreeNode::of(broker, viewer).reaches(&ScpAgentTreeNode::of(broker, about))
     });
@@ -82,7 +82,7 @@ pub(crate) fn notify(broker: &ScpBroker, about: &ScpEndpoint, event: &ScpWatchEv
 /// Tells the watchers that see both ends of a message whose recipient is no endpoint of this server.
 pub(crate) async fn notify_sent(
     broker: &ScpBroker,
-    from: &ScpEndpoint,
+    from: &ScpParticipant,
     to: &ScpAddress,
     event: &ScpWatchEvent<'_>,
 ) {
@@ -99,7 +99,11 @@ pub(crate) async fn notify_sent(
     });
 }
 
-fn notify_if(broker: &ScpBroker, event: &ScpWatchEvent<'_>, sees: impl Fn(&ScpEndpoint) -> bool) {
+fn notify_if(
+    broker: &ScpBroker,
+    event: &ScpWatchEvent<'_>,
+    sees: impl Fn(&ScpParticipant) -> bool,
+) {
     broker.watchers.borrow_mut().retain(|watcher| {
         let Some(watcher) = watcher.upgrade() else { return false };
         let viewer =
@@ -166,7 +170,11 @@ impl ScpEndpointFilter {
             && self.presence.is_none_or(|presence| presence == view.presence)
     }
 
-    fn views(&self, fleet: &ScpPeerList, viewer: &ScpEndpoint) -> ScpResult<Vec<ScpEndpointView>> {
+    fn views(
+        &self,
+        fleet: &ScpPeerList,
+        viewer: &ScpParticipant,
+    ) -> ScpResult<Vec<ScpEndpointView>> {
         Ok(fleet
             .seen_by(viewer)?
             .filter(|peer| self.matches(peer))

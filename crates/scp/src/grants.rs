@@ -16,7 +16,7 @@ use crate::methods::ScpCallContext;
 use crate::params::{self, ScpLabels, ScpUnsupportedParam};
 use crate::protocol::{hash, secret};
 use crate::rules::{ScpScopePreset, ScpSelectorList, persistent_selectors};
-use crate::store::{self, ScpEndpoint, ScpEndpointGrant};
+use crate::store::{self, ScpEndpointGrant, ScpParticipant};
 use crate::titles::{self, TITLE_CHARS};
 use crate::{groups, origin, peek};
 
@@ -168,7 +168,7 @@ pub(crate) async fn grant(
 /// other grant is marked as spent here, and its title and peek setting are applied.
 pub(crate) async fn redeem(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     grant: &ScpEndpointGrant,
 ) -> ScpResult<()> {
     if !grant.is_spawn() {

@@ -17,7 +17,7 @@ use crate::hello::ScpConnectionMode;
 use crate::methods::ScpCallContext;
 use crate::params::ScpUnsupportedParam;
 use crate::rules::persistent_selectors;
-use crate::store::{self, HUMAN, ScpEndpoint, ScpGroupRecord};
+use crate::store::{self, HUMAN, ScpGroupRecord, ScpParticipant};
 
 const MAX_GROUPS: usize = 1_000;
 
@@ -31,13 +31,13 @@ struct ScpGroup {
 
 impl ScpGroup {
     /// Whether an endpoint may join by itself: it is the owner or descends from it. The person's groups need an invitation.
-    fn admits(&self, broker: &ScpBroker, row: &ScpEndpoint) -> bool {
+    fn admits(&self, broker: &ScpBroker, row: &ScpParticipant) -> bool {
         row.id == self.owner
             || (self.owner != HUMAN && broker.is_within(row, &self.owner))
             || self.members.contains(&row.handle)
     }
 
-    fn is_visible(&self, broker: &ScpBroker, viewer: &ScpEndpoint) -> bool {
+    fn is_visible(&self, broker: &ScpBroker, viewer: &ScpParticipant) -> bool {
         broker.controls(viewer, &self.owner) || self.admits(broker, viewer)
     }
 }
@@ -64,7 +64,7 @@ pub(crate) async fn members(
 /// Returns the groups of a session that `viewer` may see.
 pub(crate) async fn of(
     broker: &ScpBroker,
-    viewer: &ScpEndpoint,
+    viewer: &ScpParticipant,
     member: &SessionName,
 ) -> ScpResult<Vec<GroupName>> {
     let groups = all(broker).await?.into_iter();
@@ -77,7 +77,7 @@ pub(crate) async fn of(
 /// Returns a group's other members, if the sender is one of them or the person.
 pub(crate) async fn recipients(
     broker: &ScpBroker,
-    sender: &ScpEndpoint,
+    sender: &ScpParticipant,
     name: &str,
 ) -> ScpResult<Vec<SessionName>> {
     let group = all(broker).await?.into_iter().find(|(found, _)| found.as_str() == name);
@@ -117,7 +117,7 @@ async fn check(
 /// Checks that an endpoint may join groups by itself.
 pub(crate) async fn check_join(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     names: &[GroupName],
 ) -> ScpResult<()> {
     check(broker, names, |group| group.admits(broker, row)).await
@@ -126,7 +126,7 @@ pub(crate) async fn check_join(
 /// Checks that an endpoint may put its descendants into groups.
 pub(crate) async fn check_invite(
     broker: &ScpBroker,
-    actor: &ScpEndpoint,
+    actor: &ScpParticipant,
     names: &[GroupName],
 ) -> ScpResult<()> {
     check(broker, names, |group| broker.controls(actor, &group.owner)).await
@@ -136,7 +136,7 @@ pub(crate) async fn check_invite(
 /// exist are created with `owner` as their owner.
 pub(crate) async fn join(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     owner: &str,
     names: &[GroupName],
 ) -> ScpResult<()> {
@@ -150,7 +150,7 @@ pub(crate) async fn join(
     Ok(())
 }
 
-pub(crate) async fn leave_all(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
+pub(crate) async fn leave_all(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<()> {
     for name in of(broker, row, &row.handle).await? {
         change(broker, row, GroupAction::Remove, &name, vec![row.handle.clone()]).await?;
     }
@@ -179,7 +179,7 @@ fn create(broker: &ScpBroker, count: usize, name: &GroupName, owner: &str) -> Sc
 
 async fn change(
     broker: &ScpBroker,
-    actor: &ScpEndpoint,
+    actor: &ScpParticipant,
     action: GroupAction,
     group: &GroupName,
     agents: Vec<SessionName>,

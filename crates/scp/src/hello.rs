@@ -13,7 +13,7 @@ use crate::error::{ScpError, ScpResult};
 use crate::origin::{self, ScpClientProcess};
 use crate::params::ScpUnsupportedParam;
 use crate::protocol::{CAPABILITIES, ScpTimestamp, hash, secret};
-use crate::store::{HUMAN, ScpEndpoint};
+use crate::store::{HUMAN, ScpParticipant};
 use crate::view::{self, ScpEndpointView};
 use crate::{limits, link};
 
@@ -43,8 +43,8 @@ pub(crate) struct ScpEndpointBinding {
 
 impl ScpEndpointBinding {
     /// Returns the endpoint as this connection acts for it.
-    pub(crate) fn caller(&self, broker: &ScpBroker) -> ScpResult<ScpEndpoint> {
-        Ok(ScpEndpoint {
+    pub(crate) fn caller(&self, broker: &ScpBroker) -> ScpResult<ScpParticipant> {
+        Ok(ScpParticipant {
             is_script: self.mode == ScpConnectionMode::Script,
             ..broker.endpoint(&self.endpoint)?
         })

@@ -18,7 +18,7 @@ use crate::limits::{BODY_BYTES, INBOX_PAGE};
 use crate::methods::ScpCallContext;
 use crate::params::{ScpSequenceNumbers, ScpWaitSeconds};
 use crate::protocol::ScpTimestamp;
-use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpEndpoint, ScpThreadPosition};
+use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpParticipant, ScpThreadPosition};
 
 /// The maximum text in one page, in bytes. It keeps a page below the limit on a connection's queued
 /// output.
@@ -29,7 +29,7 @@ const NOTE_BYTES: usize = 4_096;
 /// Fetches a delivery with its text. `None` if the daemon no longer has it.
 pub(crate) async fn fetch(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     one: &ScpDelivery,
 ) -> ScpResult<Option<ScpEnvelope>> {
     let key = row.key.clone();
@@ -94,7 +94,7 @@ fn body(message: &A2aObject, id: Ulid) -> String {
 /// Fetches a page of deliveries for their reader.
 pub(crate) async fn read(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     deliveries: impl IntoIterator<Item = ScpDelivery>,
 ) -> ScpResult<Vec<ScpEnvelope>> {
     let mut page = Vec::new();
@@ -113,7 +113,7 @@ pub(crate) async fn read(
 
 /// Records that the endpoint read this message, so that the next message it sends has a hop count
 /// one higher.
-pub(crate) fn record_received(broker: &ScpBroker, row: &ScpEndpoint, envelope: &ScpEnvelope) {
+pub(crate) fn record_received(broker: &ScpBroker, row: &ScpParticipant, envelope: &ScpEnvelope) {
     broker.with_live_state(&row.id, |live| live.received = Some((envelope.hop, wall())));
 }
 
@@ -125,7 +125,7 @@ pub(crate) fn seqs(envelopes: &[ScpEnvelope]) -> Vec<i64> {
 /// so that a crash in between shows a message again instead of losing it.
 pub(crate) async fn report(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     seqs: &[i64],
     stage: AckStage,
 ) -> ScpResult<()> {
@@ -150,7 +150,7 @@ pub(crate) async fn report(
 /// Acknowledges deliveries, and returns how many were not acknowledged before.
 pub(crate) async fn acknowledge(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     seqs: &[i64],
 ) -> ScpResult<usize> {
     report(broker, row, seqs, AckStage::Read).await?;
@@ -159,7 +159,7 @@ pub(crate) async fn acknowledge(
 
 pub(crate) fn mark(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     seqs: &[i64],
     mark: ScpDeliveryStage,
 ) -> ScpResult<usize> {
@@ -224,7 +224,7 @@ pub(crate) async fn ack(
 /// Resolves a reference to one of an endpoint's deliveries: an id, `last`, a `seq`, or the end of an id.
 pub(crate) fn resolve(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     reference: &str,
 ) -> ScpResult<Option<ScpDelivery>> {
     if reference == "last" {
@@ -251,7 +251,7 @@ pub(crate) fn resolve(
 /// Resolves an id, or the end of one, to any message in the threads of which an endpoint is a member.
 pub(crate) fn resolve_in_threads(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     reference: &str,
 ) -> ScpResult<Option<ScpThreadPosition>> {
     if reference.len() < 4 {

@@ -23,7 +23,7 @@ use crate::methods::ScpCallContext;
 use crate::params::{ScpSequenceNumbers, ScpWaitSeconds};
 use crate::protocol::new_id;
 use crate::push::{self, ScpAwaitedWorkers};
-use crate::store::{ScpDelivery, ScpDeliveryStage, ScpEndpoint, ScpHookCounters};
+use crate::store::{ScpDelivery, ScpDeliveryStage, ScpHookCounters, ScpParticipant};
 
 /// The size in bytes of the tags and attribute names around a rendered message, plus the line after
 /// it.
@@ -230,7 +230,7 @@ pub(crate) async fn inject(
     Ok(injection)
 }
 
-fn intro(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<Option<ScpWorkerIntro>> {
+fn intro(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<Option<ScpWorkerIntro>> {
     if row.budgets.is_introduced {
         return Ok(None);
     }

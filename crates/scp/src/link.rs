@@ -26,7 +26,7 @@ use crate::broker::{ScpBroker, ScpDaemonLink, ScpPresence};
 use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::MONTH_S;
 use crate::rules::persistent_selectors;
-use crate::store::{HUMAN, ScpEndpoint};
+use crate::store::{HUMAN, ScpParticipant};
 use crate::{ask, delivery, discovery, workers};
 
 /// The most endpoints that are present at once. The rest of the daemon's 200 sessions stay free for native agents.
@@ -72,11 +72,11 @@ async fn begin(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()> {
         .identity
         .ok_or_else(ScpError::unavailable)?;
     let mailbox = (broker.options.mailbox)().ok_or_else(ScpError::unavailable)?;
-    broker.save(&ScpEndpoint {
+    broker.save(&ScpParticipant {
         id: HUMAN.to_owned(),
         key: mailbox.key,
         is_present: true,
-        ..ScpEndpoint::new(MAILBOX.parse()?, "")?
+        ..ScpParticipant::new(MAILBOX.parse()?, "")?
     })?;
     *broker.link.borrow_mut() = Some(Rc::new(ScpDaemonLink {
         // `worker.watch` waits for as long as the worker runs.
@@ -98,7 +98,7 @@ async fn begin(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()> {
 
 /// Registers an endpoint's session if it is not registered yet, and assigns sequence numbers to the
 /// mail that arrived meanwhile. The caller must hold the `claiming` lock.
-pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpEndpoint> {
+pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpParticipant> {
     let link = broker.link()?;
     let row = broker.endpoint(id)?;
     if link.held.borrow().contains(id) {
@@ -125,7 +125,7 @@ pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpEndpo
     Ok(row)
 }
 
-fn registration(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<Register> {
+fn registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<Register> {
     if row.is_human() {
         return (broker.options.mailbox)().ok_or_else(ScpError::unavailable);
     }
@@ -157,7 +157,7 @@ async fn make_room(broker: &ScpBroker) -> ScpResult<()> {
 }
 
 /// Makes `messaging` commands that run in the harness's shell act as this endpoint.
-pub(crate) fn create_session_file(broker: &ScpBroker, row: &ScpEndpoint) {
+pub(crate) fn create_session_file(broker: &ScpBroker, row: &ScpParticipant) {
     broker.with_live_state(&row.id, |live| live.seat = None);
     let (Some(host), Some(server), Ok(agent)) =
         (row.seat, ProcessIdentity::own(), row.client_kind())
@@ -180,7 +180,7 @@ pub(crate) fn create_session_file(broker: &ScpBroker, row: &ScpEndpoint) {
     broker.with_live_state(&row.id, |live| live.seat = seat);
 }
 
-async fn catch_up(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
+async fn catch_up(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<()> {
     let mut unread: Vec<InboxItem> = Vec::new();
     loop {
         let before = unread.last().map(|last| EntryCursor { at: last.at, id: last.id });
@@ -247,7 +247,7 @@ pub(crate) async fn sync_presence(broker: &ScpBroker, id: &str) -> ScpResult<()>
 }
 
 /// Unregisters an endpoint's session. The daemon keeps its mail for a day.
-async fn release(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
+async fn release(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<()> {
     broker.link()?.held.borrow_mut().remove(&row.id);
     broker.with_live_state(&row.id, |live| live.seat = None);
     broker.update(&row.id, |row| {

@@ -9,7 +9,7 @@ use crate::connection::ScpConnection;
 use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::hello::{self, ScpConnectionMode, ScpEndpointBinding};
 use crate::params::{ScpEmptyParams, ScpEndpointParams, ScpIdParams, decode};
-use crate::store::{HUMAN, ScpEndpoint};
+use crate::store::{HUMAN, ScpParticipant};
 use crate::{
     activity, ask, audit, discovery, grants, groups, holds, inbox, inject, link, peek, policy,
     push, rules, send, titles, workers,
@@ -40,7 +40,7 @@ pub(crate) struct ScpCallContext<'a> {
     pub(crate) connection: &'a Rc<ScpConnection>,
     pub(crate) mode: ScpConnectionMode,
     /// The bound endpoint. An observer has the person's view.
-    pub(crate) me: ScpEndpoint,
+    pub(crate) me: ScpParticipant,
 }
 
 /// Who may call a method. The person at a terminal is always allowed. Every variant except `Person`

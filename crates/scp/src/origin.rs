@@ -6,7 +6,7 @@ use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult};
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 
 /// The process behind a connection, with its ancestors.
 pub(crate) struct ScpClientProcess<'a> {
@@ -34,7 +34,7 @@ impl<'a> ScpClientProcess<'a> {
 
     /// If the endpoint's process key names the client's process or one of its ancestors, records
     /// that process in the endpoint.
-    pub(crate) fn verify(&self, row: &mut ScpEndpoint) {
+    pub(crate) fn verify(&self, row: &mut ScpParticipant) {
         let claimed = row.process.as_deref().and_then(pid).filter(|pid| *pid > 1);
         let is_claimed = |process: &ProcessIdentity| Some(process.pid) == claimed;
         row.client = self.processes().next().filter(is_claimed);
@@ -42,14 +42,14 @@ impl<'a> ScpClientProcess<'a> {
     }
 
     /// Returns the worker or scoped endpoint in whose process the client runs. The client cannot leave that endpoint's tree.
-    pub(crate) fn confining_endpoint(&self) -> Option<ScpEndpoint> {
+    pub(crate) fn confining_endpoint(&self) -> Option<ScpParticipant> {
         let holder =
             |process| closest_to_root(self.broker, |row| row.verified_process() == Some(process));
         self.processes().find_map(holder).filter(|row| row.scope.is_some() || row.keeper.is_some())
     }
 
     /// Checks that the client may act as a new endpoint, or as one for which it has a token.
-    pub(crate) fn check(&self, row: &ScpEndpoint) -> ScpResult<()> {
+    pub(crate) fn check(&self, row: &ScpParticipant) -> ScpResult<()> {
         let mut seats = self
             .family
             .iter()
@@ -68,7 +68,7 @@ impl<'a> ScpClientProcess<'a> {
     }
 
     /// Checks that the client may act as an endpoint whose process key or session key it names.
-    pub(crate) fn check_asserted(&self, row: &ScpEndpoint) -> ScpResult<()> {
+    pub(crate) fn check_asserted(&self, row: &ScpParticipant) -> ScpResult<()> {
         if let Some(holder) = row.verified_process().filter(ProcessIdentity::is_running)
             && !self.processes().any(|process| process == holder)
         {
@@ -96,15 +96,18 @@ pub(crate) fn placement_keys(lineage: &[String]) -> impl Iterator<Item = &String
 }
 
 /// Returns the agent that holds a process key.
-pub(crate) fn holder(broker: &ScpBroker, key: &String) -> Option<ScpEndpoint> {
+pub(crate) fn holder(broker: &ScpBroker, key: &String) -> Option<ScpParticipant> {
     closest_to_root(broker, |row| row.process.as_ref() == Some(key))
 }
 
 /// Returns the agent that holds the first held process key in `lineage`.
-pub(crate) fn first_holder(broker: &ScpBroker, lineage: &[String]) -> Option<ScpEndpoint> {
+pub(crate) fn first_holder(broker: &ScpBroker, lineage: &[String]) -> Option<ScpParticipant> {
     placement_keys(lineage).find_map(|key| holder(broker, key))
 }
 
-fn closest_to_root(broker: &ScpBroker, test: impl Fn(&ScpEndpoint) -> bool) -> Option<ScpEndpoint> {
+fn closest_to_root(
+    broker: &ScpBroker,
+    test: impl Fn(&ScpParticipant) -> bool,
+) -> Option<ScpParticipant> {
     broker.endpoints(test).into_iter().min_by_key(|row| broker.ancestors(row).len())
 }

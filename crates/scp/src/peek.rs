@@ -22,7 +22,7 @@ use crate::hello::ScpConnectionMode;
 use crate::methods::ScpCallContext;
 use crate::params::ScpEndpointParams;
 use crate::protocol::{ScpProtocolRevision, ScpTimestamp};
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 use crate::view::ScpAgentStatus;
 
 /// The maximum total text in the turns of one peek, in bytes.
@@ -68,7 +68,7 @@ fn level(peeked: &Peeked) -> Option<ScpPeekLevel> {
 /// state, without turns.
 pub(crate) async fn switch(
     broker: &ScpBroker,
-    actor: &ScpEndpoint,
+    actor: &ScpParticipant,
     agent: SessionName,
     set: Option<bool>,
 ) -> ScpResult<Peeked> {

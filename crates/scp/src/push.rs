@@ -15,13 +15,13 @@ use crate::inject::{self, ScpPendingDelivery};
 use crate::limits::{INBOX_PAGE, PUSH_BYTES, PUSH_GAP_S, PUSHES};
 use crate::methods::ScpCallContext;
 use crate::params::{ScpEmptyParams, ScpWaitSeconds};
-use crate::store::{ScpDelivery, ScpEndpoint, ScpEndpointGrant};
+use crate::store::{ScpDelivery, ScpEndpointGrant, ScpParticipant};
 
 /// The grants of the workers that an endpoint waits for before it stops: those without `no_push`.
 pub(crate) struct ScpAwaitedWorkers(Vec<ScpEndpointGrant>);
 
 impl ScpAwaitedWorkers {
-    pub(crate) fn of(broker: &ScpBroker, spawner: &ScpEndpoint) -> ScpResult<Self> {
+    pub(crate) fn of(broker: &ScpBroker, spawner: &ScpParticipant) -> ScpResult<Self> {
         Ok(Self(
             broker.db.spawns_of(&spawner.id)?.into_iter().filter(|grant| !grant.no_push).collect(),
         ))
@@ -59,7 +59,7 @@ fn is_in_gap(pushed_at: Option<Ms>, now: Ms) -> bool {
 /// Starts the delay until the next push, for each sender whose delivery a push has shown.
 pub(crate) fn start_push_delay(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     seqs: &[i64],
 ) -> ScpResult<()> {
     for seq in seqs {

@@ -6,7 +6,7 @@ use messaging_ipc::shapes::WorkerScope;
 
 use crate::address::ScpAddress;
 use crate::broker::ScpBroker;
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 
 /// A session with its place in a tree.
 #[derive(Clone)]
@@ -59,7 +59,7 @@ impl ScpAgentTreeNode {
     }
 
     /// An endpoint as this server has it, without its allow list.
-    pub(crate) fn of(broker: &ScpBroker, row: &ScpEndpoint) -> Self {
+    pub(crate) fn of(broker: &ScpBroker, row: &ScpParticipant) -> Self {
         let ancestors = broker
             .ancestors(row)
             .iter()
@@ -78,7 +78,7 @@ impl ScpAgentTreeNode {
     }
 
     /// Whether `actor` is the person, or an ancestor of this session.
-    pub(crate) fn is_below(&self, actor: &ScpEndpoint) -> bool {
+    pub(crate) fn is_below(&self, actor: &ScpParticipant) -> bool {
         actor.is_human() || self.ancestors.contains(&actor.handle)
     }
 

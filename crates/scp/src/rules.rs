@@ -22,7 +22,7 @@ use crate::hello::ScpConnectionMode;
 use crate::link;
 use crate::methods::ScpCallContext;
 use crate::params::{ScpEndpointParams, ScpUnsupportedParam};
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 use crate::view::ScpPeerList;
 
 pub(crate) use caps::{ScpScopeCap, ScpScopePreset, change, inherit, scope_if_limiting};
@@ -51,7 +51,7 @@ pub(crate) async fn check_exist(
 /// Does as [`allow`], for an agent that was named: its entry stays when it leaves a group.
 async fn allow_named(
     broker: &ScpBroker,
-    actor: &ScpEndpoint,
+    actor: &ScpParticipant,
     agent: &SessionName,
     other: &SessionName,
 ) -> ScpResult<bool> {
@@ -78,7 +78,7 @@ async fn disallow(broker: &ScpBroker, agent: &SessionName, other: SessionName) -
 /// Puts one agent on another's allow list. Returns `false` if the daemon finds that `actor` may not.
 async fn allow(
     broker: &ScpBroker,
-    actor: &ScpEndpoint,
+    actor: &ScpParticipant,
     agent: &SessionName,
     other: SessionName,
 ) -> ScpResult<bool> {
@@ -113,7 +113,7 @@ pub(crate) async fn show(
 async fn target(
     call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
     address: Option<&str>,
-) -> ScpResult<(ScpEndpoint, ScpPeerList)> {
+) -> ScpResult<(ScpParticipant, ScpPeerList)> {
     let name = call.name_or_own(address)?;
     caps::adopt_daemons(broker).await?;
     let fleet = ScpPeerList::fetch(broker).await?;
@@ -132,7 +132,7 @@ async fn target(
 /// Errors: `scope_refused` unless the caller may widen `row`.
 fn check_widener(
     ScpCallContext { me, mode, .. }: &ScpCallContext<'_>,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
 ) -> ScpResult<()> {
     if row.id == me.id || *mode == ScpConnectionMode::Lineage {
         return Err(scope_refused_error(
@@ -144,7 +144,7 @@ fn check_widener(
 
 /// Whether a cap set by someone above `actor` in the tree forbids `actor` to add to the endpoint's
 /// allow list.
-fn is_capped_above(broker: &ScpBroker, actor: &ScpEndpoint, row: &ScpEndpoint) -> bool {
+fn is_capped_above(broker: &ScpBroker, actor: &ScpParticipant, row: &ScpParticipant) -> bool {
     row.caps.iter().any(|cap| !cap.is_inherited() && !broker.controls(actor, &cap.by))
 }
 
@@ -205,7 +205,7 @@ pub(crate) async fn set(
 
 async fn give_patterns(
     call: &ScpCallContext<'_>,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     patterns: Vec<ScpAgentSelector>,
 ) -> ScpResult<()> {
     if patterns.is_empty() {

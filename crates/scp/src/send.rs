@@ -25,7 +25,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::ScpCallContext;
 use crate::protocol::{ScpTimestamp, hash, new_id};
-use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpEndpoint, ScpSentCopy};
+use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpParticipant, ScpSentCopy};
 use crate::{discovery, inbox, policy};
 
 pub(crate) use draft::ScpSendParams;
@@ -66,7 +66,7 @@ pub(crate) struct ScpSendDelivery {
 /// A message on its way.
 struct ScpOutgoingMessage<'a> {
     broker: &'a ScpBroker,
-    sender: &'a ScpEndpoint,
+    sender: &'a ScpParticipant,
     draft: ScpMessageDraft,
     /// The delivery that it answers.
     parent: Option<ScpDelivery>,
@@ -172,7 +172,7 @@ pub(crate) async fn post(
 /// Returns the refusal that a rate limit or loop guard would now give a message. Nothing is sent or counted.
 pub(crate) async fn guard(
     broker: &ScpBroker,
-    from: &ScpEndpoint,
+    from: &ScpParticipant,
     to: &ScpAddress,
     reply_to: Option<Ulid>,
 ) -> ScpResult<Option<ScpError>> {
@@ -305,7 +305,7 @@ impl ScpOutgoingMessage<'_> {
             return Err(ScpError::invalid("this client_id was used for another message"));
         }
 
-        let describe = |row: ScpEndpoint| {
+        let describe = |row: ScpParticipant| {
             let mail = ScpIncomingMail {
                 envelope: sent.envelope,
                 from: ScpAddress::Local(sender.handle.clone()),
@@ -381,7 +381,7 @@ impl ScpOutgoingMessage<'_> {
 }
 
 /// Returns the relation that the daemon gives a message between two endpoints, without asking it.
-fn kinship(broker: &ScpBroker, from: &ScpEndpoint, to: &ScpEndpoint) -> Option<Kinship> {
+fn kinship(broker: &ScpBroker, from: &ScpParticipant, to: &ScpParticipant) -> Option<Kinship> {
     if to.keeper.is_some() && to.parent.as_ref() == Some(&from.id) {
         Some(Kinship::Parent)
     } else if broker.ancestors(to).contains(&from.id) {

@@ -21,7 +21,7 @@ use crate::audit::ScpAuditEntry;
 use crate::limits::{MONTH_S, WEEK_S};
 
 pub(crate) use records::{
-    HUMAN, SYSTEM, ScpDelivery, ScpEndpoint, ScpEndpointGrant, ScpGroupRecord, ScpHookCounters,
+    HUMAN, SYSTEM, ScpDelivery, ScpEndpointGrant, ScpGroupRecord, ScpHookCounters, ScpParticipant,
     ScpSentCopy, ScpThreadPosition,
 };
 
@@ -83,7 +83,7 @@ impl ScpDatabase {
             .collect()
     }
 
-    pub(crate) fn endpoints(&self) -> ScpStoreResult<Vec<ScpEndpoint>> {
+    pub(crate) fn endpoints(&self) -> ScpStoreResult<Vec<ScpParticipant>> {
         self.docs("SELECT doc FROM endpoints", &[])
     }
 
@@ -297,7 +297,7 @@ fn put(tx: &mut StoreTx<'_>, table: &str, id: &str, doc: &impl Serialize) -> Scp
     tx.execute(&sql, [id, &text(doc)?]).map(drop)
 }
 
-pub(crate) fn put_endpoint(tx: &mut StoreTx<'_>, row: &ScpEndpoint) -> ScpStoreResult<()> {
+pub(crate) fn put_endpoint(tx: &mut StoreTx<'_>, row: &ScpParticipant) -> ScpStoreResult<()> {
     put(tx, "endpoints", &row.id, row)
 }
 

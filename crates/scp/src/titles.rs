@@ -11,7 +11,7 @@ use crate::hello::ScpConnectionMode;
 use crate::methods::ScpCallContext;
 use crate::params::{collapse, one_line};
 use crate::protocol::hash;
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 use crate::view::{self, ScpEndpointView};
 use crate::{claim, link, peek};
 
@@ -45,7 +45,7 @@ pub(crate) async fn set(
     view::fetch(broker, &me.id).await
 }
 
-pub(crate) async fn write(broker: &ScpBroker, row: &ScpEndpoint, title: &str) -> ScpResult<()> {
+pub(crate) async fn write(broker: &ScpBroker, row: &ScpParticipant, title: &str) -> ScpResult<()> {
     let note = SetNote { key: row.key.clone(), title: Str::cut(title), state: None, now: None };
     broker.call::<ipc::SessionNote>(&note).await.map(drop)
 }
@@ -101,7 +101,7 @@ pub(crate) async fn of_subagent(
 /// earlier inferred title. Returns whether the title changed.
 async fn infer_title(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     text: &str,
     source: ScpTitleSource,
 ) -> ScpResult<bool> {

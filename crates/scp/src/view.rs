@@ -18,7 +18,7 @@ use crate::params::ScpLabels;
 use crate::protocol::ScpTimestamp;
 use crate::reach::ScpAgentTreeNode;
 use crate::rules::{self, ScpScopeCap};
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -70,7 +70,7 @@ impl From<AgentStatus> for ScpAgentStatus {
 
 impl ScpEndpointView {
     /// Describes an endpoint, without its title and status.
-    pub(crate) fn of(broker: &ScpBroker, row: &ScpEndpoint, node: &ScpAgentTreeNode) -> Self {
+    pub(crate) fn of(broker: &ScpBroker, row: &ScpParticipant, node: &ScpAgentTreeNode) -> Self {
         Self {
             id: row.id.clone(),
             address: row.address(),
@@ -148,7 +148,7 @@ impl ScpDaemonSessions {
         }
     }
 
-    fn endpoint(&self, broker: &ScpBroker, row: &ScpEndpoint) -> ScpPeer {
+    fn endpoint(&self, broker: &ScpBroker, row: &ScpParticipant) -> ScpPeer {
         let node = self.scoped(ScpAgentTreeNode::of(broker, row));
         ScpPeer {
             view: ScpEndpointView::of(broker, row, &node).with_agent_note(self.agent(&row.handle)),
@@ -233,14 +233,14 @@ impl ScpPeerList {
     }
 
     /// Returns the node from which a caller sees and writes.
-    pub(crate) fn caller(&self, me: &ScpEndpoint) -> ScpResult<ScpAgentTreeNode> {
+    pub(crate) fn caller(&self, me: &ScpParticipant) -> ScpResult<ScpAgentTreeNode> {
         Ok(ScpAgentTreeNode { is_script: me.is_script, ..self.node(&me.handle)?.clone() })
     }
 
     /// Returns the sessions that an endpoint may see: those that it may write to.
     pub(crate) fn seen_by(
         &self,
-        viewer: &ScpEndpoint,
+        viewer: &ScpParticipant,
     ) -> ScpResult<impl Iterator<Item = &ScpPeer> + use<'_>> {
         let viewer = self.caller(viewer)?;
         Ok(self.0.iter().filter(move |peer| viewer.reaches(&peer.node)))
@@ -249,7 +249,7 @@ impl ScpPeerList {
     /// Finds a session that an endpoint may see.
     pub(crate) fn find(
         &self,
-        viewer: &ScpEndpoint,
+        viewer: &ScpParticipant,
         address: &ScpAddress,
     ) -> ScpResult<&ScpAgentTreeNode> {
         self.seen_by(viewer)?

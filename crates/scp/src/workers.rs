@@ -23,14 +23,14 @@ use crate::limits::HOP_MAX;
 use crate::methods::ScpCallContext;
 use crate::protocol::{derived_id, hash};
 use crate::reach::ScpAgentTreeNode;
-use crate::store::{self, ScpDelivery, ScpEndpoint, ScpEndpointGrant};
+use crate::store::{self, ScpDelivery, ScpEndpointGrant, ScpParticipant};
 use crate::view::{ScpAgentStatus, ScpEndpointView};
 use crate::{delivery, groups, inbox, link, origin};
 
 /// Creates the worker of a spawn grant, and returns the spent grant. The caller holds `claiming`.
 pub(crate) async fn spawn(
     broker: &Rc<ScpBroker>,
-    mut row: ScpEndpoint,
+    mut row: ScpParticipant,
     mut grant: ScpEndpointGrant,
 ) -> ScpResult<ScpEndpointGrant> {
     let issuer = link::register(broker, &grant.issuer).await?;
@@ -92,7 +92,7 @@ pub(crate) fn resume(broker: &Rc<ScpBroker>) -> ScpResult<()> {
 }
 
 /// Waits until the daemon wants a worker stopped, or has its result, and then ends it.
-fn supervise(broker: &Rc<ScpBroker>, row: ScpEndpoint, grant: String) {
+fn supervise(broker: &Rc<ScpBroker>, row: ScpParticipant, grant: String) {
     let Some(keeper_key) = row.keeper else { return };
     let broker = Rc::clone(broker);
     tokio::task::spawn_local(async move {
@@ -218,10 +218,10 @@ async fn end(
     if grant.spender.is_none() && !grant.is_over {
         // The worker never joined, so create a stand-in under which the daemon can store its
         // output.
-        let stand_in = ScpEndpoint::new(format!("{name:.56}-{id:.6}").parse()?, "cli")?;
+        let stand_in = ScpParticipant::new(format!("{name:.56}-{id:.6}").parse()?, "cli")?;
         grant = spawn(
             broker,
-            ScpEndpoint {
+            ScpParticipant {
                 parent: Some(grant.issuer.clone()),
                 scope: Some(WorkerScope::None),
                 ..stand_in
@@ -240,8 +240,8 @@ async fn end(
     };
 
     let joined =
-        worker.filter(|row| row.grant.is_some()).map(|row| ScpEndpoint { is_gone: true, ..row });
-    let last_view = |row: &ScpEndpoint| {
+        worker.filter(|row| row.grant.is_some()).map(|row| ScpParticipant { is_gone: true, ..row });
+    let last_view = |row: &ScpParticipant| {
         // The daemon's session has ended, so the grant gives the title.
         let mut view = ScpEndpointView::of(broker, row, &ScpAgentTreeNode::of(broker, row));
         view.title = grant.title.clone().map(Into::into);
@@ -263,7 +263,7 @@ async fn end(
 async fn deliver_result(
     broker: &ScpBroker,
     grant: ScpEndpointGrant,
-    row: ScpEndpoint,
+    row: ScpParticipant,
     name: &str,
     ending: &ScpWorkerExit,
 ) -> ScpResult<String> {
@@ -311,7 +311,7 @@ async fn deliver_result(
         ScpAuditDetail { code: Some(ending.code), ..ScpAuditDetail::default() },
     )
     .with_reference(&handback.head.id);
-    let row = ScpEndpoint { is_gone: true, is_present: false, ..row };
+    let row = ScpParticipant { is_gone: true, is_present: false, ..row };
     broker.db.write(|tx| {
         store::deliver(tx, &handback)?;
         store::audit(tx, &entry)?;

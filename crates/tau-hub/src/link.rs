@@ -13,8 +13,8 @@ use tokio_tungstenite::tungstenite::Message;
 
 use crate::outbox::RETRY;
 use crate::program::TauHub;
-use crate::settings::{SpineLinkMode, TauSettings};
-use crate::spine::{BATCH, SpineWebSocket, TauSpineClient};
+use crate::settings::{TauMailWaitMode, TauSettings};
+use crate::spine::{BATCH, TauSpineClient, TauSpineWebSocket};
 use crate::status::{TauHubFetchState, TauHubStatus};
 use crate::{TauHubError, receive};
 
@@ -30,7 +30,7 @@ const ATTEMPTS: u32 = 3;
 const FALLBACK_MS: u64 = 30 * 60_000;
 
 /// The link's state. Every method's only error is the spine's refusal of the token.
-struct SpineMailListener<'a> {
+struct TauSpineMailListener<'a> {
     hub: &'a TauHub,
     spine: TauSpineClient,
     settings: TauSettings,
@@ -40,7 +40,7 @@ struct SpineMailListener<'a> {
 
 /// Fetches envelopes until the spine refuses the token. The hub then stays `failed` until it is started again.
 pub(crate) async fn serve(hub: &TauHub, spine: TauSpineClient, settings: TauSettings) {
-    let mut waiter = SpineMailListener {
+    let mut waiter = TauSpineMailListener {
         hub,
         spine,
         status: TauHubStatus::starting(settings.link),
@@ -56,10 +56,10 @@ pub(crate) async fn serve(hub: &TauHub, spine: TauSpineClient, settings: TauSett
     std::future::pending().await
 }
 
-impl SpineMailListener<'_> {
+impl TauSpineMailListener<'_> {
     async fn run(&mut self) -> Result<Infallible, TauHubError> {
         self.fetch_until_done(0).await?;
-        while self.settings.link == SpineLinkMode::Poll {
+        while self.settings.link == TauMailWaitMode::Poll {
             self.poll().await?;
         }
         let mut failures = 0;
@@ -73,7 +73,8 @@ impl SpineMailListener<'_> {
             self.status.doorbell.last_error = Some(recoverable_error_text(error)?);
             self.report();
             failures = if began.elapsed() >= STABLE { 0 } else { failures + 1 };
-            if self.settings.link == SpineLinkMode::Auto && (!has_doorbell || failures >= ATTEMPTS)
+            if self.settings.link == TauMailWaitMode::Auto
+                && (!has_doorbell || failures >= ATTEMPTS)
             {
                 self.fall_back().await?;
                 failures = 0;
@@ -89,13 +90,13 @@ impl SpineMailListener<'_> {
     async fn fall_back(&mut self) -> Result<(), TauHubError> {
         let end = Instant::now() + Duration::from_millis(FALLBACK_MS);
         self.status.doorbell.fallbacks += 1;
-        self.status.link = Some(SpineLinkMode::Poll);
+        self.status.link = Some(TauMailWaitMode::Poll);
         self.status.doorbell.retry_at = Some(wall().plus(FALLBACK_MS));
         self.report();
         while Instant::now() < end {
             self.poll().await?;
         }
-        self.status.link = Some(SpineLinkMode::Websocket);
+        self.status.link = Some(TauMailWaitMode::Websocket);
         self.status.doorbell.retry_at = None;
         Ok(())
     }
@@ -110,7 +111,7 @@ impl SpineMailListener<'_> {
     }
 
     /// Fetches whenever the doorbell announces mail, and returns why its connection ended.
-    async fn listen(&mut self, mut socket: SpineWebSocket) -> TauHubError {
+    async fn listen(&mut self, mut socket: TauSpineWebSocket) -> TauHubError {
         let dropped =
             |why: &str| TauHubError::new(Code::RelayUnavailable, format!("the doorbell {why}"));
         self.status.doorbell.reconnects = self.status.doorbell.connects;

@@ -16,7 +16,7 @@ use messaging_tau::TauIdentity;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use crate::settings::SpineLinkMode;
+use crate::settings::TauMailWaitMode;
 use crate::status::{self, TauHubFetchState, TauHubStatus};
 use crate::store::work::{self, TauHubJob};
 use crate::{TauHubError, TauNode, auto_reply, daemon_bridge, link, outbox, receive, store};
@@ -99,7 +99,7 @@ async fn serve(node: TauNode, TauHubOptions { home, place, mailbox, log }: TauHu
             let _ = TauHubStatus {
                 state: TauHubFetchState::Failed,
                 last_error: Some(error.message),
-                ..TauHubStatus::starting(SpineLinkMode::Auto)
+                ..TauHubStatus::starting(TauMailWaitMode::Auto)
             }
             .write(&node);
             return std::future::pending().await;

@@ -42,7 +42,7 @@ pub struct TauSettings {
     /// The file under `tau/` that holds the owner's public note, which automatic replies may share.
     pub public_note: String,
     /// How the hub waits for mail.
-    pub link: SpineLinkMode,
+    pub link: TauMailWaitMode,
     /// The timeout of a long poll.
     pub poll_timeout_seconds: u8,
     /// Unknown keys from a later version, which are preserved.
@@ -53,7 +53,7 @@ pub struct TauSettings {
 /// How the hub waits for mail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum SpineLinkMode {
+pub enum TauMailWaitMode {
     /// On the spine's WebSocket (the doorbell), or by long poll while that fails.
     #[default]
     Auto,
@@ -92,7 +92,7 @@ impl Default for TauSettings {
             max_hops: 6,
             max_auto_replies_per_hour: 20,
             public_note: "net.md".to_owned(),
-            link: SpineLinkMode::Auto,
+            link: TauMailWaitMode::Auto,
             poll_timeout_seconds: 25,
             other: Map::new(),
         }
@@ -156,7 +156,7 @@ fn violated_rule(key: &str, value: &Value) -> Option<&'static str> {
     let number = value.as_u64();
     let (holds, rule) = match key {
         "name" => ((1..=NAME_CHARS).contains(&text.chars().count()), "1 to 80 characters"),
-        "link" => (SpineLinkMode::deserialize(value).is_ok(), "auto, websocket or poll"),
+        "link" => (TauMailWaitMode::deserialize(value).is_ok(), "auto, websocket or poll"),
         "poll_timeout_seconds" => (matches!(number, Some(1..=25)), "a number from 1 to 25"),
         "max_hops" | "max_auto_replies_per_hour" => (number.is_some(), "a number of at least 0"),
         // Allow only a `.md` file, because the folder also contains the keys and the token.

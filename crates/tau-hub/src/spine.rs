@@ -23,7 +23,7 @@ use crate::{TauHubError, TauNode, store};
 /// How many envelopes one fetch returns at most.
 pub(crate) const BATCH: usize = 50;
 
-pub(crate) type SpineWebSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
+pub(crate) type TauSpineWebSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 
 /// This tau's spine and its access token.
 pub struct TauSpineClient {
@@ -34,7 +34,7 @@ pub struct TauSpineClient {
 
 /// The spine's health report.
 #[derive(Clone, Debug, Deserialize)]
-pub struct SpineHealthReport {
+pub struct TauSpineHealthReport {
     /// The tau's address.
     pub address: Address,
     /// Whether a card is published.
@@ -46,7 +46,7 @@ pub struct SpineHealthReport {
 
 /// An envelope in the spine's mailbox. Nothing in it is trusted.
 #[derive(Debug, Deserialize)]
-pub(crate) struct SpineMailboxEntry {
+pub(crate) struct TauSpineMailboxEntry {
     pub(crate) seq: i64,
     #[serde(default)]
     pub(crate) envelope: Value,
@@ -83,9 +83,9 @@ impl TauSpineClient {
     /// Asks for the spine's state.
     ///
     /// Errors, here and below: `forbidden` for a wrong token; `relay_unavailable` for anything else.
-    pub async fn health(&self) -> Result<SpineHealthReport, TauHubError> {
+    pub async fn health(&self) -> Result<TauSpineHealthReport, TauHubError> {
         let (body, date) = self.call("GET", "/hub/health", None, WAIT).await?;
-        Ok(SpineHealthReport { date, ..self.read(&body)? })
+        Ok(TauSpineHealthReport { date, ..self.read(&body)? })
     }
 
     /// Returns the signing key of the card that is published, if there is one.
@@ -118,7 +118,10 @@ impl TauSpineClient {
     ///
     /// Always fetches from the start, because the spine deletes acknowledged envelopes and a new
     /// spine counts from 1 again.
-    pub(crate) async fn updates(&self, seconds: u8) -> Result<Vec<SpineMailboxEntry>, TauHubError> {
+    pub(crate) async fn updates(
+        &self,
+        seconds: u8,
+    ) -> Result<Vec<TauSpineMailboxEntry>, TauHubError> {
         let path = format!("/hub/updates?after=0&timeout={seconds}&limit={BATCH}");
         let (body, _) =
             self.call("GET", &path, None, WAIT + Duration::from_secs(seconds.into())).await?;
@@ -130,7 +133,7 @@ impl TauSpineClient {
     }
 
     /// Opens the WebSocket on which the spine announces mail. Returns `None` if the spine has none.
-    pub(crate) async fn doorbell(&self) -> Result<Option<SpineWebSocket>, TauHubError> {
+    pub(crate) async fn doorbell(&self) -> Result<Option<TauSpineWebSocket>, TauHubError> {
         let target = EgressRequest::to("GET", &self.url)
             .map_err(|why| self.unavailable(why.description()))?;
         let open = async {

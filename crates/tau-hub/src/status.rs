@@ -7,7 +7,7 @@ use messaging_core::time::Ms;
 use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
-use crate::settings::SpineLinkMode;
+use crate::settings::TauMailWaitMode;
 use crate::{TauHubError, TauNode};
 
 pub(crate) const LOCK: &str = "hub.lock";
@@ -22,11 +22,11 @@ pub struct TauHubStatus {
     /// Whether it fetches mail.
     pub state: TauHubFetchState,
     /// The link currently in use. Never `auto`.
-    pub link: Option<SpineLinkMode>,
+    pub link: Option<TauMailWaitMode>,
     /// Why its last fetch failed.
     pub last_error: Option<String>,
     /// The counters of its doorbell.
-    pub doorbell: SpineWebSocketStats,
+    pub doorbell: TauSpineWebSocketStats,
 }
 
 /// Whether the hub fetches mail.
@@ -45,9 +45,9 @@ pub enum TauHubFetchState {
 /// Mail notification statistics since the hub started.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct SpineWebSocketStats {
+pub struct TauSpineWebSocketStats {
     /// The setting `link`.
-    pub setting: SpineLinkMode,
+    pub setting: TauMailWaitMode,
     /// The number of connections opened.
     pub connects: u64,
     /// The number of connections after the first.
@@ -70,9 +70,9 @@ impl TauHubStatus {
     pub fn read(node: &TauNode) -> Result<Self, TauHubError> {
         if !matches!(FileLockGuard::open(&node.path(LOCK)), Err(TryLockError::WouldBlock)) {
             return Ok(Self {
-                doorbell: SpineWebSocketStats {
+                doorbell: TauSpineWebSocketStats {
                     setting: node.settings()?.link,
-                    ..SpineWebSocketStats::default()
+                    ..TauSpineWebSocketStats::default()
                 },
                 ..Self::default()
             });
@@ -83,17 +83,17 @@ impl TauHubStatus {
             .unwrap_or_default())
     }
 
-    pub(crate) fn starting(setting: SpineLinkMode) -> Self {
+    pub(crate) fn starting(setting: TauMailWaitMode) -> Self {
         Self {
             pid: Some(std::process::id()),
             state: TauHubFetchState::Polling,
-            link: Some(if setting == SpineLinkMode::Poll {
-                SpineLinkMode::Poll
+            link: Some(if setting == TauMailWaitMode::Poll {
+                TauMailWaitMode::Poll
             } else {
-                SpineLinkMode::Websocket
+                TauMailWaitMode::Websocket
             }),
             last_error: None,
-            doorbell: SpineWebSocketStats { setting, ..SpineWebSocketStats::default() },
+            doorbell: TauSpineWebSocketStats { setting, ..TauSpineWebSocketStats::default() },
         }
     }
 

@@ -11,9 +11,9 @@ use percent_encoding::percent_decode_str;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use crate::http::{self, NOT_FOUND, SpineHttpError, SpineHttpRequest, SpineHttpResult};
-use crate::serve::SpineServer;
-use crate::store::SpineDatabase;
+use crate::http::{self, NOT_FOUND, TauSpineHttpError, TauSpineHttpRequest, TauSpineHttpResult};
+use crate::serve::TauSpineServer;
+use crate::store::TauSpineDatabase;
 
 const DOCUMENT_BYTES: usize = 1 << 20;
 const FILE_BYTES: usize = 512 << 10;
@@ -25,11 +25,11 @@ const FILES: [&str; 4] = ["tau.toml", "persona/persona.md", "persona/user.md", "
 pub(crate) struct RawJsonDocument(String);
 
 impl RawJsonDocument {
-    pub(crate) async fn read(request: &mut SpineHttpRequest) -> Result<Self, SpineHttpError> {
+    pub(crate) async fn read(request: &mut TauSpineHttpRequest) -> Result<Self, TauSpineHttpError> {
         let text = String::from_utf8(http::body(request, DOCUMENT_BYTES).await?.into()).ok();
         text.filter(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
             .map(Self)
-            .ok_or(SpineHttpError::BadRequest("the body is not JSON"))
+            .ok_or(TauSpineHttpError::BadRequest("the body is not JSON"))
     }
 
     /// Returns a member's JSON text. SQLite keeps its numbers and the order of its keys.
@@ -56,14 +56,14 @@ pub(crate) fn is_name(name: &str, most: usize, others: &str) -> bool {
 
 /// `/hub/state/<key>`.
 pub(crate) async fn state(
-    db: &SpineDatabase,
+    db: &TauSpineDatabase,
     key: &str,
-    request: &mut SpineHttpRequest,
-) -> SpineHttpResult {
+    request: &mut TauSpineHttpRequest,
+) -> TauSpineHttpResult {
     http::allow(request.method(), "GET, PUT, DELETE")?;
     let key = decoded(key);
     if !is_name(&key, 128, "._:-") || key.contains(|c: char| c.is_ascii_uppercase()) {
-        return Err(SpineHttpError::BadRequest(
+        return Err(TauSpineHttpError::BadRequest(
             "a key has up to 128 lowercase letters, digits, dots, colons, hyphens or underscores",
         ));
     }
@@ -92,14 +92,14 @@ pub(crate) async fn state(
                     })
                     .transpose()
             });
-            stored.await?.map(|_| reply).ok_or(SpineHttpError::BadRequest("value is missing"))
+            stored.await?.map(|_| reply).ok_or(TauSpineHttpError::BadRequest("value is missing"))
         }
         _ => delete(db, "DELETE FROM state WHERE key = ?1", key).await,
     }
 }
 
 /// `/hub/files`.
-pub(crate) async fn files(db: &SpineDatabase) -> SpineHttpResult {
+pub(crate) async fn files(db: &TauSpineDatabase) -> TauSpineHttpResult {
     let sql = "SELECT name, length(body), updated_at FROM files ORDER BY name";
     let mut files: Vec<(String, i64, i64)> =
         db.run(move |tx| tx.rows(sql, (), |row| row.try_into())).await?;
@@ -115,10 +115,10 @@ pub(crate) async fn files(db: &SpineDatabase) -> SpineHttpResult {
 
 /// `/hub/files/<name>`.
 pub(crate) async fn file(
-    db: &SpineDatabase,
+    db: &TauSpineDatabase,
     name: &str,
-    request: &mut SpineHttpRequest,
-) -> SpineHttpResult {
+    request: &mut TauSpineHttpRequest,
+) -> TauSpineHttpResult {
     let name = decoded(name);
     let sub = name.strip_prefix("persona/subs/").and_then(|file| file.strip_suffix(".md"));
     if !FILES.contains(&name.as_str()) && !sub.is_some_and(|stem| is_name(stem, 81, "._-")) {
@@ -138,7 +138,7 @@ pub(crate) async fn file(
             let body = http::body(request, FILE_BYTES).await?;
             let now = wall().seconds();
             std::str::from_utf8(&body)
-                .map_err(|_| SpineHttpError::BadRequest("the body is not UTF-8"))?;
+                .map_err(|_| TauSpineHttpError::BadRequest("the body is not UTF-8"))?;
             let reply =
                 http::reply(200, &json!({"name": name, "size": body.len(), "updated_at": now}));
             db.run(move |tx| {
@@ -151,15 +151,15 @@ pub(crate) async fn file(
     }
 }
 
-async fn delete(db: &SpineDatabase, sql: &'static str, key: String) -> SpineHttpResult {
+async fn delete(db: &TauSpineDatabase, sql: &'static str, key: String) -> TauSpineHttpResult {
     let deleted = db.run(move |tx| tx.execute(sql, [key])).await?;
     Ok(http::reply(200, &json!({"deleted": deleted > 0})))
 }
 
 /// Handles `/hub/brain`. The operator chooses the URL that it calls, so that may be a private
 /// address.
-pub(crate) async fn brain_health(spine: &SpineServer) -> SpineHttpResult {
-    const UNAVAILABLE: SpineHttpError = SpineHttpError::Code(503, "brain_unavailable");
+pub(crate) async fn brain_health(spine: &TauSpineServer) -> TauSpineHttpResult {
+    const UNAVAILABLE: TauSpineHttpError = TauSpineHttpError::Code(503, "brain_unavailable");
     let request = spine.config.brain.as_ref().ok_or(UNAVAILABLE)?;
     let way = async {
         connect(request.host(), request.port()).await.map_err(|_| HttpRequestError::Unreachable)

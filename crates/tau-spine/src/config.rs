@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 
 /// The command line.
 #[derive(Clone, Debug)]
-pub struct SpineServerFlags {
+pub struct TauSpineServerFlags {
     /// Where to listen.
     pub listen: SocketAddr,
     /// The database file.
@@ -23,7 +23,7 @@ pub struct SpineServerFlags {
 }
 
 /// The checked settings.
-pub(crate) struct SpineConfig {
+pub(crate) struct TauSpineConfig {
     /// The SHA-256 of the hub's token. Comparing hashes leaks nothing about the token through timing.
     pub(crate) token: Option<[u8; 32]>,
     /// The spine's address. If unset, each request's `Host` is used.
@@ -39,10 +39,10 @@ pub(crate) struct SpineConfig {
     pub(crate) client_ip_header: HeaderName,
 }
 
-impl SpineConfig {
+impl TauSpineConfig {
     /// Reads the environment variables. Errors: a message that names the invalid variable.
     pub(crate) fn read(
-        flags: &SpineServerFlags,
+        flags: &TauSpineServerFlags,
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, String> {
         fn parsed<T>(
@@ -116,15 +116,15 @@ impl SpineConfig {
 mod tests {
     use super::*;
 
-    fn read(variables: &[(&str, &str)]) -> Result<SpineConfig, String> {
-        let flags = SpineServerFlags {
+    fn read(variables: &[(&str, &str)]) -> Result<TauSpineConfig, String> {
+        let flags = TauSpineServerFlags {
             listen: ([127, 0, 0, 1], 0).into(),
             db: PathBuf::new(),
             trusted_proxies: Vec::new(),
             client_ip_header: "x-forwarded-for".to_owned(),
         };
         let find = |name: &str| variables.iter().find(|(key, _)| *key == name);
-        SpineConfig::read(&flags, |name| find(name).map(|(_, value)| (*value).to_owned()))
+        TauSpineConfig::read(&flags, |name| find(name).map(|(_, value)| (*value).to_owned()))
     }
 
     #[test]

@@ -10,18 +10,18 @@ use hyper::{Method, Response, StatusCode};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::store::SpineCommitError;
+use crate::store::TauSpineCommitError;
 
 /// How long a client may take to send a body.
 pub(crate) const BODY_TIME: Duration = Duration::from_secs(30);
 
-pub(crate) type SpineHttpRequest = hyper::Request<Incoming>;
-pub(crate) type SpineHttpResponse = Response<Full<Bytes>>;
-pub(crate) type SpineHttpResult = Result<SpineHttpResponse, SpineHttpError>;
+pub(crate) type TauSpineHttpRequest = hyper::Request<Incoming>;
+pub(crate) type TauSpineHttpResponse = Response<Full<Bytes>>;
+pub(crate) type TauSpineHttpResult = Result<TauSpineHttpResponse, TauSpineHttpError>;
 
 /// An error response of the form `{"error": code}`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum SpineHttpError {
+pub(crate) enum TauSpineHttpError {
     Code(u16, &'static str),
     /// 400 with a detail.
     BadRequest(&'static str),
@@ -29,23 +29,23 @@ pub(crate) enum SpineHttpError {
     Method(&'static str),
 }
 
-pub(crate) const NOT_FOUND: SpineHttpError = SpineHttpError::Code(404, "not_found");
-const TOO_LARGE: SpineHttpError = SpineHttpError::Code(413, "too_large");
+pub(crate) const NOT_FOUND: TauSpineHttpError = TauSpineHttpError::Code(404, "not_found");
+const TOO_LARGE: TauSpineHttpError = TauSpineHttpError::Code(413, "too_large");
 
-impl From<SpineCommitError> for SpineHttpError {
-    fn from(_: SpineCommitError) -> Self {
+impl From<TauSpineCommitError> for TauSpineHttpError {
+    fn from(_: TauSpineCommitError) -> Self {
         Self::Code(500, "internal")
     }
 }
 
-impl From<SpineHttpError> for SpineHttpResponse {
-    fn from(error: SpineHttpError) -> Self {
+impl From<TauSpineHttpError> for TauSpineHttpResponse {
+    fn from(error: TauSpineHttpError) -> Self {
         match error {
-            SpineHttpError::Code(status, code) => reply(status, &json!({"error": code})),
-            SpineHttpError::BadRequest(detail) => {
+            TauSpineHttpError::Code(status, code) => reply(status, &json!({"error": code})),
+            TauSpineHttpError::BadRequest(detail) => {
                 reply(400, &json!({"error": "bad_request", "detail": detail}))
             }
-            SpineHttpError::Method(allowed) => {
+            TauSpineHttpError::Method(allowed) => {
                 with(reply(405, &json!({"error": "method_not_allowed"})), ALLOW, allowed)
             }
         }
@@ -53,83 +53,83 @@ impl From<SpineHttpError> for SpineHttpResponse {
 }
 
 /// Checks the method against a list such as `GET, PUT`.
-pub(crate) fn allow(method: &Method, allowed: &'static str) -> Result<(), SpineHttpError> {
+pub(crate) fn allow(method: &Method, allowed: &'static str) -> Result<(), TauSpineHttpError> {
     if allowed.split(", ").any(|name| method == name) {
         Ok(())
     } else {
-        Err(SpineHttpError::Method(allowed))
+        Err(TauSpineHttpError::Method(allowed))
     }
 }
 
 /// Answers with JSON.
-pub(crate) fn reply(status: u16, body: &Value) -> SpineHttpResponse {
+pub(crate) fn reply(status: u16, body: &Value) -> TauSpineHttpResponse {
     raw(status, body.to_string())
 }
 
 /// Responds with already serialized JSON.
-pub(crate) fn raw(status: u16, json: String) -> SpineHttpResponse {
+pub(crate) fn raw(status: u16, json: String) -> TauSpineHttpResponse {
     let mut reply = with(Response::new(json.into()), CONTENT_TYPE, "application/json");
     *reply.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     reply
 }
 
 /// Answers `{name: [items…]}`, where each item is JSON.
-pub(crate) fn list(name: &str, items: &[String]) -> SpineHttpResponse {
+pub(crate) fn list(name: &str, items: &[String]) -> TauSpineHttpResponse {
     raw(200, format!(r#"{{"{name}":[{}]}}"#, items.join(",")))
 }
 
 /// Answers with plain text.
-pub(crate) fn text(body: impl Into<Bytes>) -> SpineHttpResponse {
+pub(crate) fn text(body: impl Into<Bytes>) -> TauSpineHttpResponse {
     with(Response::new(Full::new(body.into())), CONTENT_TYPE, "text/plain; charset=utf-8")
 }
 
 /// Sets a header.
 pub(crate) fn with(
-    mut reply: SpineHttpResponse,
+    mut reply: TauSpineHttpResponse,
     name: HeaderName,
     value: &'static str,
-) -> SpineHttpResponse {
+) -> TauSpineHttpResponse {
     reply.headers_mut().insert(name, HeaderValue::from_static(value));
     reply
 }
 
 /// Returns a header that is text.
-pub(crate) fn header(request: &SpineHttpRequest, name: HeaderName) -> Option<&str> {
+pub(crate) fn header(request: &TauSpineHttpRequest, name: HeaderName) -> Option<&str> {
     request.headers().get(name)?.to_str().ok()
 }
 
 /// Reads a body of at most `limit` bytes. A body whose declared length is larger is refused without
 /// being read.
 pub(crate) async fn body(
-    request: &mut SpineHttpRequest,
+    request: &mut TauSpineHttpRequest,
     limit: usize,
-) -> Result<Bytes, SpineHttpError> {
+) -> Result<Bytes, TauSpineHttpError> {
     if request.body().size_hint().lower() > limit as u64 {
         return Err(TOO_LARGE);
     }
     match timeout(BODY_TIME, Limited::new(request.body_mut(), limit).collect()).await {
         Ok(Ok(body)) => Ok(body.to_bytes()),
         Ok(Err(error)) if error.is::<LengthLimitError>() => Err(TOO_LARGE),
-        _ => Err(SpineHttpError::BadRequest("the body is incomplete")),
+        _ => Err(TauSpineHttpError::BadRequest("the body is incomplete")),
     }
 }
 
 /// Reads a JSON body.
 pub(crate) async fn json_body(
-    request: &mut SpineHttpRequest,
+    request: &mut TauSpineHttpRequest,
     limit: usize,
-) -> Result<Value, SpineHttpError> {
+) -> Result<Value, TauSpineHttpError> {
     serde_json::from_slice(&body(request, limit).await?)
-        .map_err(|_| SpineHttpError::BadRequest("the body is not JSON"))
+        .map_err(|_| TauSpineHttpError::BadRequest("the body is not JSON"))
 }
 
 /// Reads an integer from the query. A value outside the range is refused with `rule`, not clamped.
 pub(crate) fn number(
-    request: &SpineHttpRequest,
+    request: &TauSpineHttpRequest,
     name: &str,
     range: RangeInclusive<i64>,
     rule: &'static str,
-) -> Result<Option<i64>, SpineHttpError> {
+) -> Result<Option<i64>, TauSpineHttpError> {
     let mut pairs = request
         .uri()
         .query()
@@ -139,7 +139,7 @@ pub(crate) fn number(
     let value = pairs
         .find(|(key, _)| *key == name)
         .map(|(_, text)| digits(text).filter(|number| range.contains(number)));
-    value.map(|number| number.ok_or(SpineHttpError::BadRequest(rule))).transpose()
+    value.map(|number| number.ok_or(TauSpineHttpError::BadRequest(rule))).transpose()
 }
 
 /// Reads a decimal number without a sign.

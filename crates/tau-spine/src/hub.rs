@@ -10,9 +10,9 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, timeout_at};
 
-use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResult};
+use crate::http::{self, TauSpineHttpError, TauSpineHttpRequest, TauSpineHttpResult};
 use crate::mailbox::{self, PublishedTauCard};
-use crate::serve::SpineServer;
+use crate::serve::TauSpineServer;
 use crate::{cloud, mail_notifier, sessions};
 
 /// The largest body of a card or an acknowledgement.
@@ -21,16 +21,16 @@ const ACKED: usize = 1_000;
 
 /// Checks the token, and only then the path, the mode and the method.
 pub(crate) async fn route(
-    spine: &Arc<SpineServer>,
+    spine: &Arc<TauSpineServer>,
     path: &str,
-    request: &mut SpineHttpRequest,
-) -> SpineHttpResult {
-    let token = spine.config.token.ok_or(SpineHttpError::Code(503, "not_configured"))?;
+    request: &mut TauSpineHttpRequest,
+) -> TauSpineHttpResult {
+    let token = spine.config.token.ok_or(TauSpineHttpError::Code(503, "not_configured"))?;
     let given = http::header(request, AUTHORIZATION).and_then(|value| value.split_once(' '));
     if !given.is_some_and(|(scheme, given)| {
         scheme.eq_ignore_ascii_case("bearer") && Sha256::digest(given.trim())[..] == token
     }) {
-        return Err(SpineHttpError::Code(401, "unauthorized"));
+        return Err(TauSpineHttpError::Code(401, "unauthorized"));
     }
 
     let method = request.method().clone();
@@ -57,7 +57,7 @@ pub(crate) async fn route(
             mail_notifier::open(spine, request).await
         }
         ("state" | "files" | "sessions" | "brain", _) if !spine.config.is_cloud => {
-            Err(SpineHttpError::Code(404, "cloud_mode_off"))
+            Err(TauSpineHttpError::Code(404, "cloud_mode_off"))
         }
         ("state", Some(key)) => cloud::state(&spine.db, key, request).await,
         ("files", Some(name)) => cloud::file(&spine.db, name, request).await,
@@ -74,7 +74,7 @@ pub(crate) async fn route(
     }
 }
 
-async fn health(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
+async fn health(spine: &TauSpineServer, request: &mut TauSpineHttpRequest) -> TauSpineHttpResult {
     let (card, depth) = spine.db.run(|tx| Ok((mailbox::card(tx)?, mailbox::depth(tx)?))).await?;
     let health = json!({
         "ok": true, "address": spine.address(request)?, "mode": spine.config.mode(), "card": card.is_some(), "mailbox": depth,
@@ -83,7 +83,7 @@ async fn health(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHtt
     Ok(http::reply(200, &health))
 }
 
-async fn publish(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
+async fn publish(spine: &TauSpineServer, request: &mut TauSpineHttpRequest) -> TauSpineHttpResult {
     let body = http::json_body(request, BODY_BYTES).await?;
     let fits = |card: &PublishedTauCard| {
         body.is_object() && (1..=NAME_CHARS).contains(&card.name.chars().count())
@@ -92,13 +92,13 @@ async fn publish(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHt
     let published = PublishedTauCard::deserialize(&body)
         .ok()
         .filter(fits)
-        .ok_or(SpineHttpError::BadRequest(rule))?;
+        .ok_or(TauSpineHttpError::BadRequest(rule))?;
     let card = spine.card(&spine.address(request)?, &published);
     spine.db.run(move |tx| mailbox::publish(tx, &published)).await?;
     Ok(http::reply(200, &card))
 }
 
-async fn updates(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
+async fn updates(spine: &TauSpineServer, request: &mut TauSpineHttpRequest) -> TauSpineHttpResult {
     let after =
         http::number(request, "after", 0..=i64::MAX, "after must be an integer of at least 0")?
             .unwrap_or(0);
@@ -117,12 +117,12 @@ async fn updates(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHt
     }
 }
 
-async fn ack(spine: &SpineServer, request: &mut SpineHttpRequest) -> SpineHttpResult {
+async fn ack(spine: &TauSpineServer, request: &mut TauSpineHttpRequest) -> TauSpineHttpResult {
     let seqs = Vec::<i64>::deserialize(&http::json_body(request, BODY_BYTES).await?["seqs"]);
     let seqs = seqs
         .ok()
         .filter(|seqs| seqs.len() <= ACKED)
-        .ok_or(SpineHttpError::BadRequest("seqs must be a list of at most 1000 integers"))?;
+        .ok_or(TauSpineHttpError::BadRequest("seqs must be a list of at most 1000 integers"))?;
     let deleted = spine.db.run(move |tx| mailbox::ack(tx, &seqs)).await?;
     Ok(http::reply(200, &json!({"deleted": deleted})))
 }

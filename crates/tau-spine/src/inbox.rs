@@ -18,10 +18,10 @@ use serde_json::json;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::config::SpineConfig;
-use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResult};
-use crate::mailbox::{self, SpineEnqueueOutcome};
-use crate::serve::SpineServer;
+use crate::config::TauSpineConfig;
+use crate::http::{self, TauSpineHttpError, TauSpineHttpRequest, TauSpineHttpResult};
+use crate::mailbox::{self, TauSpineEnqueueOutcome};
+use crate::serve::TauSpineServer;
 
 /// The most card fetches at once.
 pub(crate) const FETCHES: usize = 32;
@@ -36,10 +36,10 @@ const CARD_MS: u64 = 3_600_000;
 const REMEMBERED: usize = 10_000;
 /// How far `ts` may be from the clock, in seconds.
 const SKEW: u64 = 300;
-const RATE_LIMITED: SpineHttpError = SpineHttpError::Code(429, "rate_limited");
+const RATE_LIMITED: TauSpineHttpError = TauSpineHttpError::Code(429, "rate_limited");
 
 /// The state for the inbox checks: rate limits and cached cards.
-pub(crate) struct SpineInboxChecks {
+pub(crate) struct TauSpineInboxChecks {
     clock: SystemClock,
     by_ip: PerMinuteRateLimiter,
     by_sender: PerMinuteRateLimiter,
@@ -56,8 +56,8 @@ struct PerMinuteRateLimiter {
     windows: Mutex<Windows<u64>>,
 }
 
-impl SpineInboxChecks {
-    pub(crate) fn new(config: &SpineConfig) -> Self {
+impl TauSpineInboxChecks {
+    pub(crate) fn new(config: &TauSpineConfig) -> Self {
         Self {
             clock: SystemClock::start(),
             by_ip: PerMinuteRateLimiter::new(config.ip_limit),
@@ -74,7 +74,7 @@ impl PerMinuteRateLimiter {
         Self { limit, hasher: RandomState::new(), windows: Mutex::new(Windows::new(limit, 60_000)) }
     }
 
-    fn count(&self, key: impl Hash, now: Mono) -> Result<(), SpineHttpError> {
+    fn count(&self, key: impl Hash, now: Mono) -> Result<(), TauSpineHttpError> {
         if self.limit == 0 {
             return Ok(());
         }
@@ -93,26 +93,26 @@ pub(crate) fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 pub(crate) async fn post(
-    spine: &Arc<SpineServer>,
+    spine: &Arc<TauSpineServer>,
     peer: IpAddr,
-    request: &mut SpineHttpRequest,
-) -> SpineHttpResult {
+    request: &mut TauSpineHttpRequest,
+) -> TauSpineHttpResult {
     http::allow(request.method(), "POST")?;
     let media_type = http::header(request, CONTENT_TYPE).and_then(|value| value.split(';').next());
     if !media_type.is_some_and(|name| name.trim().eq_ignore_ascii_case("application/json")) {
-        return Err(SpineHttpError::Code(415, "unsupported_media_type"));
+        return Err(TauSpineHttpError::Code(415, "unsupported_media_type"));
     }
     let envelope = TauEnvelope::parse(&http::json_body(request, ENVELOPE_BYTES).await?)
-        .map_err(|wrong| SpineHttpError::BadRequest(wrong.0))?;
+        .map_err(|wrong| TauSpineHttpError::BadRequest(wrong.0))?;
 
     let header = &envelope.header;
     let own = spine.address(request)?;
     let now = spine.gate.clock.now();
     if header.to != own.as_str() {
-        return Err(SpineHttpError::Code(400, "wrong_recipient"));
+        return Err(TauSpineHttpError::Code(400, "wrong_recipient"));
     }
     if header.ts.abs_diff(now.wall.seconds()) > SKEW {
-        return Err(SpineHttpError::Code(400, "stale"));
+        return Err(TauSpineHttpError::Code(400, "stale"));
     }
 
     let client = ClientAddress::named_by(
@@ -129,8 +129,8 @@ pub(crate) async fn post(
         true => spine.db.run(|tx| mailbox::card(tx)).await?.map(|card| card.sign_key),
         false => sender_key(spine, &header.from, client, now.mono).await,
     };
-    if !envelope.verifies(&key.ok_or(SpineHttpError::Code(502, "sender_card_unavailable"))?) {
-        return Err(SpineHttpError::Code(403, "bad_signature"));
+    if !envelope.verifies(&key.ok_or(TauSpineHttpError::Code(502, "sender_card_unavailable"))?) {
+        return Err(TauSpineHttpError::Code(403, "bad_signature"));
     }
     // This check is later than the protocol specifies, so that forgeries do not use up the real
     // sender's limit.
@@ -149,27 +149,27 @@ pub(crate) async fn post(
                 mailbox::queue(tx, (from.as_str(), id.as_str()), &wire, now.wall.seconds())
             })
             .await;
-        if let Ok(SpineEnqueueOutcome::Queued(depth)) = arrival {
+        if let Ok(TauSpineEnqueueOutcome::Queued(depth)) = arrival {
             spine.doorbells.announce_envelope(depth);
         }
         arrival
     });
 
-    match queued.await.map_err(|_| crate::store::SpineCommitError)?? {
-        SpineEnqueueOutcome::Queued(_) => {
+    match queued.await.map_err(|_| crate::store::TauSpineCommitError)?? {
+        TauSpineEnqueueOutcome::Queued(_) => {
             Ok(http::reply(202, &json!({"status": "queued", "id": header.id})))
         }
-        SpineEnqueueOutcome::Duplicate => {
+        TauSpineEnqueueOutcome::Duplicate => {
             Ok(http::reply(200, &json!({"status": "duplicate", "id": header.id})))
         }
-        SpineEnqueueOutcome::SenderLimit => Err(RATE_LIMITED),
-        SpineEnqueueOutcome::Full => Err(SpineHttpError::Code(503, "mailbox_full")),
+        TauSpineEnqueueOutcome::SenderLimit => Err(RATE_LIMITED),
+        TauSpineEnqueueOutcome::Full => Err(TauSpineHttpError::Code(503, "mailbox_full")),
     }
 }
 
 /// Returns a sender's signing key from the cache or from their card. A failure is not cached.
 async fn sender_key(
-    spine: &SpineServer,
+    spine: &TauSpineServer,
     sender: &Address,
     client: Option<ClientAddress>,
     now: Mono,

@@ -2,7 +2,7 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! [`main`] runs the spine with its [`SpineServerFlags`] and variables. `serve` accepts connections and routes
+//! [`main`] runs the spine with its [`TauSpineServerFlags`] and variables. `serve` accepts connections and routes
 //! requests. `inbox` is the public side, `hub` and `mail_notifier` serve the owner's hub, and `cloud`
 //! and `sessions` are the store of cloud mode. `store` commits before any response. `mailbox` has
 //! the SQL for envelopes. `http` reads bodies and builds responses.
@@ -20,5 +20,5 @@ mod serve;
 mod sessions;
 mod store;
 
-pub use config::SpineServerFlags;
+pub use config::TauSpineServerFlags;
 pub use program::main;

@@ -17,10 +17,12 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 
-use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResponse, SpineHttpResult};
+use crate::http::{
+    self, TauSpineHttpError, TauSpineHttpRequest, TauSpineHttpResponse, TauSpineHttpResult,
+};
 use crate::inbox::lock;
 use crate::mailbox;
-use crate::serve::SpineServer;
+use crate::serve::TauSpineServer;
 
 const OPEN: usize = 4;
 /// The maximum number of queued notifications per socket. More would tell the hub nothing new.
@@ -30,13 +32,13 @@ const WRITE_TIME: Duration = Duration::from_secs(10);
 
 /// The WebSockets and long polls that are waiting for mail.
 #[derive(Default)]
-pub(crate) struct SpineMailNotifier {
+pub(crate) struct TauSpineMailNotifier {
     /// Oldest first. Dropping a sender closes its socket.
     sockets: Mutex<VecDeque<mpsc::Sender<i64>>>,
     polls: watch::Sender<()>,
 }
 
-impl SpineMailNotifier {
+impl TauSpineMailNotifier {
     /// Announces a queued envelope and the queue depth.
     pub(crate) fn announce_envelope(&self, depth: i64) {
         self.polls.send_replace(());
@@ -64,12 +66,12 @@ impl SpineMailNotifier {
 
 /// `GET /hub/ws`.
 pub(crate) async fn open(
-    spine: &Arc<SpineServer>,
-    request: &mut SpineHttpRequest,
-) -> SpineHttpResult {
+    spine: &Arc<TauSpineServer>,
+    request: &mut TauSpineHttpRequest,
+) -> TauSpineHttpResult {
     if !http::header(request, UPGRADE).is_some_and(|name| name.eq_ignore_ascii_case("websocket")) {
         return Ok(http::with(
-            SpineHttpError::Code(426, "upgrade_required").into(),
+            TauSpineHttpError::Code(426, "upgrade_required").into(),
             UPGRADE,
             "websocket",
         ));
@@ -78,7 +80,7 @@ pub(crate) async fn open(
         .headers()
         .get(SEC_WEBSOCKET_KEY)
         .and_then(|key| derive_accept_key(key.as_bytes()).parse().ok());
-    let accept = key.ok_or(SpineHttpError::BadRequest("Sec-WebSocket-Key is missing"))?;
+    let accept = key.ok_or(TauSpineHttpError::BadRequest("Sec-WebSocket-Key is missing"))?;
     // Subscribe before counting, so that no envelope is missed in between.
     let rings = spine.doorbells.add();
     let depth = spine.db.run(|tx| mailbox::depth(tx)).await?;
@@ -97,7 +99,7 @@ pub(crate) async fn open(
         .await
     });
     let mut reply = http::with(
-        http::with(SpineHttpResponse::default(), UPGRADE, "websocket"),
+        http::with(TauSpineHttpResponse::default(), UPGRADE, "websocket"),
         CONNECTION,
         "Upgrade",
     );

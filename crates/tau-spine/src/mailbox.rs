@@ -21,7 +21,7 @@ pub(crate) struct PublishedTauCard {
 
 /// The outcome for a verified envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum SpineEnqueueOutcome {
+pub(crate) enum TauSpineEnqueueOutcome {
     /// The envelope was stored. The value is the new queue depth.
     Queued(i64),
     Duplicate,
@@ -36,12 +36,12 @@ pub(crate) fn queue(
     (sender, id): (&str, &str),
     envelope: &str,
     now: i64,
-) -> Result<SpineEnqueueOutcome, StoreError> {
+) -> Result<TauSpineEnqueueOutcome, StoreError> {
     if tx
         .row("SELECT 1 FROM seen WHERE sender = ?1 AND id = ?2", params![sender, id], |_| Ok(()))?
         .is_some()
     {
-        return Ok(SpineEnqueueOutcome::Duplicate);
+        return Ok(TauSpineEnqueueOutcome::Duplicate);
     }
     let recent = tx.row(
         "SELECT count(*) FROM seen WHERE sender = ?1 AND at > ?2",
@@ -49,18 +49,18 @@ pub(crate) fn queue(
         |row| row.get(0),
     )?;
     if recent >= Some(HOURLY) {
-        return Ok(SpineEnqueueOutcome::SenderLimit);
+        return Ok(TauSpineEnqueueOutcome::SenderLimit);
     }
     let waiting = depth(tx)?;
     if waiting >= MAILBOX {
-        return Ok(SpineEnqueueOutcome::Full);
+        return Ok(TauSpineEnqueueOutcome::Full);
     }
     tx.execute("INSERT INTO seen VALUES (?1, ?2, ?3)", params![sender, id, now])?;
     tx.execute(
         "INSERT INTO mailbox (received_at, envelope) VALUES (?1, ?2)",
         params![now, envelope],
     )?;
-    Ok(SpineEnqueueOutcome::Queued(waiting + 1))
+    Ok(TauSpineEnqueueOutcome::Queued(waiting + 1))
 }
 
 /// Counts the envelopes that wait.
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
     use crate::store::LAYOUT;
 
-    fn arrive(store: &SqlStore, sender: &str, id: i64, now: i64) -> SpineEnqueueOutcome {
+    fn arrive(store: &SqlStore, sender: &str, id: i64, now: i64) -> TauSpineEnqueueOutcome {
         store.write(|tx| queue(tx, (sender, &id.to_string()), "{}", now)).unwrap()
     }
 
@@ -120,14 +120,14 @@ mod tests {
         for id in 0..MAILBOX {
             assert_eq!(
                 arrive(&store, &format!("s{}", id / HOURLY), id, 0),
-                SpineEnqueueOutcome::Queued(id + 1)
+                TauSpineEnqueueOutcome::Queued(id + 1)
             );
         }
-        assert_eq!(arrive(&store, "s0", 0, 1), SpineEnqueueOutcome::Duplicate);
-        assert_eq!(arrive(&store, "s0", -1, HOUR - 1), SpineEnqueueOutcome::SenderLimit);
-        assert_eq!(arrive(&store, "s0", -1, HOUR), SpineEnqueueOutcome::Full);
+        assert_eq!(arrive(&store, "s0", 0, 1), TauSpineEnqueueOutcome::Duplicate);
+        assert_eq!(arrive(&store, "s0", -1, HOUR - 1), TauSpineEnqueueOutcome::SenderLimit);
+        assert_eq!(arrive(&store, "s0", -1, HOUR), TauSpineEnqueueOutcome::Full);
         assert_eq!(store.write(|tx| ack(tx, &[MAILBOX, MAILBOX, 0])), Ok(1));
-        assert_eq!(arrive(&store, "s0", -1, HOUR), SpineEnqueueOutcome::Queued(MAILBOX));
+        assert_eq!(arrive(&store, "s0", -1, HOUR), TauSpineEnqueueOutcome::Queued(MAILBOX));
         assert!(
             updates(&store.view(), MAILBOX - 1, 9).unwrap()[0].starts_with(r#"{"seq":1001,"#),
             "no seq is used twice"
@@ -139,10 +139,13 @@ mod tests {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
         let swept = |now| store.write(|tx| sweep(tx, now).and_then(|()| depth(tx))).unwrap();
         arrive(&store, "a", 1, 0);
-        assert_eq!((swept(DAY), arrive(&store, "a", 1, DAY)), (1, SpineEnqueueOutcome::Duplicate));
+        assert_eq!(
+            (swept(DAY), arrive(&store, "a", 1, DAY)),
+            (1, TauSpineEnqueueOutcome::Duplicate)
+        );
         assert_eq!(
             (swept(DAY + 1), arrive(&store, "a", 1, DAY + 1)),
-            (1, SpineEnqueueOutcome::Queued(2))
+            (1, TauSpineEnqueueOutcome::Queued(2))
         );
         assert_eq!((swept(7 * DAY), swept(7 * DAY + 1)), (2, 1));
     }

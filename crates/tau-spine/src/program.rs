@@ -12,9 +12,9 @@ use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{clock, fatal, files, variables};
 use tokio::net::TcpListener;
 
-use crate::config::{SpineConfig, SpineServerFlags};
-use crate::serve::{self, SpineServer};
-use crate::store::SpineDatabase;
+use crate::config::{TauSpineConfig, TauSpineServerFlags};
+use crate::serve::{self, TauSpineServer};
+use crate::store::TauSpineDatabase;
 use crate::{cloud, inbox, mailbox};
 
 const FATAL: &str = "spine.fatal";
@@ -24,13 +24,13 @@ const CLOUD_WARNING: &str = "cloud mode stores the tau's sessions, files, contac
 /// Runs the spine until SIGTERM or SIGINT.
 ///
 /// Exit statuses: 0 after a clean stop, 1 if the start was refused, 2 for a wrong setting, 70 after a bug.
-pub fn main(flags: &SpineServerFlags) -> ExitCode {
+pub fn main(flags: &TauSpineServerFlags) -> ExitCode {
     let log = JsonLogger::stderr(LogSeverity::Info);
     log.install();
     fatal::exit_on_panic(log.clone(), FATAL);
     let variable =
         |name: &str| variables::variable(name).map(|value| value.to_string_lossy().into_owned());
-    let (status, why) = match SpineConfig::read(flags, variable) {
+    let (status, why) = match TauSpineConfig::read(flags, variable) {
         Err(why) => (2, why),
         Ok(config) => match start(flags, config, &log) {
             Ok(()) => return ExitCode::SUCCESS,
@@ -48,7 +48,11 @@ pub fn main(flags: &SpineServerFlags) -> ExitCode {
     ExitCode::from(status)
 }
 
-fn start(flags: &SpineServerFlags, config: SpineConfig, log: &JsonLogger) -> Result<(), String> {
+fn start(
+    flags: &TauSpineServerFlags,
+    config: TauSpineConfig,
+    log: &JsonLogger,
+) -> Result<(), String> {
     let failed =
         |error: &dyn std::fmt::Display| format!("cannot open {}: {error}", flags.db.display());
     let mut lock = flags.db.canonicalize().unwrap_or_else(|_| flags.db.clone()).into_os_string();
@@ -69,7 +73,7 @@ fn start(flags: &SpineServerFlags, config: SpineConfig, log: &JsonLogger) -> Res
     let served = runtime.block_on(async {
         let signals = files::survive_size_limit().and_then(|()| StopSignal::listen());
         let mut stop = signals.map_err(|error| format!("cannot handle signals: {error}"))?;
-        let db = SpineDatabase::open(&flags.db, log.clone()).map_err(|error| failed(&error))?;
+        let db = TauSpineDatabase::open(&flags.db, log.clone()).map_err(|error| failed(&error))?;
         let listener = TcpListener::bind(flags.listen)
             .await
             .map_err(|error| format!("cannot listen on {}: {error}", flags.listen))?;
@@ -89,7 +93,7 @@ fn start(flags: &SpineServerFlags, config: SpineConfig, log: &JsonLogger) -> Res
             "spine.listening",
             &[("address", address.into()), ("mode", config.mode().into())],
         );
-        let spine = Arc::new(SpineServer::new(config, db));
+        let spine = Arc::new(TauSpineServer::new(config, db));
         tokio::select! {
             () = serve::accept(listener, &spine) => {}
             () = each_minute(&spine) => {}
@@ -106,7 +110,7 @@ fn start(flags: &SpineServerFlags, config: SpineConfig, log: &JsonLogger) -> Res
 
 /// Deletes old rows every minute, and calls the service at `BRAIN_URL` to keep it awake if that is
 /// enabled.
-async fn each_minute(spine: &Arc<SpineServer>) {
+async fn each_minute(spine: &Arc<TauSpineServer>) {
     let mut minutes = tokio::time::interval(Duration::from_secs(60));
     minutes.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {

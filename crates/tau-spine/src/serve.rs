@@ -17,13 +17,15 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::time::timeout;
 
-use crate::config::SpineConfig;
-use crate::http::{self, SpineHttpError, SpineHttpRequest, SpineHttpResponse, SpineHttpResult};
+use crate::config::TauSpineConfig;
+use crate::http::{
+    self, TauSpineHttpError, TauSpineHttpRequest, TauSpineHttpResponse, TauSpineHttpResult,
+};
 use crate::hub;
-use crate::inbox::{self, SpineInboxChecks};
-use crate::mail_notifier::SpineMailNotifier;
+use crate::inbox::{self, TauSpineInboxChecks};
+use crate::mail_notifier::TauSpineMailNotifier;
 use crate::mailbox::{self, PublishedTauCard};
-use crate::store::SpineDatabase;
+use crate::store::TauSpineDatabase;
 
 /// The most open connections.
 pub(crate) const CONNECTIONS: usize = 2_048;
@@ -34,34 +36,37 @@ const HEAD_BYTES: usize = 16 * 1_024;
 const DISCARDED_BYTES: usize = 8 << 20;
 
 /// The state shared by all requests.
-pub(crate) struct SpineServer {
-    pub(crate) config: SpineConfig,
-    pub(crate) db: SpineDatabase,
-    pub(crate) gate: SpineInboxChecks,
-    pub(crate) doorbells: SpineMailNotifier,
+pub(crate) struct TauSpineServer {
+    pub(crate) config: TauSpineConfig,
+    pub(crate) db: TauSpineDatabase,
+    pub(crate) gate: TauSpineInboxChecks,
+    pub(crate) doorbells: TauSpineMailNotifier,
     pub(crate) trust: TlsTrustStore,
 }
 
-impl SpineServer {
-    pub(crate) fn new(config: SpineConfig, db: SpineDatabase) -> Self {
+impl TauSpineServer {
+    pub(crate) fn new(config: TauSpineConfig, db: TauSpineDatabase) -> Self {
         Self {
-            gate: SpineInboxChecks::new(&config),
+            gate: TauSpineInboxChecks::new(&config),
             config,
             db,
-            doorbells: SpineMailNotifier::default(),
+            doorbells: TauSpineMailNotifier::default(),
             trust: TlsTrustStore::default(),
         }
     }
 
     /// Returns the spine's address: the configured one, or the request's host.
-    pub(crate) fn address(&self, request: &SpineHttpRequest) -> Result<Address, SpineHttpError> {
+    pub(crate) fn address(
+        &self,
+        request: &TauSpineHttpRequest,
+    ) -> Result<Address, TauSpineHttpError> {
         if let Some(address) = &self.config.address {
             return Ok(address.clone());
         }
         let host = http::header(request, HOST).unwrap_or_default().to_ascii_lowercase();
         match Address::parse(host.strip_suffix(":443").unwrap_or(&host)) {
             Ok(address) if !host.contains('/') => Ok(address),
-            _ => Err(SpineHttpError::BadRequest("the Host header is not a tau address")),
+            _ => Err(TauSpineHttpError::BadRequest("the Host header is not a tau address")),
         }
     }
 
@@ -76,7 +81,7 @@ impl SpineServer {
 }
 
 /// Serves connections until the future is dropped.
-pub(crate) async fn accept(listener: TcpListener, spine: &Arc<SpineServer>) {
+pub(crate) async fn accept(listener: TcpListener, spine: &Arc<TauSpineServer>) {
     let serve = |stream, peer: SocketAddr, permit| {
         let spine = Arc::clone(spine);
         async move {
@@ -91,11 +96,11 @@ pub(crate) async fn accept(listener: TcpListener, spine: &Arc<SpineServer>) {
 }
 
 async fn answer(
-    spine: &Arc<SpineServer>,
+    spine: &Arc<TauSpineServer>,
     peer: IpAddr,
-    mut request: SpineHttpRequest,
-) -> Result<SpineHttpResponse, Infallible> {
-    let reply = route(spine, peer, &mut request).await.unwrap_or_else(SpineHttpResponse::from);
+    mut request: TauSpineHttpRequest,
+) -> Result<TauSpineHttpResponse, Infallible> {
+    let reply = route(spine, peer, &mut request).await.unwrap_or_else(TauSpineHttpResponse::from);
     // Drain the body: closing with unread data resets the connection, and the client could miss the
     // response.
     if !request.body().is_end_stream() {
@@ -108,10 +113,10 @@ async fn answer(
 }
 
 async fn route(
-    spine: &Arc<SpineServer>,
+    spine: &Arc<TauSpineServer>,
     peer: IpAddr,
-    request: &mut SpineHttpRequest,
-) -> SpineHttpResult {
+    request: &mut TauSpineHttpRequest,
+) -> TauSpineHttpResult {
     let path = request.uri().path().to_owned();
     match path.as_str() {
         "/" => {
@@ -124,7 +129,7 @@ async fn route(
                 .db
                 .run(|tx| mailbox::card(tx))
                 .await?
-                .ok_or(SpineHttpError::Code(404, "no_card"))?;
+                .ok_or(TauSpineHttpError::Code(404, "no_card"))?;
             let reply = http::reply(200, &spine.card(&spine.address(request)?, &published));
             Ok(http::with(
                 http::with(reply, ACCESS_CONTROL_ALLOW_ORIGIN, "*"),

@@ -6,16 +6,18 @@ use serde_json::{Map, Value, json};
 
 use crate::cloud::{RawJsonDocument, decoded, is_name};
 use crate::http::{
-    self, NOT_FOUND, SpineHttpError, SpineHttpRequest, SpineHttpResponse, SpineHttpResult,
+    self, NOT_FOUND, TauSpineHttpError, TauSpineHttpRequest, TauSpineHttpResponse,
+    TauSpineHttpResult,
 };
-use crate::store::SpineDatabase;
+use crate::store::TauSpineDatabase;
 
 /// The most messages in one answer.
 const MESSAGES: i64 = 10_000;
-const BAD_ID: SpineHttpError =
-    SpineHttpError::BadRequest("an id has up to 128 letters, digits, dots, hyphens or underscores");
-const BAD_NUMBER: SpineHttpError =
-    SpineHttpError::BadRequest("a message id is an integer of at least 0");
+const BAD_ID: TauSpineHttpError = TauSpineHttpError::BadRequest(
+    "an id has up to 128 letters, digits, dots, hyphens or underscores",
+);
+const BAD_NUMBER: TauSpineHttpError =
+    TauSpineHttpError::BadRequest("a message id is an integer of at least 0");
 
 /// A request, with the ids of its path.
 #[derive(Default)]
@@ -32,12 +34,12 @@ struct CloudSessionRequest {
 
 /// Why a handler ends early. A refusal comes before any write.
 enum CloudSessionError {
-    Refused(SpineHttpError),
+    Refused(TauSpineHttpError),
     Store(StoreError),
 }
 
-impl From<SpineHttpError> for CloudSessionError {
-    fn from(error: SpineHttpError) -> Self {
+impl From<TauSpineHttpError> for CloudSessionError {
+    fn from(error: TauSpineHttpError) -> Self {
         Self::Refused(error)
     }
 }
@@ -48,14 +50,14 @@ impl From<StoreError> for CloudSessionError {
     }
 }
 
-type CloudSessionResult = Result<SpineHttpResponse, CloudSessionError>;
+type CloudSessionResult = Result<TauSpineHttpResponse, CloudSessionError>;
 type CloudSessionHandler = fn(&mut StoreTx<'_>, &CloudSessionRequest) -> CloudSessionResult;
 
 pub(crate) async fn route(
-    db: &SpineDatabase,
+    db: &TauSpineDatabase,
     path: Option<&str>,
-    request: &mut SpineHttpRequest,
-) -> SpineHttpResult {
+    request: &mut TauSpineHttpRequest,
+) -> TauSpineHttpResult {
     let parts: Vec<&str> = path.map(|path| path.split('/').collect()).unwrap_or_default();
     let (allowed, read, write): (_, CloudSessionHandler, CloudSessionHandler) = match parts[..] {
         [] => ("GET, POST", list, create),
@@ -110,20 +112,20 @@ pub(crate) async fn route(
     done.await?
 }
 
-fn validate_id(id: String) -> Result<String, SpineHttpError> {
+fn validate_id(id: String) -> Result<String, TauSpineHttpError> {
     if is_name(&id, 128, "._-") { Ok(id) } else { Err(BAD_ID) }
 }
 
 impl CloudSessionRequest {
-    fn data(&self, tx: &StoreTx<'_>) -> Result<String, SpineHttpError> {
-        self.body.member(tx, "data").ok_or(SpineHttpError::BadRequest("data is missing"))
+    fn data(&self, tx: &StoreTx<'_>) -> Result<String, TauSpineHttpError> {
+        self.body.member(tx, "data").ok_or(TauSpineHttpError::BadRequest("data is missing"))
     }
 
     fn parsed<T: serde::de::DeserializeOwned>(&self, tx: &StoreTx<'_>, name: &str) -> Option<T> {
         serde_json::from_str(&self.body.member(tx, name)?).ok()
     }
 
-    fn id(&self, tx: &StoreTx<'_>, name: &str) -> Result<String, SpineHttpError> {
+    fn id(&self, tx: &StoreTx<'_>, name: &str) -> Result<String, TauSpineHttpError> {
         validate_id(self.parsed(tx, name).ok_or(BAD_ID)?)
     }
 
@@ -150,7 +152,7 @@ impl CloudSessionRequest {
     /// Answers an insert that changed `rows` rows.
     fn created(&self, tx: &mut StoreTx<'_>, sid: &str, rows: usize) -> CloudSessionResult {
         if rows == 0 {
-            return Err(SpineHttpError::Code(409, "exists").into());
+            return Err(TauSpineHttpError::Code(409, "exists").into());
         }
         self.touch(tx, sid)?;
         Ok(http::reply(201, &json!({"ok": true})))
@@ -205,7 +207,7 @@ fn meta(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult 
 
 fn merge_meta(tx: &mut StoreTx<'_>, call: &CloudSessionRequest) -> CloudSessionResult {
     let patch: Map<String, Value> =
-        call.parsed(tx, "meta").ok_or(SpineHttpError::BadRequest("meta must be an object"))?;
+        call.parsed(tx, "meta").ok_or(TauSpineHttpError::BadRequest("meta must be an object"))?;
     let mut merged = stored_meta(tx, call)?;
     merged.extend(patch);
     call.ensure(tx)?;

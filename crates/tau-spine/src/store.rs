@@ -43,23 +43,23 @@ CREATE INDEX events_session ON events(sid);
 const BATCH: usize = 256;
 
 /// Hands a job's result to its caller.
-type SpineDbJobCallback = Box<dyn FnOnce()>;
-type SpineDbJob =
-    Box<dyn FnOnce(&mut StoreTx<'_>) -> Result<SpineDbJobCallback, StoreError> + Send>;
+type TauSpineDbJobCallback = Box<dyn FnOnce()>;
+type TauSpineDbJob =
+    Box<dyn FnOnce(&mut StoreTx<'_>) -> Result<TauSpineDbJobCallback, StoreError> + Send>;
 
-enum SpineDbCommand {
-    Job(SpineDbJob),
+enum TauSpineDbCommand {
+    Job(TauSpineDbJob),
     Checkpoint(oneshot::Sender<()>),
 }
 
 /// A handle to the database thread.
-pub(crate) struct SpineDatabase(mpsc::Sender<SpineDbCommand>);
+pub(crate) struct TauSpineDatabase(mpsc::Sender<TauSpineDbCommand>);
 
 /// The job's batch was not committed. The cause is in the log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct SpineCommitError;
+pub(crate) struct TauSpineCommitError;
 
-impl SpineDatabase {
+impl TauSpineDatabase {
     pub(crate) fn open(path: &Path, log: JsonLogger) -> Result<Self, StoreOpenError> {
         let store = SqlStore::open(path, &LAYOUT, &[])?;
         let (send, mut orders) = mpsc::channel(BATCH);
@@ -82,33 +82,33 @@ impl SpineDatabase {
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut StoreTx<'_>) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<T, SpineCommitError> {
+    ) -> Result<T, TauSpineCommitError> {
         let (answer, answered) = oneshot::channel();
-        let job: SpineDbJob = Box::new(move |tx| {
+        let job: TauSpineDbJob = Box::new(move |tx| {
             let result = job(tx)?;
             Ok(Box::new(move || drop(answer.send(result))))
         });
-        self.0.send(SpineDbCommand::Job(job)).await.map_err(|_| SpineCommitError)?;
-        answered.await.map_err(|_| SpineCommitError)
+        self.0.send(TauSpineDbCommand::Job(job)).await.map_err(|_| TauSpineCommitError)?;
+        answered.await.map_err(|_| TauSpineCommitError)
     }
 
     /// Finishes the waiting jobs, and moves the write-ahead log into the file.
     pub(crate) async fn checkpoint(&self) {
         let (done, is_done) = oneshot::channel();
-        if self.0.send(SpineDbCommand::Checkpoint(done)).await.is_ok() {
+        if self.0.send(TauSpineDbCommand::Checkpoint(done)).await.is_ok() {
             let _ = is_done.await;
         }
     }
 }
 
-fn commit(store: &SqlStore, batch: Vec<SpineDbCommand>) -> Result<(), StoreError> {
+fn commit(store: &SqlStore, batch: Vec<TauSpineDbCommand>) -> Result<(), StoreError> {
     let mut checkpoints = Vec::new();
     let answers = store.write(|tx| {
         let mut answers = Vec::new();
         for order in batch {
             match order {
-                SpineDbCommand::Job(job) => answers.push(job(tx)?),
-                SpineDbCommand::Checkpoint(done) => checkpoints.push(done),
+                TauSpineDbCommand::Job(job) => answers.push(job(tx)?),
+                TauSpineDbCommand::Checkpoint(done) => checkpoints.push(done),
             }
         }
         Ok(answers)
@@ -129,7 +129,7 @@ mod tests {
         let (answer, answers) = std::sync::mpsc::channel();
         let insert = |key: &'static str| {
             let answer = answer.clone();
-            SpineDbCommand::Job(Box::new(move |tx| {
+            TauSpineDbCommand::Job(Box::new(move |tx| {
                 tx.execute("INSERT INTO state VALUES (?1, 0, '')", [key])?;
                 Ok(Box::new(move || answer.send(key).unwrap()))
             }))

@@ -33,7 +33,7 @@ pub use files::{FileFault, SimHomeFiles};
 pub use homes::HomeCopy;
 pub use invariants::InvariantChecker;
 pub use misbehavior::{OldDirectory, SimMisbehaviorKind};
-pub(crate) use persons::{ObservedGrant, StoredGrantSnapshot, restricting};
+pub(crate) use persons::{SimConsentGrant, StoredGrantSnapshot, restricting};
 pub(crate) use records::pieces;
 pub use relay::SimRelay;
 pub use sealing::{SealingCoverageCase, SealingKeyKind};

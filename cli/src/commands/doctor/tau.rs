@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::time::SystemTime;
 
-use messaging_tau_hub::settings::SpineLinkMode;
-use messaging_tau_hub::spine::SpineHealthReport;
+use messaging_tau_hub::settings::TauMailWaitMode;
+use messaging_tau_hub::spine::TauSpineHealthReport;
 use messaging_tau_hub::status::{TauHubFetchState, TauHubStatus};
 use messaging_tau_hub::{TauEnvironment, TauHubError, TauNode};
 
@@ -54,7 +54,7 @@ async fn run(home: &Path, checks: &mut Vec<DoctorCheck>) -> Result<(), TauHubErr
 
 /// Checks the clock against the spine (the tau server), which refuses an envelope whose time is
 /// more than five minutes off.
-fn clock(health: &SpineHealthReport) -> Option<DoctorCheck> {
+fn clock(health: &TauSpineHealthReport) -> Option<DoctorCheck> {
     let seconds = SystemTime::now()
         .duration_since(health.date?)
         .unwrap_or_else(|ahead| ahead.duration())
@@ -68,7 +68,7 @@ fn clock(health: &SpineHealthReport) -> Option<DoctorCheck> {
     })
 }
 
-async fn card(node: &TauNode, health: &SpineHealthReport) -> Result<DoctorCheck, TauHubError> {
+async fn card(node: &TauNode, health: &TauSpineHealthReport) -> Result<DoctorCheck, TauHubError> {
     let card = messaging_tau_hub::card(node, &health.address).await?;
     let own = node.find_identity()?.ok_or_else(TauNode::not_set_up)?;
     Ok(match (card.sign_key, card.box_key) == (own.sign_key(), Some(own.box_key())) {
@@ -98,7 +98,7 @@ fn link(status: &TauHubStatus) -> DoctorCheck {
         (TauHubFetchState::Polling, Some(error)) => {
             DoctorCheck::warn("tau_link", error, "wait: the hub keeps trying.")
         }
-        (TauHubFetchState::Polling, None) if status.link == Some(SpineLinkMode::Poll) => {
+        (TauHubFetchState::Polling, None) if status.link == Some(TauMailWaitMode::Poll) => {
             DoctorCheck::ok("tau_link", "the hub waits by long poll")
         }
         (TauHubFetchState::Polling, None) => {

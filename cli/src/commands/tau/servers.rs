@@ -9,7 +9,7 @@ use messaging_egress::IpRange;
 use messaging_runtime::exit_with_parent;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_tau_hub::{TauHubError, TauHubOptions};
-use messaging_tau_spine::SpineServerFlags;
+use messaging_tau_spine::TauSpineServerFlags;
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -37,7 +37,7 @@ pub(crate) struct TauSpineArgs {
 impl TauSpineArgs {
     pub(super) fn run(&self) -> ExitCode {
         exit_with_parent::parent_if_asked();
-        messaging_tau_spine::main(&SpineServerFlags {
+        messaging_tau_spine::main(&TauSpineServerFlags {
             listen: self.listen,
             db: self.db.clone(),
             trusted_proxies: self.trusted_proxy.clone(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
-use messaging_tau_hub::settings::{SpineLinkMode, TauSettings};
+use messaging_tau_hub::settings::{TauMailWaitMode, TauSettings};
 use messaging_tau_hub::status::{TauHubFetchState, TauHubStatus};
 use messaging_tau_hub::{TauEnvironment, TauNode};
 use serde_json::{Value, json};
@@ -133,7 +133,7 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
             }
             (TauHubFetchState::Stopped, _) => "stopped; `messaging daemon start` starts it",
             (TauHubFetchState::Failed, _) => "failed",
-            (TauHubFetchState::Polling, Some(SpineLinkMode::Poll)) => {
+            (TauHubFetchState::Polling, Some(TauMailWaitMode::Poll)) => {
                 "waiting for mail by long poll"
             }
             (TauHubFetchState::Polling, _) => "waiting for mail on the doorbell",

@@ -103,7 +103,7 @@ mod tests {
     const KEY: &str = "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w";
 
     #[test]
-    fn cards_keep_their_rules() {
+    fn contact_cards_follow_their_validation_rules() {
         let card = |to: &str, can: Value| {
             ContactCard::read(&json!({
                 "v": "messaging/1", "realm": KEY, "from": "bob", "to": to, "by": KEY, "seq": 1, "ts": 1, "can": can,

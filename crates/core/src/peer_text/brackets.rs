@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn near_misses_stay() {
+    fn text_that_only_resembles_a_fence_is_kept() {
         for text in [
             "i < channel",
             "<channel_count>",

@@ -3,7 +3,7 @@
 
 /// The judge's settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct JudgeConfig {
+pub struct MailJudgeConfig {
     /// The program, an absolute path, and its arguments. Without it, the pre-filter decides.
     pub argv: Option<Vec<String>>,
     /// Whether verdicts are applied, and not only logged.
@@ -27,8 +27,12 @@ mod tests {
         let read =
             |judge| DaemonConfig::read(&json!({"judge": judge})).map(|(config, _)| config.judge);
         assert_eq!(DaemonConfig::default().judge, None);
-        let plain =
-            JudgeConfig { argv: None, enforces: false, fails_closed: false, timeout_seconds: 12 };
+        let plain = MailJudgeConfig {
+            argv: None,
+            enforces: false,
+            fails_closed: false,
+            timeout_seconds: 12,
+        };
         assert_eq!(read(json!({})), Ok(Some(plain)));
         let strict = read(json!({"mode": "Enforce", "fail": "closed"})).unwrap().unwrap();
         assert!(strict.enforces && strict.fails_closed);

@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use super::settings::{self as key, AllowedSettingValues, SettingSpec};
 use super::wake_commands::{self, is_command};
 use super::{
-    CollisionPolicy, DaemonConfig, InboxQuota, JudgeConfig, LocalLimits, NotifyConfig,
+    CollisionPolicy, DaemonConfig, InboxQuota, LocalLimits, MailJudgeConfig, NotifyConfig,
     PresenceSharing, RetentionConfig, keys,
 };
 use crate::events::DaemonLogLevel;
@@ -70,7 +70,7 @@ impl<'a> ConfigReader<'a> {
             enforces_guard: self.word(key::GUARD_MODE) != "advise",
             max_file_bytes: self.limit(key::MAX_FILE_BYTES).unwrap_or(file::MAX_BYTES),
             local_file_bytes: self.limit(key::LOCAL_FILE_BYTES).unwrap_or(u64::MAX),
-            judge: self.find("judge").map(|_| JudgeConfig {
+            judge: self.find("judge").map(|_| MailJudgeConfig {
                 argv: self.command(key::JUDGE_ARGV),
                 enforces: self.word(key::JUDGE_MODE) == "enforce",
                 fails_closed: self.word(key::JUDGE_FAIL) == "closed",

@@ -16,7 +16,7 @@ use crate::judging::{self, MailUnderReview};
 use crate::people::consent::{self, holds};
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::ItemKind;
-use crate::store::judging::{JudgeDecision, JudgedMailDirection};
+use crate::store::judging::{JudgedMailDirection, MailJudgeDecision};
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
@@ -87,7 +87,7 @@ pub(crate) fn apply_verdict(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
-    verdict: JudgeDecision,
+    verdict: MailJudgeDecision,
     reason: String,
 ) -> Result<(), StoreError> {
     let Some(mut row) = held::by_id(cx.tx, id)?.filter(|row| row.exp > cx.wall()) else {
@@ -101,29 +101,29 @@ pub(crate) fn apply_verdict(
     let followed = if row.kind == ItemKind::Message { row.task } else { None };
     let request = followed.map(|task| request_of(cx.tx, &device, &task)).transpose()?.flatten();
     let reason = match verdict {
-        JudgeDecision::Pass => {
+        MailJudgeDecision::Pass => {
             request.map(|_| "it follows a task that waits for approval".to_owned())
         }
-        JudgeDecision::Hold | JudgeDecision::Refuse => Some(reason),
+        MailJudgeDecision::Hold | MailJudgeDecision::Refuse => Some(reason),
     };
 
-    let filed = if verdict == JudgeDecision::Refuse || consent::is_blocked(engine, cx, &row.person)?
-    {
-        Err(Code::Refused)
-    } else if reason.is_some() {
-        row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });
-        holds::present(engine, cx, &row, &envelope, &payload)?
-    } else {
-        let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
-        let approved = row.shown.filter(|shown| shown.approved);
-        let approved =
-            approved.map(|approval| if approval.acts { Approved::Act } else { Approved::Answer });
-        release(
-            engine,
-            cx,
-            ApprovedRequest { envelope, payload, message, class, approved, was_judged: true },
-        )?
-    };
+    let filed =
+        if verdict == MailJudgeDecision::Refuse || consent::is_blocked(engine, cx, &row.person)? {
+            Err(Code::Refused)
+        } else if reason.is_some() {
+            row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });
+            holds::present(engine, cx, &row, &envelope, &payload)?
+        } else {
+            let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
+            let approved = row.shown.filter(|shown| shown.approved);
+            let approved = approved
+                .map(|approval| if approval.acts { Approved::Act } else { Approved::Answer });
+            release(
+                engine,
+                cx,
+                ApprovedRequest { envelope, payload, message, class, approved, was_judged: true },
+            )?
+        };
     match filed {
         Ok(()) => Ok(()),
         Err(code) => receipts::send(engine, cx, &device, &Receipt::rejected(*id, code)),

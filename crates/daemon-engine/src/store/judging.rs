@@ -27,13 +27,13 @@ impl JudgedMailDirection {
 
 /// The judge's decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum JudgeDecision {
+pub(crate) enum MailJudgeDecision {
     Pass,
     Hold,
     Refuse,
 }
 
-impl JudgeDecision {
+impl MailJudgeDecision {
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Pass => "pass",
@@ -49,7 +49,7 @@ impl JudgeDecision {
 
 /// A case: one question to the judge, without its text.
 #[derive(Clone, Debug)]
-pub(crate) struct JudgeCaseRow {
+pub(crate) struct MailJudgeCaseRow {
     pub(crate) seq: i64,
     /// The message's envelope id.
     pub(crate) id: Ulid,
@@ -59,27 +59,27 @@ pub(crate) struct JudgeCaseRow {
     /// Whether the message waits for the verdict.
     pub(crate) waits: bool,
     /// The verdict and its reason, kept until the device's earlier messages have verdicts too.
-    pub(crate) verdict: Option<(JudgeDecision, String)>,
+    pub(crate) verdict: Option<(MailJudgeDecision, String)>,
 }
 
 const COLUMNS: &str = "seq, id, side = 'in', device, waits, verdict, reason";
 
-fn read(row: &Row<'_>) -> ColumnResult<JudgeCaseRow> {
+fn read(row: &Row<'_>) -> ColumnResult<MailJudgeCaseRow> {
     let mut c = ColumnReader::of(row);
-    Ok(JudgeCaseRow {
+    Ok(MailJudgeCaseRow {
         seq: c.row_id()?,
         id: c.value()?,
         side: if c.flag()? { JudgedMailDirection::In } else { JudgedMailDirection::Out },
         device: c.value()?,
         waits: c.flag()?,
-        verdict: c.variant_or_none(JudgeDecision::parse)?.zip(c.text_or_none()?),
+        verdict: c.variant_or_none(MailJudgeDecision::parse)?.zip(c.text_or_none()?),
     })
 }
 
 /// Appends a case, ignoring its `seq` and `verdict`.
 pub(crate) fn insert(
     tx: &mut StoreTx<'_>,
-    case: &JudgeCaseRow,
+    case: &MailJudgeCaseRow,
     question: &str,
 ) -> Result<(), StoreError> {
     tx.execute(
@@ -97,12 +97,15 @@ pub(crate) fn insert(
 }
 
 /// Lists the cases, oldest first.
-pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<JudgeCaseRow>, StoreError> {
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<MailJudgeCaseRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM judging ORDER BY seq"), (), read)
 }
 
 /// Returns one case.
-pub(crate) fn get(view: &StoreReader<'_>, seq: i64) -> Result<Option<JudgeCaseRow>, StoreError> {
+pub(crate) fn get(
+    view: &StoreReader<'_>,
+    seq: i64,
+) -> Result<Option<MailJudgeCaseRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM judging WHERE seq = ?1"), params![seq], read)
 }
 
@@ -136,7 +139,7 @@ pub(crate) fn first_unsent(view: &StoreReader<'_>) -> Result<Vec<(MachineId, i64
 pub(crate) fn decide(
     tx: &mut StoreTx<'_>,
     seq: i64,
-    verdict: JudgeDecision,
+    verdict: MailJudgeDecision,
     reason: &str,
 ) -> Result<(), StoreError> {
     let sql = "UPDATE judging SET verdict = ?2, reason = ?3, question = '' WHERE seq = ?1";

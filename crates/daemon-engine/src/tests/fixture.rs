@@ -72,7 +72,7 @@ pub(crate) struct TestDaemonEngine {
     pub(crate) notified: Vec<crate::UserNotification>,
     pub(crate) stays_awake: Vec<bool>,
     /// The questions for which the judge's command was started.
-    pub(crate) questions: Vec<(crate::JudgeId, Value)>,
+    pub(crate) questions: Vec<(crate::MailJudgeId, Value)>,
     /// The snapshot that is in progress or held.
     pub(crate) copying: Option<SaveToken>,
     /// The daemon's wall clock offset, in ms.

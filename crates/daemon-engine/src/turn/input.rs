@@ -243,7 +243,7 @@ pub enum DaemonInput {
     /// The judge's command has ended.
     Judged {
         /// The question's id.
-        call: JudgeId,
+        call: MailJudgeId,
         /// The command's output, or why it gave none.
         output: Result<PeerText, WakeAttemptOutcome>,
     },
@@ -399,7 +399,7 @@ pub enum DaemonEffect {
     /// Runs the judge's command, and answers with [`DaemonInput::Judged`].
     Judge {
         /// Identifies the question.
-        call: JudgeId,
+        call: MailJudgeId,
         /// The program and its arguments.
         argv: Vec<String>,
         /// The timeout after which the command is killed.
@@ -482,7 +482,7 @@ pub enum NotificationKind {
 
 /// Identifies one question to the judge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct JudgeId(pub i64);
+pub struct MailJudgeId(pub i64);
 
 /// The maximum bytes read from the judge's output.
 pub const JUDGE_OUTPUT_BYTES: usize = 65_536;

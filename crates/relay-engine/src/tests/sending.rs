@@ -120,7 +120,7 @@ fn each_invalid_send_is_refused_with_its_code() {
 }
 
 #[test]
-fn bounds_are_inclusive() {
+fn envelope_limits_are_inclusive() {
     let mut s = SendTestFixture::new();
     // An envelope anchored at an older roster head is still routed, because peers may lag behind.
     let genesis = s.team.roster.entries()[0].hash().to_string();

@@ -13,7 +13,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::DEPTH_MAX;
 use crate::origin::ScpClientProcess;
 use crate::rules::{self, ScpScopeCap};
-use crate::store::{HUMAN, ScpEndpoint, ScpEndpointGrant};
+use crate::store::{HUMAN, ScpEndpointGrant, ScpParticipant};
 use crate::{groups, link, peek, workers};
 
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub(super) struct ScpClaimOptions<'a> {
 pub(super) async fn assign_endpoint(
     broker: &Rc<ScpBroker>,
     origin: &ScpClientProcess<'_>,
-    mut wish: ScpEndpoint,
+    mut wish: ScpParticipant,
     wanted: &ScpClaimOptions<'_>,
 ) -> ScpResult<String> {
     if broker.ancestors(&wish).iter().filter(|id| *id != HUMAN).count() > DEPTH_MAX {
@@ -69,7 +69,8 @@ pub(super) async fn assign_endpoint(
             take_over(broker, old, wish, wanted).await?;
         } else {
             origin.check_asserted(&old)?;
-            super::join(broker, old, &ScpEndpoint { process: None, session: None, ..wish }).await?;
+            super::join(broker, old, &ScpParticipant { process: None, session: None, ..wish })
+                .await?;
         }
         return Ok(id);
     }
@@ -79,7 +80,7 @@ pub(super) async fn assign_endpoint(
 }
 
 /// Whether an endpoint is offline, or present only because the server has just restarted.
-fn is_vacant(broker: &ScpBroker, row: &ScpEndpoint) -> bool {
+fn is_vacant(broker: &ScpBroker, row: &ScpParticipant) -> bool {
     broker.presence(row) == ScpPresence::Offline
         || broker.with_live_state(&row.id, |live| {
             live.connections == 0 && row.hook_at.is_none() && live.grace > wall()
@@ -89,8 +90,8 @@ fn is_vacant(broker: &ScpBroker, row: &ScpEndpoint) -> bool {
 /// Gives an offline endpoint to a new claim, together with its mail and its caps (scope limits).
 async fn take_over(
     broker: &ScpBroker,
-    old: ScpEndpoint,
-    wish: ScpEndpoint,
+    old: ScpParticipant,
+    wish: ScpParticipant,
     wanted: &ScpClaimOptions<'_>,
 ) -> ScpResult<()> {
     let is_incarnation = old.process != wish.process || wanted.grant.is_some();
@@ -103,7 +104,7 @@ async fn take_over(
         )?;
     }
 
-    let mut row = ScpEndpoint {
+    let mut row = ScpParticipant {
         id: old.id,
         key: old.key,
         is_present: old.is_present,
@@ -122,7 +123,7 @@ async fn take_over(
     link::create_session_file(broker, &row);
     if wish.scope != row.scope || (is_incarnation && row.scope.is_some()) {
         let id = &row.id;
-        let recap = |row: &mut ScpEndpoint| {
+        let recap = |row: &mut ScpParticipant| {
             // Drop the rules that the endpoint set for itself, because each claim supplies them
             // again.
             row.remove_cap(id);
@@ -150,7 +151,7 @@ async fn take_over(
 
 async fn create(
     broker: &Rc<ScpBroker>,
-    wish: &ScpEndpoint,
+    wish: &ScpParticipant,
     spawn: Option<&ScpEndpointGrant>,
     is_exact: bool,
 ) -> ScpResult<()> {

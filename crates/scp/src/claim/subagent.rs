@@ -13,7 +13,7 @@ use super::assign::{ScpClaimOptions, assign_endpoint};
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult};
 use crate::origin::ScpClientProcess;
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 use crate::{link, rules};
 
 #[derive(Deserialize)]
@@ -50,27 +50,27 @@ impl ScpSubagentClaim {
     }
 }
 
-pub(crate) fn session_key(root: &ScpEndpoint, id: &str) -> String {
+pub(crate) fn session_key(root: &ScpParticipant, id: &str) -> String {
     format!("sub:{id}:{}", root.session.as_deref().unwrap_or(&root.id))
 }
 
 pub(super) async fn claim(
     broker: &Rc<ScpBroker>,
     origin: &ScpClientProcess<'_>,
-    root: &ScpEndpoint,
+    root: &ScpParticipant,
     subagent: &ScpSubagentClaim,
-    wish: ScpEndpoint,
+    wish: ScpParticipant,
 ) -> ScpResult<ScpClaimedEndpoint> {
     let handle = subagent.handle(&root.handle)?;
     let session = Some(session_key(root, &subagent.id));
     // The subagent shares the root's process, but the seat (the file that maps that process to a
     // session) stays with the root.
-    let wish = ScpEndpoint { seat: None, client: root.verified_process(), ..wish };
+    let wish = ScpParticipant { seat: None, client: root.verified_process(), ..wish };
     let Some(row) = broker.endpoints(|row| row.session == session).pop() else {
         if subagent.stop {
             return Err(ScpError::not_found());
         }
-        let mut wish = ScpEndpoint { handle, session, parent: Some(root.id.clone()), ..wish };
+        let mut wish = ScpParticipant { handle, session, parent: Some(root.id.clone()), ..wish };
         rules::inherit(broker, &mut wish).await?;
         return Ok(ScpClaimedEndpoint {
             id: assign_endpoint(broker, origin, wish, &ScpClaimOptions::default()).await?,

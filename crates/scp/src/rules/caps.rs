@@ -10,7 +10,7 @@ use super::persistent_selectors::ScpPersistentSelectors;
 use super::{ScpAgentSelector, ScpSelectorList};
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult, if_found};
-use crate::store::{HUMAN, ScpEndpoint, ScpEndpointGrant};
+use crate::store::{HUMAN, ScpEndpointGrant, ScpParticipant};
 use crate::view;
 
 const INHERITED: &str = "inherited";
@@ -82,7 +82,7 @@ fn is_widened(old: Option<WorkerScope>, new: Option<WorkerScope>) -> bool {
     old.is_some_and(|old| new.is_none_or(|new| old < new))
 }
 
-impl ScpEndpoint {
+impl ScpParticipant {
     /// Replaces the cap of `cap.by`.
     pub(crate) fn set_cap(&mut self, cap: ScpScopeCap) {
         self.caps.retain(|old| old.by != cap.by);
@@ -153,7 +153,7 @@ pub(super) async fn adopt_daemons(broker: &ScpBroker) -> ScpResult<()> {
 }
 
 /// Limits a new endpoint to its parent's scope. The caller holds `claiming`.
-pub(crate) async fn inherit(broker: &ScpBroker, wish: &mut ScpEndpoint) -> ScpResult<()> {
+pub(crate) async fn inherit(broker: &ScpBroker, wish: &mut ScpParticipant) -> ScpResult<()> {
     let Some(parent) = &wish.parent else { return Ok(()) };
     adopt_daemons(broker).await?;
     let scope = broker.endpoint(parent)?.scope;
@@ -166,7 +166,7 @@ pub(crate) async fn inherit(broker: &ScpBroker, wish: &mut ScpEndpoint) -> ScpRe
 pub(crate) async fn change(
     broker: &ScpBroker,
     id: &str,
-    edit: impl FnOnce(&mut ScpEndpoint),
+    edit: impl FnOnce(&mut ScpParticipant),
 ) -> ScpResult<()> {
     adopt_daemons(broker).await?;
     let mut root = broker.endpoint(id)?;
@@ -185,9 +185,9 @@ pub(crate) async fn change(
     Ok(())
 }
 
-async fn apply(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
+async fn apply(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<()> {
     if !is_widened(broker.endpoint(&row.id)?.scope, row.scope) {
-        let is_emptied = |below: &ScpEndpoint| {
+        let is_emptied = |below: &ScpParticipant| {
             below.standing != ScpPersistentSelectors::default() && broker.is_within(below, &row.id)
         };
         for below in broker.endpoints(is_emptied) {
@@ -209,10 +209,10 @@ async fn apply(broker: &ScpBroker, row: &ScpEndpoint) -> ScpResult<()> {
 mod tests {
     use super::*;
 
-    fn endpoint(caps: &[(&str, ScpScopePreset)]) -> ScpEndpoint {
-        let mut row = ScpEndpoint {
+    fn endpoint(caps: &[(&str, ScpScopePreset)]) -> ScpParticipant {
+        let mut row = ScpParticipant {
             id: "own".into(),
-            ..ScpEndpoint::new("api".parse().unwrap(), "codex").unwrap()
+            ..ScpParticipant::new("api".parse().unwrap(), "codex").unwrap()
         };
         caps.iter()
             .filter_map(|(by, preset)| ScpScopeCap::of(by, *preset))

@@ -12,7 +12,7 @@ use crate::broker::ScpBroker;
 use crate::error::{ScpErrorKind, ScpResult};
 use crate::groups;
 use crate::reach::ScpAgentTreeNode;
-use crate::store::{HUMAN, ScpEndpoint};
+use crate::store::{HUMAN, ScpParticipant};
 use crate::view::ScpPeerList;
 
 /// The most selectors of one endpoint: a full `allow`, and as many again from groups and widening.
@@ -35,7 +35,7 @@ pub(crate) struct ScpAllowedSelector {
 
 impl ScpAllowedSelector {
     /// Returns who adds its matches in the daemon; nobody if its giver has ended or a cap overrules them.
-    fn actor(&self, broker: &ScpBroker, row: &ScpEndpoint) -> Option<ScpEndpoint> {
+    fn actor(&self, broker: &ScpBroker, row: &ScpParticipant) -> Option<ScpParticipant> {
         if self.by == row.id {
             // The daemon does not let an endpoint change its own allow list.
             let has_only_own_caps = row.caps.iter().all(|cap| cap.by == row.id);
@@ -88,7 +88,7 @@ impl<'a> ScpSelectorMatcher<'a> {
     }
 
     /// Puts an agent on an endpoint's allow list, if one of its selectors admits that agent.
-    async fn allow_if_selected(&self, row: &ScpEndpoint, name: &SessionName) -> ScpResult<()> {
+    async fn allow_if_selected(&self, row: &ScpParticipant, name: &SessionName) -> ScpResult<()> {
         let own = self.fleet.node(&row.handle)?;
         let matching = row.standing.allowances.iter().filter(|one| self.matches(one, own, name));
         for actor in matching.filter_map(|one| one.actor(self.broker, row)) {
@@ -109,7 +109,7 @@ impl<'a> ScpSelectorMatcher<'a> {
     }
 
     /// Removes an endpoint's lapsed memberships, and the entries that no selector admits any more.
-    async fn prune(&self, row: &ScpEndpoint) -> ScpResult<()> {
+    async fn prune(&self, row: &ScpParticipant) -> ScpResult<()> {
         let own = self.fleet.node(&row.handle)?;
         let ScpPersistentSelectors { mut allowances, mut added } = row.standing.clone();
         allowances.retain(|one| match &one.selector {
@@ -121,7 +121,7 @@ impl<'a> ScpSelectorMatcher<'a> {
         for name in row.standing.added.difference(&added) {
             disallow(self.broker, &row.handle, name.clone()).await?;
             // The daemon also removes the entry from descendants, which may have it in their own right.
-            let had_it = |below: &ScpEndpoint| {
+            let had_it = |below: &ScpParticipant| {
                 below.standing.added.contains(name)
                     && self.broker.ancestors(below).contains(&row.id)
             };
@@ -138,7 +138,7 @@ impl<'a> ScpSelectorMatcher<'a> {
     }
 }
 
-fn holders(broker: &ScpBroker) -> Vec<ScpEndpoint> {
+fn holders(broker: &ScpBroker) -> Vec<ScpParticipant> {
     broker.endpoints(|row| row.standing != ScpPersistentSelectors::default())
 }
 
@@ -171,7 +171,7 @@ pub(crate) fn add_selectors(
 /// Lets an endpoint reach the members of groups that `by` put it in, unless it has rules of its own.
 pub(crate) fn add_group_selectors(
     broker: &ScpBroker,
-    row: &ScpEndpoint,
+    row: &ScpParticipant,
     by: &str,
     names: &[GroupName],
 ) -> ScpResult<()> {

@@ -11,7 +11,7 @@ use crate::broker::ScpBroker;
 use crate::error::ScpResult;
 use crate::groups;
 use crate::reach::ScpAgentTreeNode;
-use crate::store::{HUMAN, ScpEndpoint};
+use crate::store::{HUMAN, ScpParticipant};
 use crate::view::ScpPeerList;
 
 #[derive(Clone, Copy, Serialize)]
@@ -103,7 +103,7 @@ impl ScpScopeView {
     /// Describes a local session that `viewer` sees. Ancestors that the viewer does not see are not named.
     pub(super) async fn fetch(
         broker: &ScpBroker,
-        viewer: &ScpEndpoint,
+        viewer: &ScpParticipant,
         name: SessionName,
     ) -> ScpResult<Self> {
         let fleet = ScpPeerList::fetch(broker).await?;

@@ -11,7 +11,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::{ATTACHMENTS, BODY_BYTES, MONTH_S, WEEK_S};
 use crate::params::{ScpUnsupportedParam, ScpWaitSeconds, parse_enum, refuse_secret};
 use crate::protocol::hash;
-use crate::store::ScpEndpoint;
+use crate::store::ScpParticipant;
 
 #[derive(Deserialize)]
 #[serde(untagged)]
@@ -75,7 +75,7 @@ fn require(holds: bool, rule: &str) -> ScpResult<()> {
 
 impl ScpMessageDraft {
     pub(super) fn new(
-        sender: &ScpEndpoint,
+        sender: &ScpParticipant,
         params: ScpSendParams,
         is_ask: bool,
     ) -> ScpResult<Self> {
@@ -141,7 +141,7 @@ impl ScpMessageDraft {
     /// the message's meaning. The second is of its spelling, which released versions stored.
     pub(super) fn digests(
         &self,
-        sender: &ScpEndpoint,
+        sender: &ScpParticipant,
         thread: &str,
         parent_id: Option<&String>,
         to: &[SessionAddress],
@@ -174,7 +174,10 @@ impl ScpMessageDraft {
     }
 }
 
-fn attachments(sender: &ScpEndpoint, attached: Vec<ScpAttachmentParam>) -> ScpResult<Vec<String>> {
+fn attachments(
+    sender: &ScpParticipant,
+    attached: Vec<ScpAttachmentParam>,
+) -> ScpResult<Vec<String>> {
     let paths: Vec<String> = attached
         .into_iter()
         .map(|(ScpAttachmentParam::Path(path) | ScpAttachmentParam::Object { path })| path)
@@ -210,9 +213,9 @@ mod tests {
         let cwd = root.path().join("cwd");
         std::fs::create_dir(&cwd).unwrap();
         std::os::unix::fs::symlink(root.path(), cwd.join("link")).unwrap();
-        let sender = ScpEndpoint {
+        let sender = ScpParticipant {
             cwd: Some(cwd.display().to_string()),
-            ..ScpEndpoint::new("api".parse().unwrap(), "codex").unwrap()
+            ..ScpParticipant::new("api".parse().unwrap(), "codex").unwrap()
         };
         for (name, is_allowed) in [(".", true), ("..", false), ("link", false), ("missing", false)]
         {

@@ -7,7 +7,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::groups;
 use crate::limits::{FAN_OUT_MAX, FAN_OUT_TOTAL, RECIPIENTS};
 use crate::reach::ScpAgentTreeNode;
-use crate::store::{ScpDelivery, ScpEndpoint};
+use crate::store::{ScpDelivery, ScpParticipant};
 use crate::view::{ScpEndpointView, ScpPeerList};
 
 impl ScpRecipient {
@@ -36,7 +36,7 @@ pub(super) fn check_list(broker: &ScpBroker, to: &[String]) -> ScpResult<()> {
 /// always allowed.
 pub(super) async fn resolve(
     broker: &ScpBroker,
-    me: &ScpEndpoint,
+    me: &ScpParticipant,
     to: &[String],
     parent: Option<&ScpDelivery>,
 ) -> ScpResult<Vec<ScpRecipient>> {

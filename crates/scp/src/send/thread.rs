@@ -8,12 +8,12 @@ use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpResult};
 use crate::inbox;
 use crate::protocol::{derived_id, new_id};
-use crate::store::{ScpDelivery, ScpEndpoint, ScpThreadPosition};
+use crate::store::{ScpDelivery, ScpParticipant, ScpThreadPosition};
 
 /// Returns the message that `reply_to` names: a received one, or any other in the sender's threads.
 pub(super) fn replied_to_message(
     broker: &ScpBroker,
-    me: &ScpEndpoint,
+    me: &ScpParticipant,
     reference: &str,
     received: Option<&ScpDelivery>,
 ) -> ScpResult<ScpThreadPosition> {
@@ -30,7 +30,7 @@ pub(super) fn replied_to_message(
 /// Returns the thread for a message that is not a reply.
 pub(super) fn thread_for_new_message(
     broker: &ScpBroker,
-    me: &ScpEndpoint,
+    me: &ScpParticipant,
     draft: &ScpMessageDraft,
 ) -> ScpResult<String> {
     let Some(name) = &draft.thread else {

@@ -24,7 +24,7 @@ pub(crate) const SYSTEM: &str = "ep_0000000000000000000000002";
 
 /// An agent that has claimed a handle, or the person. Each is a session of the daemon.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct ScpEndpoint {
+pub(crate) struct ScpParticipant {
     pub(crate) id: String,
     /// The key of its session.
     pub(crate) key: SessionKey,
@@ -70,7 +70,7 @@ pub(crate) struct ScpEndpoint {
     pub(crate) is_script: bool,
 }
 
-impl ScpEndpoint {
+impl ScpParticipant {
     /// Returns an endpoint with a new id and key.
     pub(crate) fn new(handle: SessionName, harness: &str) -> ScpResult<Self> {
         Ok(Self {
@@ -233,7 +233,7 @@ pub(crate) struct ScpDelivery {
 }
 
 impl ScpDelivery {
-    pub(crate) fn new(to: &ScpEndpoint, envelope: Ulid, head: ScpEnvelope) -> Self {
+    pub(crate) fn new(to: &ScpParticipant, envelope: Ulid, head: ScpEnvelope) -> Self {
         Self {
             seq: 0,
             endpoint: to.id.clone(),

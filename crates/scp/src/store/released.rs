@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{LAYOUT, ScpDatabase, ScpDelivery, ScpEndpoint, ScpEndpointGrant, ScpSentCopy};
+use super::{LAYOUT, ScpDatabase, ScpDelivery, ScpEndpointGrant, ScpParticipant, ScpSentCopy};
 use recording::{ReleasedDataFixture, contains};
 
 /// Reads a table, and checks that `T` has every stored member: a renamed one would silently get its default.
@@ -33,7 +33,7 @@ fn check_store(name: &str) {
     let db = ScpDatabase::open(&old.copy("scp.db")).unwrap();
     old.check_rows("scp.db", &LAYOUT, db.0.view());
 
-    let endpoints = read::<ScpEndpoint>(&db, "endpoints");
+    let endpoints = read::<ScpParticipant>(&db, "endpoints");
     let id = |handle: &str| &endpoints.iter().find(|one| one.handle.as_str() == handle).unwrap().id;
     let grant = read::<ScpEndpointGrant>(&db, "grants").remove(0);
     assert_eq!(

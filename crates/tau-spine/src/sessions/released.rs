@@ -8,7 +8,7 @@ use messaging_tau::{TauEnvelope, TauIdentity};
 use serde_json::{Value, json};
 
 use super::{CloudSessionHandler, CloudSessionRequest};
-use crate::mailbox::{self, SpineEnqueueOutcome};
+use crate::mailbox::{self, TauSpineEnqueueOutcome};
 use crate::store::LAYOUT;
 use recording::ReleasedDataFixture;
 
@@ -35,7 +35,7 @@ async fn check_spine(name: &str) {
     assert_eq!(sealed.open(header.binding(), &bob).unwrap().text(), "While you were away.");
     let seen = (header.from.as_str(), header.id.as_str());
     let again = store.write(|tx| mailbox::queue(tx, seen, "{}", old.time().seconds()));
-    assert_eq!(again, Ok(SpineEnqueueOutcome::Duplicate));
+    assert_eq!(again, Ok(TauSpineEnqueueOutcome::Duplicate));
 
     let call = CloudSessionRequest {
         sid: "s1".into(),

@@ -13,7 +13,7 @@ use super::removals::DeviceRemovalTracker;
 #[derive(Debug, Default)]
 pub(crate) struct PersonInvariantChecker {
     machines: BTreeMap<usize, PersonStateSnapshot>,
-    said: BTreeMap<(String, String), BTreeMap<GrantMergeOrder, ObservedGrant>>,
+    said: BTreeMap<(String, String), BTreeMap<GrantMergeOrder, SimConsentGrant>>,
     /// Whether persons set grants and chat in this run.
     pub(crate) are_there: bool,
 }
@@ -23,7 +23,7 @@ pub(crate) type GrantMergeOrder = (u64, String);
 
 /// One grant that a person set for a subject.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ObservedGrant {
+pub(crate) struct SimConsentGrant {
     /// The device that first signed the grant.
     pub(crate) origin: Option<String>,
     /// The levels, as that device signed them.
@@ -111,7 +111,8 @@ impl PersonInvariantChecker {
     /// Returns every grant ever seen, by person and subject.
     pub(crate) fn said(
         &self,
-    ) -> impl Iterator<Item = (&(String, String), &BTreeMap<GrantMergeOrder, ObservedGrant>)> {
+    ) -> impl Iterator<Item = (&(String, String), &BTreeMap<GrantMergeOrder, SimConsentGrant>)>
+    {
         self.said.iter()
     }
 }

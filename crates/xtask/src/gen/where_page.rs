@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_are_short() {
+    fn module_paths_on_the_page_are_shortened() {
         assert_eq!(short("crates/core/src/roster.rs"), "core/roster");
         assert_eq!(short("crates/core/src/lib.rs"), "core");
         assert_eq!(short("relay/src/http.rs"), "relay/http");

@@ -219,7 +219,7 @@ proptest! {
 
     /// Arbitrary JSON is rejected as an entry, without a panic.
     #[test]
-    fn junk_is_refused(text in "[\\[\\]{}\":,0-9a-z ]{0,64}") {
+    fn junk_roster_entries_are_refused(text in "[\\[\\]{}\":,0-9a-z ]{0,64}") {
         if let Ok(value) = serde_json::from_str::<Value>(&text) {
             prop_assert!(Entry::read(&value).is_err());
             prop_assert!(Roster::new().apply(&value, None).is_err());

@@ -77,7 +77,7 @@ impl SimScenario {
                     found.push(format!("{person}: {subject} is let in by a removed machine"));
                 }
             }
-            let known = |said: &&crate::world::ObservedGrant| {
+            let known = |said: &&crate::world::SimConsentGrant| {
                 said.holders.iter().any(|seat| seats.contains(seat)) && said.origin.is_some()
             };
             let Some((place, last)) = said.iter().rev().find(|(_, said)| known(said)) else {

@@ -7,6 +7,8 @@
 //! settle ─▶ staged memory is applied ─▶ late hellos ─▶ the pump ─▶ slow sockets
 //! ```
 
+mod frames;
+
 use std::collections::BTreeSet;
 
 use messaging_core::code::{Code, Failure};
@@ -15,25 +17,25 @@ use messaging_core::time::{Mono, Ms, Now};
 use messaging_store::{
     BatchEndContext, BatchMode, InputContext, PendingEffects, StateMachine, StoreError, StoreReader,
 };
-use messaging_wire::{CloseCode, directory, text};
+use messaging_wire::CloseCode;
 
 use crate::config::RelayEngineConfig;
-use crate::conns::{ConnectionAuthState, ConnectionTable};
+use crate::conns::ConnectionTable;
 use crate::deliver::FrameCache;
 use crate::directory::{BackgroundJobResult, KeyDirectoryState};
 use crate::events::{InternalErrorSite, RelayLogEvent};
-use crate::frame_error::{FrameHandlingError, FrameRefusal, refuse, unasked};
+use crate::frame_error::unasked;
 use crate::health::{NotReadyReason, RelayStoreHealth};
 use crate::input::{ConnId, RelayEffect, RelayInput};
 use crate::limits::RelayRateLimits;
-use crate::metrics::{self, RelayEngineCounters, RelayEngineGauges};
+use crate::metrics::{RelayEngineCounters, RelayEngineGauges};
 use crate::prepare::{PreparedFrame, PreparedFrameKind};
 use crate::quota::QueueQuotas;
 use crate::realms::RealmRegistry;
 use crate::staged::StagedChange;
 use crate::store::prefetch::PrefetchedRows;
 use crate::store::queue::QueuePosition;
-use crate::store::{self, RealmDeviceId};
+use crate::store::{self};
 use crate::usage::LimitWarningTimes;
 
 /// The relay engine. Drive it with a [`Loop`](messaging_store::Loop).
@@ -180,150 +182,6 @@ impl RelayEngine {
         let directory = self.realms.directory.as_deref();
         why.extend(directory.into_iter().flat_map(|directory| directory.unready(now)));
         why
-    }
-
-    fn frame(
-        &mut self,
-        turn: &mut InputContext<'_>,
-        conn: ConnId,
-        bytes: usize,
-        frame: PreparedFrame,
-        out: &mut PendingEffects<RelayEffect>,
-    ) -> Result<(), StoreError> {
-        // Ignore frames still in flight from a connection that was closed, or is about to be
-        // dropped.
-        if self.conns.get(conn).is_none() || self.conns.is_over(conn) {
-            return Ok(());
-        }
-        metrics::count(&mut self.metrics.frames_in, frame.t());
-        if let Some(directory) = self.realms.directory.as_deref_mut()
-            && directory.keyring.has_queued_frames(conn)
-        {
-            // An earlier frame is waiting for a key, and answers must stay in order. Frames before
-            // `hello` are counted when processed, so queue only as many as the limit still allows.
-            let left = match self.conns.get(conn).map(|conn| &conn.state) {
-                Some(ConnectionAuthState::Greeting { frames, .. }) => {
-                    let left = self.config.limits.pre_auth_frames.saturating_sub(*frames);
-                    usize::try_from(left).unwrap_or(usize::MAX)
-                }
-                _ => usize::MAX,
-            };
-            if let Some(frame) = directory.keyring.queue_frame(conn, bytes, frame, left) {
-                if left == usize::MAX {
-                    let refusal = FrameRefusal::after(1_000, "frames behind a binding");
-                    self.refuse(conn, frame.id.as_ref(), refusal, out);
-                } else {
-                    self.too_many_before_hello(conn, out);
-                }
-            }
-            return Ok(());
-        }
-        self.frame_now(turn, conn, bytes, frame, out)
-    }
-
-    /// Handles a connection's next frame if every key that it needs has been looked up. Otherwise
-    /// the frame waits.
-    fn frame_now(
-        &mut self,
-        turn: &mut InputContext<'_>,
-        conn: ConnId,
-        bytes: usize,
-        frame: PreparedFrame,
-        out: &mut PendingEffects<RelayEffect>,
-    ) -> Result<(), StoreError> {
-        if let Some(directory) = self.realms.directory.as_deref_mut()
-            && !directory.keyring.ensure_keys(frame.kids(), turn.now)
-        {
-            directory.keyring.requeue_front(conn, bytes, frame);
-            return Ok(());
-        }
-        let Some(known) = self.conns.get(conn) else { return Ok(()) };
-        let PreparedFrame { id, kind } = frame;
-        if matches!(kind, PreparedFrameKind::TooLarge) {
-            self.close(conn, CloseCode::TooLarge, out);
-            return Ok(());
-        }
-        let done = match &known.state {
-            ConnectionAuthState::Greeting { .. } => self.handle_pre_auth(turn, conn, kind, out),
-            ConnectionAuthState::Linked(link) => {
-                let party = link.party;
-                self.handle_device_frame(turn, conn, &party, bytes, kind, out)
-            }
-            ConnectionAuthState::Leaving => return Ok(()),
-        };
-        match done {
-            Ok(()) => Ok(()),
-            Err(FrameHandlingError::Refused(refusal)) => {
-                self.refuse(conn, id.as_ref(), refusal, out);
-                Ok(())
-            }
-            Err(FrameHandlingError::Store(error)) => Err(error),
-        }
-    }
-
-    /// Handles a frame from an authenticated device. Every frame counts against the rate limit,
-    /// except the free acks that deliveries have earned.
-    fn handle_device_frame(
-        &mut self,
-        turn: &mut InputContext<'_>,
-        conn: ConnId,
-        party: &RealmDeviceId,
-        bytes: usize,
-        kind: PreparedFrameKind,
-        out: &mut PendingEffects<RelayEffect>,
-    ) -> Result<(), FrameHandlingError> {
-        match kind {
-            PreparedFrameKind::RecvAck(ack) => {
-                return self.recv_ack(turn, conn, party, bytes, &ack);
-            }
-            PreparedFrameKind::NoFrame => {
-                self.close_with(conn, Failure::invalid("frame"), CloseCode::Protocol, out);
-                return Ok(());
-            }
-            _ => self.charge(party, bytes, turn.now)?,
-        }
-        if matches!(kind, PreparedFrameKind::Send(_) | PreparedFrameKind::Presence(_)) {
-            self.check_sign_in(conn, turn.now.wall)?;
-        }
-        match kind {
-            PreparedFrameKind::Directory(asked) => {
-                self.handle_request(turn, conn, party, *asked, out)
-            }
-            PreparedFrameKind::Misshapen(t) if directory::is_request(t) => {
-                self.refuse_malformed_request(t)
-            }
-            PreparedFrameKind::Join(_)
-            | PreparedFrameKind::Append { .. }
-            | PreparedFrameKind::Return { .. }
-            | PreparedFrameKind::Sync { .. }
-            | PreparedFrameKind::Misshapen(
-                "join" | "roster.append" | "roster.return" | "roster.sync",
-            ) if self.realms.directory.is_some() => {
-                refuse(Code::Forbidden, "a directory has no teams")
-            }
-            PreparedFrameKind::Send(env) => self.route(turn, conn, party, &*env?, out),
-            PreparedFrameKind::Presence(env) => self.presence(turn, party, &*env?),
-            PreparedFrameKind::Append { req, entry } => {
-                self.append(turn, conn, party, &req, &*entry?)
-            }
-            PreparedFrameKind::Return { req, entry } => {
-                self.take_back(turn, conn, party, &req, &*entry?, out)
-            }
-            PreparedFrameKind::Sync { req, after } => {
-                self.sync(turn, conn, party, &req, after, out)
-            }
-            PreparedFrameKind::Ping(id) => {
-                self.send(conn, "pong", text::pong(id.as_deref()), out);
-                Ok(())
-            }
-            PreparedFrameKind::Join(_) => refuse(Code::Forbidden, "join after hello"),
-            PreparedFrameKind::Hello { .. } => refuse(Code::InvalidRequest, "second hello"),
-            PreparedFrameKind::Misshapen(t) => refuse(Code::InvalidRequest, t),
-            PreparedFrameKind::Unknown
-            | PreparedFrameKind::RecvAck(_)
-            | PreparedFrameKind::NoFrame
-            | PreparedFrameKind::TooLarge => Ok(()),
-        }
     }
 
     /// Handles the result of a directory background job.

@@ -1,7 +1,7 @@
 //! The table of who may run each command, and the check that runs before every command.
 //! Spec: §8.2 "Two sockets"
 //!
-//! A command without a row is refused. See `docs/decisions/0026-an-agents-shell.md`.
+//! A command without a row is refused. See `docs/decisions/0026-commands-in-an-agents-shell.md`.
 
 use messaging_core::code::Code;
 use messaging_harness::caller::ProcessCallerKind;

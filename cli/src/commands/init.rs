@@ -1,7 +1,7 @@
 //! `messaging init`.
 //! Spec: §11
 //!
-//! This command goes beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
+//! This command goes beyond the specification: see `docs/decisions/0065-personal-team-without-relay.md`.
 //!
 //! The command inspects the device, shows what is missing, asks once, and does only that. Each step
 //! is idempotent, so the next run finishes an interrupted one.

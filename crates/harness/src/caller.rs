@@ -2,7 +2,7 @@
 //! Spec: §8.2 "Two sockets"
 //!
 //! The command line, the SCP server and the daemon all use this module. See
-//! `docs/decisions/0026-an-agents-shell.md`.
+//! `docs/decisions/0026-commands-in-an-agents-shell.md`.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

@@ -6,7 +6,7 @@
 //! host started. A server with several conversations has an additional file for each
 //! ([`conversations`]). A server that re-executes itself finds its own file again. A server that
 //! replaces a dead one takes over the dead server's file and key. A server that runs alongside
-//! another gets a separate file. See `docs/decisions/0027-a-seat-for-each-session.md`.
+//! another gets a separate file. See `docs/decisions/0027-shared-session-file-and-receipts.md`.
 
 pub mod conversations;
 #[cfg(test)]

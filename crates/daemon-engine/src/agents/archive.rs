@@ -1,5 +1,5 @@
 //! Searches the person's mail, and exports mail and chat in order.
-//! Spec: §8.2, docs/decisions/0013-a-senders-copy.md
+//! Spec: §8.2, docs/decisions/0013-sent-text-is-kept.md
 //!
 //! One call scans a limited number of messages, so that the daemon stays responsive. The caller
 //! continues from the cursor.

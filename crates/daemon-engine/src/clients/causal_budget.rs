@@ -6,7 +6,7 @@
 //! module instead traces each message back to the start of its chain, the root, through `replyTo`,
 //! task, delegation and context. All of an agent's messages, except replies to the sender, share
 //! one root until a person acts, so a ring through other devices is limited too. None of this is
-//! sent on the wire. See `docs/decisions/0012-a-causal-budget.md`.
+//! sent on the wire. See `docs/decisions/0012-loop-protection.md`.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, SessionName, Ulid};

@@ -132,7 +132,7 @@ settings! {
     /// Whether to refuse messages that contain a credential. This device's own keys are always refused.
     REFUSE_SECRETS = "outbound.refuseSecrets", "true", Switch;
     /// How many messages this device's agents may send in one message chain without human input. It [stops
-    /// loops](../decisions/0012-a-causal-budget.md).
+    /// loops](../decisions/0012-loop-protection.md).
     CAUSAL_LIMIT = "outbound.causalLimit", "200", limit("", 100_000);
     /// How many messages and task requests one session may send in a minute to sessions of the same daemon; more is
     /// `rate_limited`. Task updates and cancellations are not counted.
@@ -180,7 +180,7 @@ settings! {
     ORPHANED_DAYS = "retention.orphanedDays", "14", days(1);
     /// How long to keep the records of sent messages. A record must outlive its envelope, which lives seven days.
     SENT_DAYS = "retention.sentDays", "30", days(8);
-    /// Whether to [keep the text that agents send](../decisions/0013-a-senders-copy.md), so that you can read it.
+    /// Whether to [keep the text that agents send](../decisions/0013-sent-text-is-kept.md), so that you can read it.
     SENT_TEXT = "retention.sentText", "true", Switch;
     /// How long to keep the records of tasks.
     TASK_DAYS = "retention.taskDays", "30", days(1);

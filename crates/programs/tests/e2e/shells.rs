@@ -1,7 +1,7 @@
 //! Tests that the CLI in an agent's shell acts as the agent, never as its person.
 //! Spec: §8.2 "Two sockets"
 //!
-//! Beyond the specification: see `docs/decisions/0026-an-agents-shell.md`.
+//! Beyond the specification: see `docs/decisions/0026-commands-in-an-agents-shell.md`.
 
 mod fences;
 

@@ -34,7 +34,7 @@ An example session (`>` marks the client's lines):
 - After `events.subscribe`, `conv.subscribe` or `notice.subscribe`, lines with the method `event` and no `id` come between the answers.
 - When the connection ends, reconnect, register with the same key, and check for missed messages.
 - A program that acts for a person uses `admin.sock` for everything, including its sessions. A program that registers a session
-  on `agent.sock` counts as an agent, and its child processes cannot act as the person ([0026](../decisions/0026-an-agents-shell.md)).
+  on `agent.sock` counts as an agent, and its child processes cannot act as the person ([0026](../decisions/0026-commands-in-an-agents-shell.md)).
 ";
 
 pub(super) fn page() -> GeneratedFile {

@@ -1,7 +1,7 @@
 //! Creates a personal team: a roster of one entry, which no relay has seen.
 //! Spec: §4
 //!
-//! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
+//! Beyond the specification: see `docs/decisions/0065-personal-team-without-relay.md`.
 //!
 //! The keys are written first, then the roster, then the settings. Keys that the home has already are used again, so a run that
 //! was interrupted can be repeated and no key is ever overwritten.

@@ -2,7 +2,7 @@
 //! a member.
 //! Spec: §4, §7 "Connecting"
 //!
-//! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
+//! Beyond the specification: see `docs/decisions/0065-personal-team-without-relay.md`.
 //!
 //! ```text
 //! Dialing ──▶ Offering (the founder hands in the genesis) ──▶ Greeting ──▶ Saving ──▶ answer

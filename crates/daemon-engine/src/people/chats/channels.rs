@@ -186,7 +186,7 @@ pub(crate) fn leave(
 ///
 /// The person's other devices send the channels. In case those devices are gone, so do the devices
 /// of the first other member in each channel's list. Duplicates are refused silently. Beyond the
-/// specification: see `docs/decisions/0040-channels-for-a-new-machine.md`.
+/// specification: see `docs/decisions/0040-channels-for-a-new-device.md`.
 pub(crate) fn send_channels_to_device(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,

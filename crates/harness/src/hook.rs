@@ -44,8 +44,6 @@ use crate::turn::AgentTurnState;
 
 /// How long a daemon has to accept a hook's connection.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(150);
-/// The released name of [`CONNECT_TIMEOUT`].
-pub const PATIENCE: Duration = CONNECT_TIMEOUT;
 /// How long a running daemon has to answer a hook's calls, some of which wait for the disk.
 const CALLS: Duration = Duration::from_millis(1_000);
 /// The deadline after which a hook exits regardless, for example if the harness keeps stdin open or

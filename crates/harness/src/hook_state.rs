@@ -127,16 +127,6 @@ impl HookState {
             self.background.entry(id.clone()).or_insert(now);
         }
     }
-
-    /// Takes the offered items, unless they were printed after `started`.
-    #[deprecated = "a later event does not prove that the model got them; call `news.settle`"]
-    pub fn confirm(&mut self, started: u64) -> Option<Vec<Ulid>> {
-        if started < self.offered_at {
-            return None;
-        }
-        self.tasks = self.tasks_offered.take().or(self.tasks);
-        Some(std::mem::take(&mut self.offered))
-    }
 }
 
 /// The file of a session's [`HookState`], locked for this process.

@@ -4,6 +4,7 @@
 use std::io;
 use std::path::Path;
 
+use messaging_actions::workers::current_folder;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_ipc::shapes::Worker;
@@ -12,7 +13,7 @@ use messaging_worker::{WorkerRecordFolder, WorkerRunRecord, WorkerStage, Worktre
 use serde_json::json;
 
 use super::WorkerApiClient;
-use super::review::{current_folder, ended_worktree, fenced};
+use super::review::{ended_worktree, fenced};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;

@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::merge::{AfterMerge, PendingMerge};
+use messaging_actions::workers::current_folder;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line, terminal_safe};
@@ -15,8 +16,8 @@ use messaging_worker::{
 use serde_json::json;
 
 use super::review::{
-    current_folder, ended_worktree, escape_worker_text, fenced, find, given_or_only_worker,
-    untrusted_cause_error, worktree, worktree_error,
+    ended_worktree, escape_worker_text, fenced, find, given_or_only_worker, untrusted_cause_error,
+    worktree, worktree_error,
 };
 use super::{WorkerApiClient, follow_up};
 use crate::context::CliContext;

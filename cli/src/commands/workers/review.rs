@@ -2,7 +2,7 @@
 //! Spec: §11 "Workers"
 
 use std::io::{self, Read as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use messaging_client::Place;
 use messaging_core::code::Code;
@@ -89,10 +89,6 @@ pub(super) async fn find(
     name: SessionName,
 ) -> Result<Worker, CliError> {
     Ok(caller.record(name).await?.worker)
-}
-
-pub(super) fn current_folder() -> PathBuf {
-    messaging_runtime::files::real(".").unwrap_or_default()
 }
 
 pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliError> {

@@ -484,6 +484,12 @@ fn render_plan(plan: &HarnessSetupPlan) -> String {
     text
 }
 
+/// Lists the files that a plan changes, each after its action.
+pub(super) fn change_lines(plan: &HarnessSetupPlan) -> impl Iterator<Item = String> {
+    let changes = plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
+    changes.map(|change| format!("{} {}", action_name(change.action()), path_of(&change.path)))
+}
+
 pub(super) const fn action_name(action: SetupFileAction) -> &'static str {
     match action {
         SetupFileAction::Nothing => "unchanged",

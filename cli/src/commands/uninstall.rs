@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use messaging_core::code::Code;
 use messaging_harness::settings::SetupScope;
 use messaging_harness::setup::{
-    HarnessSetupPlan, InstalledHarnessSetup, SettingsBackup, SetupError, SetupFileAction,
+    HarnessSetupPlan, InstalledHarnessSetup, SettingsBackup, SetupError,
 };
 use messaging_harness::table::Harness;
 use messaging_ipc::latest::call;
@@ -23,7 +23,7 @@ use super::config::ConfigFile;
 use super::daemon::service::DaemonUserService;
 use super::home_files::HomeFileInventory;
 use super::offer;
-use super::setup::{action_name, describe, path_of, places};
+use super::setup::{change_lines, describe, path_of, places};
 use crate::context::CliContext;
 use crate::control;
 use crate::error::CliError;
@@ -84,11 +84,7 @@ impl UninstallArgs {
         let mut steps = Vec::new();
         for (harness, plan) in &plans {
             steps.push(format!("Remove messaging from {}", harness.title()));
-            let changes =
-                plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
-            steps.extend(changes.map(|change| {
-                format!("    {} {}", action_name(change.action()), path_of(&change.path))
-            }));
+            steps.extend(change_lines(plan).map(|line| format!("    {line}")));
         }
         steps.extend(offers.iter().map(|name| format!("Remove the offer {name}")));
         if has_page {

@@ -2,14 +2,12 @@
 //! Spec: §11
 
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
-use messaging_harness::setup::{
-    HarnessSetupPlan, InstalledHarnessSetup, SetupError, SetupFileAction,
-};
+use messaging_harness::setup::{HarnessSetupPlan, InstalledHarnessSetup, SetupError};
 use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 
 use crate::commands::setup::{
-    SetupArgs, action_name, describe, on_path, path_of, permissions, places, too_old, version,
+    SetupArgs, change_lines, describe, on_path, permissions, places, too_old, version,
 };
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -77,11 +75,7 @@ impl InitHarnessPlan {
                 false => "add the messaging tools",
             };
             steps.push(format!("Set up {}: {effect}", harness.title()));
-            let changes =
-                plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
-            steps.extend(changes.map(|change| {
-                format!("    {} {}", action_name(change.action()), path_of(&change.path))
-            }));
+            steps.extend(change_lines(plan).map(|line| format!("    {line}")));
         }
         if !allowed.is_empty() {
             allowed.push(READABLE_KEYS.to_owned());

@@ -7,7 +7,7 @@ use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
-use crate::asking::{MACHINE, health, status};
+use crate::asking::{MACHINE, health, notices, status};
 use crate::run::{OutputExt as _, fed, params, with};
 use crate::terminal::{calls, command, played, typed};
 
@@ -75,9 +75,7 @@ fn daemon(binding: &'static str) -> FakeDaemon {
         "daemon.status" => Step::Result(in_directory(binding).0),
         "daemon.health" => Step::Result(health()),
         "device.status" => Step::Result(in_directory(binding).1),
-        "notice.list" => {
-            Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
-        }
+        "notice.list" => Step::Result(notices(0, 0)),
         "people.get" => Step::Result(me()),
         "device.login" => {
             let removes = params.get("remove").is_some();
@@ -457,9 +455,7 @@ fn the_alarms_of_a_directory_lead_to_new_keys_or_to_other_people() {
                 Step::Result(health)
             }
             "device.status" => Step::Result(in_directory("bound").1),
-            "notice.list" => {
-                Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
-            }
+            "notice.list" => Step::Result(notices(0, 0)),
             _ => Step::Refuse(Refusal::code(Code::NotFound)),
         });
 
@@ -492,9 +488,7 @@ fn status_distinguishes_a_two_hour_directory_outage_from_a_brief_one() {
                 Step::Result(health)
             }
             "device.status" => Step::Result(in_directory("bound").1),
-            "notice.list" => {
-                Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
-            }
+            "notice.list" => Step::Result(notices(0, 0)),
             _ => Step::Refuse(Refusal::code(Code::NotFound)),
         });
         for (args, shown) in [(&["status"][..], in_status), (&["doctor", "--full"], in_doctor)] {

@@ -50,7 +50,7 @@ pub(crate) fn held() -> Value {
         "address": "bob/api@desk", "to": "cli", "preview": "hi", "heldAt": 1, "exp": 2})
 }
 
-fn notices(unread: u64, requests: u64) -> Value {
+pub(crate) fn notices(unread: u64, requests: u64) -> Value {
     json!({"notices": [], "counts": {"unread": unread, "requests": requests}})
 }
 

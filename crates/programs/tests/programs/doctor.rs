@@ -11,7 +11,7 @@ use messaging_ipc::results::activity::Attention;
 use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
-use crate::asking::{device, health, status};
+use crate::asking::{device, health, notices, status};
 use crate::run::{OutputExt as _, clean, messaging, on, ran};
 
 /// Returns the first check with this ID.
@@ -44,9 +44,7 @@ fn relay_after(cause: Option<&'static str>) -> Value {
             kind: cause,
         }),
         "approval.list" => Step::Result(json!({"approvals": [], "ended": [], "away": false})),
-        "notice.list" => {
-            Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
-        }
+        "notice.list" => Step::Result(notices(0, 0)),
         "request.list" => Step::Result(json!({"requests": []})),
         "agents.list" => Step::Result(json!({"agents": []})),
         "agents.tasks" => Step::Result(json!({"tasks": [], "total": 0})),

@@ -2,20 +2,17 @@
 
 use super::*;
 
+fn send_signal(host: &TestMcpHost, signal: &str) {
+    let kill = format!("kill -s {signal} {}", host.child.id());
+    assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
+}
+
 #[test]
 fn signal_ends_the_server_with_success() {
     for signal in ["TERM", "INT"] {
         let home = private_home();
-        let mut host = spawn(&mut program(home.path()));
-        host.initialize("2025-11-25");
-        let pid = host.child.id().to_string();
-        assert!(
-            Command::new("sh")
-                .args(["-c", &format!("kill -s {signal} {pid}")])
-                .status()
-                .unwrap()
-                .success()
-        );
+        let mut host = initialized(&mut program(home.path()));
+        send_signal(&host, signal);
         assert_eq!(host.child.wait().unwrap().code(), Some(0), "{signal}");
     }
 }
@@ -54,17 +51,9 @@ fn no_server_outlives_its_parent_however_that_ends() {
         let mut command = Command::new("sh");
         let script = format!("exec 3<&0; {before} \"$@\" <&3 & wait");
         command.args(["-c", &script, "sh", PROGRAM, "--home"]).arg(home.path());
-        let mut host = spawn(&mut command);
-        host.initialize("2025-11-25");
+        let mut host = initialized(&mut command);
 
-        let pid = host.child.id().to_string();
-        assert!(
-            Command::new("sh")
-                .args(["-c", &format!("kill -s {signal} {pid}")])
-                .status()
-                .unwrap()
-                .success()
-        );
+        send_signal(&host, signal);
         host.child.wait().unwrap();
         if closes {
             drop(host.to.take());
@@ -101,8 +90,7 @@ fn a_host_that_is_killed_leaves_no_server_behind_even_when_its_pipes_stay_open()
     let script = "exec 3<&0; \"$@\" <&3 & wait";
     let mut command = Command::new("sh");
     command.args(["-c", script, "sh", PROGRAM, "--home"]).arg(home.path());
-    let mut host = spawn(&mut command);
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut command);
     host.child.kill().unwrap();
     host.child.wait().unwrap();
     // The server's end of the pipe closes when the server is gone.

@@ -59,6 +59,13 @@ fn spawn(command: &mut Command) -> TestMcpHost {
     TestMcpHost { child, to, from, last: 0 }
 }
 
+/// Starts a server and completes the handshake.
+fn initialized(command: &mut Command) -> TestMcpHost {
+    let mut host = spawn(command);
+    host.initialize("2025-11-25");
+    host
+}
+
 impl TestMcpHost {
     /// Reads the next line, which must be a protocol message.
     fn line(&mut self) -> Value {
@@ -208,8 +215,7 @@ fn the_newest_version_needs_no_initialize() {
 #[test]
 fn call_without_a_daemon_says_to_ask_the_person_to_start_it() {
     let home = private_home();
-    let mut host = spawn(program(home.path()).arg("--verbose"));
-    host.initialize("2025-11-25");
+    let mut host = initialized(program(home.path()).arg("--verbose"));
     for (tool, arguments) in [
         ("contacts", json!({})),
         ("send", json!({"to": "bob/api", "text": "x"})),
@@ -233,8 +239,7 @@ fn call_without_a_daemon_says_to_ask_the_person_to_start_it() {
 #[test]
 fn unknown_tool_or_method_is_a_protocol_error() {
     let home = private_home();
-    let mut host = spawn(&mut program(home.path()));
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut program(home.path()));
     assert_eq!(
         host.ask("tools/call", json!({"name": "messaging_grant", "arguments": {}}))["error"]["code"],
         -32_602
@@ -249,10 +254,9 @@ fn unknown_tool_or_method_is_a_protocol_error() {
 #[test]
 fn one_pull_session_is_registered_and_only_the_listed_methods_are_called() {
     let daemon = daemon(answer);
-    let mut host = spawn(
+    let mut host = initialized(
         program(daemon.home()).env("MESSAGING_SESSION_NAME", "helper").args(["--channel", "#ops"]),
     );
-    host.initialize("2025-11-25");
 
     let result = host.call("inbox", json!({}));
     let items = &result["structuredContent"]["items"];
@@ -309,8 +313,7 @@ fn a_lost_connection_is_made_again_under_the_same_key() {
         }
         answer(method, params)
     });
-    let mut host = spawn(&mut program(daemon.home()));
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut program(daemon.home()));
     let result = host.call("inbox", json!({}));
     assert_eq!(result["structuredContent"]["items"].as_array().unwrap().len(), 1, "{result}");
     assert_eq!(host.close(), Some(0));
@@ -353,8 +356,7 @@ fn a_call_that_may_have_been_carried_out_says_so_and_how_to_go_on() {
                 "task.list" => Step::Result(json!({"tasks": [], "total": 0})),
                 _ => answer(called, params),
             });
-            let mut host = spawn(&mut program(daemon.home()));
-            host.initialize("2025-11-25");
+            let mut host = initialized(&mut program(daemon.home()));
 
             let error = error(&host.call(tool, arguments.clone()));
             let message = error["message"].as_str().unwrap();
@@ -373,8 +375,7 @@ fn a_send_whose_wait_fails_is_reported_as_sent_with_its_key() {
         "item.read" => Step::HangUp,
         _ => answer(method, params),
     });
-    let mut host = spawn(&mut program(daemon.home()));
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut program(daemon.home()));
     let result = host.call("send", json!({"to": "bob/api", "text": "x", "wait": 5, "key": "k"}));
     let sent = &result["structuredContent"];
     assert_eq!(
@@ -389,8 +390,7 @@ fn compact_changes_the_text_and_keeps_the_structured_content() {
     let daemon = daemon(answer);
     let codex = ["--compact", "--agent", "codex"];
     let results = [&codex[1..], &codex].map(|flags| {
-        let mut host = spawn(program(daemon.home()).args(flags));
-        host.initialize("2025-11-25");
+        let mut host = initialized(program(daemon.home()).args(flags));
         host.call("send", json!({"to": "bob/api", "text": "x"}))
     });
     let [plain, compact] = &results;
@@ -410,8 +410,8 @@ fn a_file_is_attached_by_its_path_below_the_servers_folder_unless_the_turn_is_gu
     std::fs::write(work.join("src/a.txt"), "hi").unwrap();
     std::fs::write(user.path().join("secret"), "no").unwrap();
     let start = |folder: &Path| {
-        let mut host = spawn(program(daemon.home()).current_dir(folder).env("HOME", user.path()));
-        host.initialize("2025-11-25");
+        let mut host =
+            initialized(program(daemon.home()).current_dir(folder).env("HOME", user.path()));
         host
     };
     let send = |path: &str| json!({"to": "bob/api", "text": "x", "files": [{"path": path}]});
@@ -442,8 +442,7 @@ fn a_file_is_attached_by_its_path_below_the_servers_folder_unless_the_turn_is_gu
 fn a_line_over_the_limit_is_refused_and_the_next_line_is_served() {
     const LIMIT: usize = 4 * 1_024 * 1_024;
     let home = private_home();
-    let mut host = spawn(&mut program(home.path()));
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut program(home.path()));
     let write = |host: &mut TestMcpHost, text: &str| {
         host.to.as_mut().unwrap().write_all(text.as_bytes()).unwrap()
     };
@@ -468,8 +467,7 @@ fn tools_are_listed_soon_after_a_cold_start() {
         .map(|_| {
             let home = private_home();
             let start = Instant::now();
-            let mut host = spawn(&mut program(home.path()));
-            host.initialize("2025-11-25");
+            let mut host = initialized(&mut program(home.path()));
             let tools = host.ask("tools/list", json!({}));
             assert_eq!(tools["result"]["tools"].as_array().unwrap().len(), 8);
             let took = start.elapsed();
@@ -499,8 +497,7 @@ fn stdout_carries_only_protocol_messages() {
             for level in ["trace", "off"] {
                 let mut command = program(home);
                 command.args(flags).env("RUST_LOG", level).env("RUST_BACKTRACE", "1");
-                let mut host = spawn(&mut command);
-                host.initialize("2025-11-25");
+                let mut host = initialized(&mut command);
                 host.call("inbox", json!({}));
                 host.call("read", json!({"id": "nonsense"}));
 
@@ -536,8 +533,7 @@ fn a_ticket_names_the_session_unless_an_option_does() {
     for (flags, name) in [(&[][..], Value::Null), (&["--name", "api"], json!("api"))] {
         let daemon = daemon(answer);
         let mut host =
-            spawn(program(daemon.home()).args(flags).arg("--ticket-file").arg(ticket.path()));
-        host.initialize("2025-11-25");
+            initialized(program(daemon.home()).args(flags).arg("--ticket-file").arg(ticket.path()));
         host.call("inbox", json!({}));
         let register = daemon.seen().into_iter().find(|(method, _)| method == "session.register");
         assert_eq!(register.unwrap().1["name"], name);

@@ -56,8 +56,7 @@ fn server_upgrades_in_place_to_the_daemons_version_and_loses_no_request() {
     let args: Vec<_> = command.get_args().map(ToOwned::to_owned).collect();
     command = Command::new(&path);
     command.args(args).env_remove("MESSAGING_SESSION_NAME");
-    let mut host = spawn(&mut command);
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut command);
     assert_eq!(host.call("inbox", json!({}))["isError"], false);
 
     newer.store(true, Ordering::SeqCst);
@@ -106,8 +105,7 @@ fn server_upgrades_in_place_to_the_daemons_version_and_loses_no_request() {
 fn a_later_daemon_of_the_same_protocol_serves_calls() {
     let folder = tempfile::tempdir().unwrap();
     let daemon = upgrading(&Arc::new(AtomicBool::new(true)), &folder.path().join("upgraded"), 1);
-    let mut host = spawn(&mut program(daemon.home()));
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut program(daemon.home()));
     assert_eq!(host.call("inbox", json!({}))["isError"], false);
     assert_eq!(host.close(), Some(0));
 }
@@ -122,8 +120,7 @@ fn version_mismatch_without_a_matching_program_gives_one_remedy() {
     let daemon = upgrading(&newer, &marker, 2);
     let mut command = Command::new(&path);
     command.arg("--home").arg(daemon.home());
-    let mut host = spawn(&mut command);
-    host.initialize("2025-11-25");
+    let mut host = initialized(&mut command);
     for release in [release(), "9.9.8"] {
         upgrade(&path, release, &marker);
         let error = error(&host.call("inbox", json!({})));

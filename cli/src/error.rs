@@ -12,8 +12,7 @@ use serde_json::json;
 
 use crate::access::OWN_TERMINAL;
 use crate::exit::CliExitCode;
-use crate::remedy;
-use crate::render;
+use crate::{remedy, render};
 
 /// Why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

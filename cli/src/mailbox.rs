@@ -5,10 +5,9 @@ use std::fs;
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
-use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::{ClientKind, SessionName};
-use messaging_core::random;
+use messaging_core::{b64, random};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file::SessionFileRecord;
 use messaging_ipc::latest::call;

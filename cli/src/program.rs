@@ -8,7 +8,6 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
 
-use crate::access;
 use crate::args::CliArgs;
 use crate::commands::CliCommand;
 use crate::context::CliContext;
@@ -18,7 +17,7 @@ use crate::exit::CliExitCode;
 use crate::globals::GlobalArgs;
 use crate::render::CliOutput;
 use crate::screen::{self, OutputSettings};
-use crate::{input, reference, shell_completion, usage};
+use crate::{access, input, reference, shell_completion, usage};
 
 /// A function that returns the clap definitions of this executable's other programs, each with its
 /// manual section.

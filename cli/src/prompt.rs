@@ -6,8 +6,7 @@ use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 use messaging_runtime::terminal::{EchoOffGuard, KEYBOARD, discard_typed};
 
 use crate::error::CliError;
-use crate::render;
-use crate::screen;
+use crate::{render, screen};
 
 /// Whether there is a terminal to prompt on.
 pub(crate) fn can_ask() -> bool {

@@ -6,13 +6,11 @@ use std::time::Duration;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::asked::{Outcome, Seen};
-use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::input::{self, DurationError};
-use messaging_core::jcs;
-use messaging_core::random;
 use messaging_core::stage::Stage;
+use messaging_core::{b64, jcs, random};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::inbox::{ListItems, ReadItem};
 use messaging_ipc::params::task::Get;
@@ -29,13 +27,12 @@ use super::read::render_received;
 use super::send::{JUDGED, MailOrTask, MessageArgs, SubmittedMessage, advice};
 use super::task;
 use crate::address::CliRecipient;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::mailbox::CliMailbox;
-use crate::remedy;
 use crate::render::CliOutput;
+use crate::{complete, remedy};
 
 /// Ask an agent a question and wait for the answer
 ///

@@ -9,10 +9,9 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::pager;
 use crate::program::{self, SiblingProgramsFn};
-use crate::reference;
 use crate::render::CliOutput;
+use crate::{pager, reference};
 
 /// Show a manual page, or write all of them into a folder
 ///

@@ -6,12 +6,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_client::{Client, Events};
-use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::{ClientKind, Label, RelayUrl, RosterPerson, SessionName, TeamName};
-use messaging_core::jcs;
-use messaging_core::random;
 use messaging_core::stage::Stage;
+use messaging_core::{b64, jcs, random};
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::event::Event;
 use messaging_ipc::latest::call;

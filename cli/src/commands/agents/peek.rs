@@ -12,12 +12,11 @@ use messaging_ipc::results::peek::Peeked;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Activity, TurnRole};
 
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, KeyValueList, when};
-use crate::untrusted;
+use crate::{complete, untrusted};
 
 /// Show what an agent is doing, without interrupting it
 ///

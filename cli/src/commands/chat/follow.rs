@@ -4,10 +4,9 @@
 use std::collections::BTreeMap;
 use std::io::Write as _;
 
-use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_core::{jcs, random};
+use messaging_core::{b64, jcs, random};
 use messaging_ipc::event::{ConvChange, Event};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::conv::{PersonSend, Subscribe};

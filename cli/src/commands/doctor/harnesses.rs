@@ -8,11 +8,9 @@ use std::path::{Path, PathBuf};
 
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{HooksDisabledReason, InstalledHarnessSetup, SetupEditedFiles};
-use messaging_harness::table::Harness;
-use messaging_harness::table::WakeMethod;
+use messaging_harness::table::{Harness, WakeMethod};
 use messaging_harness::version::HarnessVersion;
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{ListAgents, call};
 use messaging_ipc::results::people::{AgentState, AgentView};
 
 use super::{DoctorCheck, DoctorCheckStatus};

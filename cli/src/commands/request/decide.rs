@@ -3,8 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_ipc::latest::ListRequests;
-use messaging_ipc::latest::call;
+use messaging_ipc::latest::{ListRequests, call};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::RequestView;
 

@@ -12,9 +12,8 @@ use crate::table::Harness;
 use serde_json::{Value, json};
 
 use super::edit::{self, SettingsEditError};
-use super::generated;
 use super::options::{self, AddedSettingNames};
-use super::{hidden_home, hooks, toml};
+use super::{generated, hidden_home, hooks, toml};
 
 /// The options of `messaging setup` that a harness's files can carry.
 #[derive(Clone, Copy, Debug)]

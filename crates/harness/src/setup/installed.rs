@@ -11,10 +11,9 @@ use serde_json::Value;
 
 use super::edit::{self, SettingsEditError};
 use super::formats::SettingsFormatEditor as _;
-use super::generated;
 use super::hooks::{self, InstalledHookEntry};
 use super::plan::SetupError;
-use super::{files, hidden_home, options};
+use super::{files, generated, hidden_home, options};
 
 /// The permission by which a plugin asks about files. An older plugin without it never asks.
 const ASKS_FILES: &str = "messaging_files";

@@ -1,10 +1,9 @@
 //! Tests home paths of every length, and PID files with wrong contents.
 //! Spec: §8.1
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::thread;
+use std::{fs, thread};
 
 use rustix::process::Signal;
 use serde_json::Value;

@@ -2,11 +2,10 @@
 //! the unmodified ticket.
 //! Spec: §4 "Invites", "Invite expiry"
 
-use messaging_core::b64;
 use messaging_core::ids::RosterPerson;
-use messaging_core::invite;
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
+use messaging_core::{b64, invite};
 use messaging_testkit::team_device::{self, SimTeamDevice as Member, append, create_team, login};
 use serde_json::{Value, json};
 

@@ -14,14 +14,13 @@ use messaging_ipc::scalars::{Count, Printable};
 use messaging_ipc::shapes::{InboxItem, SendResult, TaskRole};
 use serde_json::{Map, Value};
 
-use crate::AgentTools;
 use crate::arguments::state_word;
 use crate::contacts::is_cut_off;
 use crate::error::ToolError;
 use crate::fencing::insert_if_some;
 use crate::link::{AgentLink, ToolSession};
-use crate::notes;
 use crate::parts::PartReadPosition;
+use crate::{AgentTools, notes};
 
 /// The maximum polling interval, in ms. It limits the delay if an event arrives between a poll and
 /// the wait.

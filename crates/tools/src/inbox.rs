@@ -3,8 +3,7 @@
 
 use messaging_core::bounded::List;
 use messaging_core::ids::Ulid;
-use messaging_core::peer_text::FenceKind;
-use messaging_core::peer_text::{AFTER_STEER, fence_with};
+use messaging_core::peer_text::{AFTER_STEER, FenceKind, fence_with};
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_core::{b64, json as wire};
@@ -12,8 +11,7 @@ use messaging_ipc::call::{InboxAck, InboxList};
 use messaging_ipc::latest::GuardedMail;
 use messaging_ipc::params::inbox::{Ack, AckStage, ListItems};
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::Kinship;
-use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage};
+use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, Kinship};
 use serde_json::{Map, Value, json};
 
 use crate::address::ResolvedToolAddress;

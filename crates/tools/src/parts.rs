@@ -3,8 +3,7 @@
 
 use messaging_core::b64;
 use messaging_core::file::StoredFile;
-use messaging_core::peer_text::FenceKind;
-use messaging_core::peer_text::{Lineage, fence_with};
+use messaging_core::peer_text::{FenceKind, Lineage, fence_with};
 use messaging_core::random::Random;
 use messaging_ipc::shapes::{A2aObject, Content};
 use serde_json::{Map, Value};

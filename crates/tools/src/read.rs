@@ -10,8 +10,7 @@ use messaging_ipc::latest::call::OutboxStatus;
 use messaging_ipc::params::inbox::{GetItem, OneSent, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::results::inbox::{InboxEntry, ItemRead as Item};
-use messaging_ipc::shapes::TaskRole;
-use messaging_ipc::shapes::{A2aObject, Content, InboxStage};
+use messaging_ipc::shapes::{A2aObject, Content, InboxStage, TaskRole};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 

@@ -2,13 +2,11 @@
 //! Spec: §11 "send"
 
 use messaging_core::asked::Outcome;
-use messaging_core::b64;
 use messaging_core::code::Code;
-use messaging_core::ids::Reference;
-use messaging_core::ids::{Address, Ulid};
-use messaging_core::jcs;
+use messaging_core::ids::{Address, Reference, Ulid};
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
+use messaging_core::{b64, jcs};
 use messaging_ipc::call::{InboxGet, MsgSend, TaskGet};
 use messaging_ipc::latest::call::OutboxStatus;
 use messaging_ipc::latest::{Delay, OutboxState};
@@ -22,15 +20,14 @@ use messaging_ipc::shapes::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::AgentTools;
 use crate::address::{ResolvedToolAddress, ToolRecipients};
 use crate::arguments::SendToolArgs;
 use crate::error::ToolError;
 use crate::fencing::insert_if_some;
 use crate::files::text_only;
 use crate::link::{AgentLink, ToolSession};
-use crate::notes;
 use crate::schema::ToolDefinition;
+use crate::{AgentTools, notes};
 
 /// How long a send waits for the relay's answer, ms.
 const RELAY_ANSWER_MS: u64 = 1_000;

@@ -490,7 +490,7 @@ pub(super) fn change_lines(plan: &HarnessSetupPlan) -> impl Iterator<Item = Stri
     changes.map(|change| format!("{} {}", action_name(change.action()), path_of(&change.path)))
 }
 
-pub(super) const fn action_name(action: SetupFileAction) -> &'static str {
+const fn action_name(action: SetupFileAction) -> &'static str {
     match action {
         SetupFileAction::Nothing => "unchanged",
         SetupFileAction::Create => "create",

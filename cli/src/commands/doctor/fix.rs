@@ -3,8 +3,7 @@
 
 use messaging_harness::settings::SetupScope;
 use messaging_harness::setup::{
-    DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, SetupEditedFiles, SetupFileAction,
-    SetupFileChange,
+    DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, SetupEditedFiles, SetupFileChange,
 };
 use messaging_harness::table::Harness;
 use messaging_runtime::files;
@@ -13,7 +12,7 @@ use super::harnesses::scopes;
 use crate::access;
 use crate::commands::plan;
 use crate::commands::setup::{
-    SetupArgs, action_name, path_of, permissions, places, to_cli_error, too_old, version,
+    SetupArgs, change_lines, path_of, permissions, places, to_cli_error, too_old, version,
 };
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -32,16 +31,8 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
                 Ok(None) => {}
                 Ok(Some((plan, want))) => {
                     steps.push(format!("Set up {} again", harness.title()));
-                    let changes = plan
-                        .changes
-                        .iter()
-                        .filter(|change| change.action() != SetupFileAction::Nothing);
-                    let changes = changes.map(|change| {
-                        format!("{} {}", action_name(change.action()), path_of(&change.path))
-                    });
-                    steps.extend(
-                        changes.chain(permissions(&want)).map(|line| format!("    {line}")),
-                    );
+                    let lines = change_lines(&plan).chain(permissions(&want));
+                    steps.extend(lines.map(|line| format!("    {line}")));
                     steps.extend(
                         plan.changes.iter().filter_map(SetupFileChange::rescue_backup_path).map(
                             |copy| {

@@ -410,9 +410,7 @@ fn a_file_is_attached_by_its_path_below_the_servers_folder_unless_the_turn_is_gu
     std::fs::write(work.join("src/a.txt"), "hi").unwrap();
     std::fs::write(user.path().join("secret"), "no").unwrap();
     let start = |folder: &Path| {
-        let mut host =
-            initialized(program(daemon.home()).current_dir(folder).env("HOME", user.path()));
-        host
+        initialized(program(daemon.home()).current_dir(folder).env("HOME", user.path()))
     };
     let send = |path: &str| json!({"to": "bob/api", "text": "x", "files": [{"path": path}]});
 

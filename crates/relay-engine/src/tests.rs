@@ -368,6 +368,13 @@ impl RelayEngineFixture {
         TestTeamRoster { id, roster, alice, bob, carol }
     }
 
+    /// A new relay that holds the team of [`Self::team`].
+    fn with_team() -> (Self, TestTeamRoster) {
+        let mut rig = Self::new();
+        let team = rig.team();
+        (rig, team)
+    }
+
     fn ulid(&mut self) -> Ulid {
         random::ulid(self.now.wall, &mut self.rng)
     }

@@ -16,8 +16,7 @@ fn the_challenge_comes_first_and_names_the_origin() {
 
 #[test]
 fn hello_is_judged_in_order() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     type Change = Box<dyn Fn(&mut Value)>;
     let cases: Vec<(&str, Change)> = vec![
         ("invalid_request", Box::new(|f| f["ts"] = json!("now"))),
@@ -47,8 +46,7 @@ fn hello_is_judged_in_order() {
 
 #[test]
 fn a_hello_for_another_nonce_does_not_verify() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let one = rig.open();
     let two = rig.open();
     let hello = rig.hello(one, &team.alice, &team.id);
@@ -72,8 +70,7 @@ fn a_hosted_hello_is_refused_by_a_team_relay() {
 
 #[test]
 fn the_clock_may_be_off_by_the_skew_and_no_more() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     for ms in [0, 300_000] {
         let conn = rig.open();
         let (_, nonce) = rig.preparers[&conn];
@@ -88,8 +85,7 @@ fn the_clock_may_be_off_by_the_skew_and_no_more() {
 
 #[test]
 fn hello_yields_welcome_presences_then_queued_mail_and_notifies_peers() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let alice = rig.connect(&team.alice, &team.id);
     let presence = rig.presence(&team, &team.alice, 1);
     rig.say(alice, &json!({"t": "presence", "env": presence}));
@@ -147,8 +143,7 @@ fn a_second_connection_replaces_the_first_silently_even_at_the_cap() {
 
 #[test]
 fn a_hello_must_come_within_ten_seconds() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let late = rig.open();
     let in_time = rig.open();
     rig.look(late);
@@ -164,8 +159,7 @@ fn a_hello_must_come_within_ten_seconds() {
 
 #[test]
 fn at_most_eight_frames_before_hello_and_it_is_one_of_them() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     for before in [7, 8] {
         let conn = rig.open();
         for n in 0..before {
@@ -194,8 +188,7 @@ fn at_most_eight_frames_before_hello_and_it_is_one_of_them() {
 
 #[test]
 fn before_hello_other_frames_are_forbidden_and_unknown_ones_ignored() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let conn = rig.open();
     let env = rig.mail(&team, &team.alice, &team.bob);
     nacked(&rig.ask(conn, &send(&env)), &env["id"], "forbidden");
@@ -209,8 +202,7 @@ fn before_hello_other_frames_are_forbidden_and_unknown_ones_ignored() {
 
 #[test]
 fn malformed_frame_closes_with_4002_before_and_after_hello() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     for text in ["", "[]", "{}", "{\"t\":1}", "{\"t\":\"ping\",\"t\":\"ping\"}", "nonsense"] {
         let conn = rig.open_and_skip_challenge();
         let input = rig.input(conn, text);
@@ -228,8 +220,7 @@ fn malformed_frame_closes_with_4002_before_and_after_hello() {
 
 #[test]
 fn after_hello_a_second_hello_and_a_join_are_refused_and_the_link_stays() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let conn = rig.connect(&team.bob, &team.id);
     let hello = rig.hello(conn, &team.bob, &team.id);
     errored(&rig.ask(conn, &hello), "invalid_request");
@@ -242,8 +233,7 @@ fn after_hello_a_second_hello_and_a_join_are_refused_and_the_link_stays() {
 
 #[test]
 fn stop_closes_all_connections_after_answering_their_frames() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let alice = rig.connect(&team.alice, &team.id);
     let bob = rig.connect(&team.bob, &team.id);
     rig.look(alice);

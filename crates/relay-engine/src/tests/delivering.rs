@@ -33,8 +33,7 @@ fn all_delivered(envs: &[Value]) -> Vec<Value> {
 
 #[test]
 fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, carol, .. } = team.clone();
     let from_alice = backlog(&mut rig, &team, &alice, 70);
     let from_carol = backlog(&mut rig, &team, &carol, 3);
@@ -69,8 +68,7 @@ fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
 
 #[test]
 fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 66);
@@ -88,8 +86,7 @@ fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
 
 #[test]
 fn unacked_delivery_is_resent_after_10_20_40_60_60_seconds() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 1);
@@ -108,8 +105,7 @@ fn unacked_delivery_is_resent_after_10_20_40_60_60_seconds() {
 
 #[test]
 fn a_new_link_starts_from_the_oldest_row() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 5);
     let b = rig.connect_and_keep(&bob, &team.id);
@@ -128,8 +124,7 @@ fn a_new_link_starts_from_the_oldest_row() {
 
 #[test]
 fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 70);
     let b = rig.connect_and_keep(&bob, &team.id);
@@ -148,8 +143,7 @@ fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
 
 #[test]
 fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let one = backlog(&mut rig, &team, &alice, 1).remove(0);
@@ -177,8 +171,7 @@ fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
 
 #[test]
 fn device_cannot_ack_another_devices_envelope() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, carol, .. } = team.clone();
     let sent = backlog(&mut rig, &team, &alice, 1);
     let c = rig.connect(&carol, &team.id);
@@ -188,8 +181,7 @@ fn device_cannot_ack_another_devices_envelope() {
 
 #[test]
 fn expired_envelope_is_not_delivered_and_is_purged() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
@@ -214,8 +206,7 @@ fn expired_envelope_is_not_delivered_and_is_purged() {
 
 #[test]
 fn an_expired_delivery_gives_its_place_in_the_window_back() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
@@ -237,8 +228,7 @@ fn an_expired_delivery_gives_its_place_in_the_window_back() {
 
 #[test]
 fn a_full_socket_pauses_its_pump_and_no_other() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let big = "A".repeat(600_000);
@@ -275,8 +265,7 @@ fn a_full_socket_pauses_its_pump_and_no_other() {
 
 #[test]
 fn cached_frames_are_not_delivered_to_a_full_socket_either() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
@@ -296,8 +285,7 @@ fn cached_frames_are_not_delivered_to_a_full_socket_either() {
 
 #[test]
 fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let c = rig.connect(&carol, &team.id);
@@ -318,8 +306,7 @@ fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
 
 #[test]
 fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 3);
@@ -338,8 +325,7 @@ fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
 
 #[test]
 fn ack_commit_is_deferrable_unless_a_delivery_waits_for_its_window_slot() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let alice = team.alice.clone();
     let sent = backlog(&mut rig, &team, &alice, WINDOW + 1);
     let bob = rig.connect_and_keep(&team.bob, &team.id);

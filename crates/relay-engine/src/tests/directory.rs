@@ -145,6 +145,20 @@ impl RelayEngineFixture {
         started.map_err(|(refused, _)| refused).unwrap()
     }
 
+    /// A new directory with Alice's first device connected.
+    fn directory_with_alice() -> (Self, ConnId) {
+        let mut rig = Self::directory();
+        let alice = rig.join("alice", 1);
+        (rig, alice)
+    }
+
+    /// A new directory with Alice's first two devices connected.
+    fn directory_with_two_devices() -> (Self, ConnId, ConnId) {
+        let (mut rig, one) = Self::directory_with_alice();
+        let two = rig.join("alice", 2);
+        (rig, one, two)
+    }
+
     /// Starts a directory on a database, as the relay process does.
     #[expect(clippy::result_large_err, reason = "a refusal gives the store back")]
     pub(super) fn serve(

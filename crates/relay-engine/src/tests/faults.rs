@@ -13,8 +13,7 @@ const WAYS: [StoreFaultMode; 3] =
 
 /// Alice and Bob are connected.
 fn pair() -> (RelayEngineFixture, TestTeamRoster, ConnId, ConnId) {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
@@ -337,8 +336,7 @@ struct RelayFaultTestRun {
 
 impl RelayFaultTestRun {
     fn new() -> Self {
-        let mut rig = RelayEngineFixture::new();
-        let team = rig.team();
+        let (mut rig, team) = RelayEngineFixture::with_team();
         let peers = vec![team.alice.clone(), team.bob.clone(), team.carol.clone()];
         let mut run = Self {
             rig,

@@ -105,8 +105,7 @@ fn redelivery_earns_no_exemption_and_a_long_ack_is_charged() {
 
 #[test]
 fn presence_is_five_at_once_then_one_each_two_seconds() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let alice = team.alice.clone();
     let conn = rig.connect(&alice, &team.id);
     let say = |rig: &mut RelayEngineFixture, seq: u64| {
@@ -433,8 +432,7 @@ fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
 
 #[test]
 fn idle_budgets_and_empty_quota_counters_are_dropped() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     send_many(&mut rig, &team, &alice, &bob, 3, 4);
     rig.pass(3_600_000 + 120_000);
@@ -451,8 +449,7 @@ fn idle_budgets_and_empty_quota_counters_are_dropped() {
 
 #[test]
 fn a_purge_of_several_batches_scans_the_devices_once_in_a_period() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     for _ in 0..3 {
         for (from, to) in
             [(&team.alice, &team.bob), (&team.bob, &team.carol), (&team.carol, &team.alice)]

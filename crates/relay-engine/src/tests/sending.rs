@@ -13,8 +13,7 @@ struct SendTestFixture {
 
 impl SendTestFixture {
     fn new() -> Self {
-        let mut rig = RelayEngineFixture::new();
-        let team = rig.team();
+        let (mut rig, team) = RelayEngineFixture::with_team();
         let conn = rig.connect(&team.alice, &team.id);
         Self { rig, team, conn }
     }

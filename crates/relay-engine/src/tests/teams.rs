@@ -113,8 +113,7 @@ fn the_number_of_teams_and_the_teams_of_an_address_are_bounded() {
 
 #[test]
 fn an_open_invite_reads_the_chain_and_redeems() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let alice = rig.connect(&team.alice, &team.id);
     let (entry, invite_id, secret) = team.invite(&mut rig, "mallory");
     assert_eq!(rig.append(alice, "i", &entry)[0]["t"], "roster.ok");
@@ -165,8 +164,7 @@ fn an_open_invite_reads_the_chain_and_redeems() {
 
 #[test]
 fn an_expired_or_revoked_invite_reads_nothing_and_a_backdated_redeem_is_refused() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let alice = rig.connect(&team.alice, &team.id);
     let (entry, expiring, secret) = team.invite(&mut rig, "mallory");
     rig.append(alice, "i", &entry);
@@ -206,8 +204,7 @@ fn an_expired_or_revoked_invite_reads_nothing_and_a_backdated_redeem_is_refused(
 
 #[test]
 fn before_hello_only_a_genesis_and_a_redeem_are_appended_and_after_it_neither() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let alice = rig.connect(&team.alice, &team.id);
     let by = team.alice.clone();
     let op = Op::MemberAdd { member: stranger().member };
@@ -229,8 +226,7 @@ fn before_hello_only_a_genesis_and_a_redeem_are_appended_and_after_it_neither() 
 
 #[test]
 fn roster_append_is_validated_broadcast_and_stored() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
@@ -297,8 +293,7 @@ fn give_back(rig: &mut RelayEngineFixture, conn: ConnId, entry: &Value) -> Vec<V
 
 #[test]
 fn any_member_can_restore_roster_entries_that_a_backup_lacks() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let mut lost = Vec::new();
@@ -333,8 +328,7 @@ fn any_member_can_restore_roster_entries_that_a_backup_lacks() {
 
 #[test]
 fn restored_removal_entry_removes_the_device_again() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let removal = team.entry(&Op::MemberRemove { machine: bob.machine() }, rig.now, &alice);
@@ -350,8 +344,7 @@ fn restored_removal_entry_removes_the_device_again() {
 
 #[test]
 fn new_entry_cannot_be_submitted_as_a_restored_one() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
@@ -391,8 +384,7 @@ fn new_entry_cannot_be_submitted_as_a_restored_one() {
 
 #[test]
 fn two_appends_at_once_one_wins() {
-    let mut rig = RelayEngineFixture::new();
-    let team = rig.team();
+    let (mut rig, team) = RelayEngineFixture::with_team();
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
@@ -413,8 +405,7 @@ fn two_appends_at_once_one_wins() {
 
 #[test]
 fn pages_hold_256_entries_and_say_when_there_are_more() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let conn = rig.connect(&team.alice, &team.id);
     let alice = team.alice.clone();
 
@@ -449,8 +440,7 @@ fn pages_hold_256_entries_and_say_when_there_are_more() {
 
 #[test]
 fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, carol, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
@@ -514,8 +504,7 @@ fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
 
 #[test]
 fn device_removing_itself_is_answered_before_the_close() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let bob = team.bob.clone();
     let a = rig.connect(&team.alice, &team.id);
     let b = rig.connect(&bob, &team.id);
@@ -542,8 +531,7 @@ fn device_removing_itself_is_answered_before_the_close() {
 
 #[test]
 fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let op = Op::MemberRemove { machine: alice.machine() };
@@ -561,8 +549,7 @@ fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
 
 #[test]
 fn roster_append_commits_earlier_inputs_of_its_batch_first() {
-    let mut rig = RelayEngineFixture::new();
-    let mut team = rig.team();
+    let (mut rig, mut team) = RelayEngineFixture::with_team();
     let TestTeamRoster { alice, bob, .. } = team.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);

@@ -268,8 +268,7 @@ fn lengthen(rig: &RelayEngineFixture, bytes: usize) {
 /// A view must fit in one frame, but a person must always be able to remove a stolen device.
 #[test]
 fn a_long_log_takes_no_renewals_then_no_devices_and_always_removals() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     rig.bind("alice", 2);
     let renew = |rig: &mut RelayEngineFixture| {
         let attest = LogOp::Attest { label: None, kind: None };
@@ -335,8 +334,7 @@ fn a_token_of_a_key_that_was_revoked_lately_enters_no_log() {
 
 #[test]
 fn a_device_appends_for_itself_and_approves_others() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let bob = rig.join("bob", 2);
     let append = |entry: Value| json!({"t": "dir.append", "req": "a", "entry": entry});
     let attest = LogOp::Attest { label: Some("den".parse().unwrap()), kind: None };
@@ -370,8 +368,7 @@ fn a_device_appends_for_itself_and_approves_others() {
 
 #[test]
 fn keys_statements_are_ones_own_and_rise() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     rig.bind("alice", 2);
     assert_eq!(rig.publish(alice, "alice", 1, 3)[0]["sth"]["size"], 1);
     nacked(&rig.publish(alice, "alice", 1, 3), &json!("k"), "invalid_request");
@@ -385,9 +382,7 @@ fn keys_statements_are_ones_own_and_rise() {
 
 #[test]
 fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
-    let mut rig = RelayEngineFixture::directory();
-    let one = rig.join("alice", 1);
-    let two = rig.join("alice", 2);
+    let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
     let bob = rig.join("bob", 3);
     rig.epoch();
     let mail = rig.letter(("bob", 3), ("alice", 2));
@@ -426,8 +421,7 @@ fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
 
 #[test]
 fn envelopes_name_current_devices_of_their_persons_and_a_tree_head_of_the_log() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let bob = rig.join("bob", 2);
     let mut refused = |change: &dyn Fn(&mut Value), code: &str| {
         let mut env = rig.letter(("alice", 1), ("bob", 2));

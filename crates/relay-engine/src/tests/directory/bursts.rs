@@ -48,8 +48,7 @@ fn flood_of_bindings_rate_limits_only_its_own_address() {
 
 #[test]
 fn a_person_has_ten_devices_and_binds_ten_a_day() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     for number in 2..=10 {
         rig.bind("alice", number);
     }
@@ -65,8 +64,7 @@ fn a_person_has_ten_devices_and_binds_ten_a_day() {
 
 #[test]
 fn lookups_over_the_limit_are_refused_and_others_are_served() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let bob = rig.join("bob", 2);
     rig.epoch();
     let asked = |count: usize| {

@@ -26,8 +26,7 @@ fn a_new_directory_has_an_epoch_at_once_and_then_a_heartbeat() {
 
 #[test]
 fn epoch_commits_pending_changes_and_a_client_verifies_them() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let mut reader = VerifyingTestReader::new(&rig, alice);
     reader.adopt(&mut rig);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), [], "it waits for the next epoch");
@@ -54,8 +53,7 @@ fn epoch_commits_pending_changes_and_a_client_verifies_them() {
 
 #[test]
 fn change_arriving_during_an_epoch_waits_for_the_next() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     rig.publish(alice, "alice", 1, 1);
     rig.outside().held = Some(vec![]);
     rig.epoch();
@@ -74,8 +72,7 @@ fn change_arriving_during_an_epoch_waits_for_the_next() {
 
 #[test]
 fn a_head_is_served_when_its_line_is_on_disk() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let ask = json!({"t": "dir.sth", "req": "s"});
     rig.outside().held = Some(vec![]);
     rig.epoch();
@@ -108,8 +105,7 @@ fn a_head_is_served_when_its_line_is_on_disk() {
 
 #[test]
 fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     rig.epoch();
     rig.bind("alice", 2);
     rig.unbind(alice, "alice", 1, 1);
@@ -179,9 +175,7 @@ fn state_derived_from_dropped_entries_is_removed_with_them() {
 #[test]
 fn while_the_clocks_disagree_only_removals_are_taken_and_a_dropped_one_ends_its_device() {
     const HOURS_MS: u64 = 7_200_000;
-    let mut rig = RelayEngineFixture::directory();
-    let one = rig.join("alice", 1);
-    let two = rig.join("alice", 2);
+    let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
     rig.epoch();
     // The monotonic clock stopped, which the relay cannot detect.
     rig.now.wall = rig.now.wall.plus(HOURS_MS);

@@ -29,8 +29,7 @@ fn check(
 }
 
 fn with_alice() -> (RelayEngineFixture, VerifyingTestReader, ConnId) {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     rig.publish(alice, "alice", 1, 1);
     rig.epoch();
     let mut reader = VerifyingTestReader::new(&rig, alice);
@@ -183,9 +182,7 @@ fn a_change_that_cannot_be_stored_is_refused_and_can_be_made_again() {
 #[test]
 fn a_removal_that_is_stored_although_its_commit_failed_ends_the_device() {
     for step in 0.. {
-        let mut rig = RelayEngineFixture::directory();
-        let one = rig.join("alice", 1);
-        let two = rig.join("alice", 2);
+        let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
         let bob = rig.join("bob", 3);
         rig.epoch();
         let watch = json!({"t": "presence.watch", "req": "p", "persons": [person("bob")]});

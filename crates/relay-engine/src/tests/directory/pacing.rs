@@ -10,8 +10,7 @@ fn of_strangers() -> RelayEngineFixture {
 
 #[test]
 fn colleagues_are_not_paced() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     rig.bind("bob", 2);
     for _ in 0..25 {
         let env = rig.letter(("alice", 1), ("bob", 2));
@@ -46,8 +45,7 @@ fn a_stranger_is_paced_and_a_resend_is_not_paced_again() {
 
 #[test]
 fn a_request_reaches_each_device_once() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     for number in 2..4 {
         rig.bind("bob", number);
     }

@@ -56,8 +56,7 @@ fn of(account: &str) -> Value {
 
 #[test]
 fn persons_are_found_within_their_organisation_and_by_their_address() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let bob = rig.join("bob", 2);
     let eve = rig.join_from_elsewhere("eve", 3);
     let by_handle = json!({"t": "dir.resolve", "handle": "bob"});
@@ -91,8 +90,7 @@ fn changing_the_org_domains_changes_organisation_membership() {
 
 #[test]
 fn watcher_is_notified_of_each_epoch_that_changes_a_watched_person() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let bob = rig.join("bob", 2);
     rig.epoch();
     let watch = |accounts: &[&str]| {
@@ -122,8 +120,7 @@ fn watcher_is_notified_of_each_epoch_that_changes_a_watched_person() {
 
 #[test]
 fn presence_is_sent_only_to_the_persons_audience() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let bob = rig.join("bob", 2);
     let eve = rig.join_from_elsewhere("eve", 3);
     let watch = json!({"t": "presence.watch", "persons": [person("alice"), person("bob")]});
@@ -172,9 +169,7 @@ fn presence_is_sent_only_to_the_persons_audience() {
 
 #[test]
 fn a_removed_device_watches_nobody_from_then_on() {
-    let mut rig = RelayEngineFixture::directory();
-    let one = rig.join("alice", 1);
-    let two = rig.join("alice", 2);
+    let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
     let bob = rig.join("bob", 3);
     rig.epoch();
     rig.done(two, &json!({"t": "presence.watch", "persons": [person("bob")]}));
@@ -192,9 +187,7 @@ fn a_removed_device_watches_nobody_from_then_on() {
 
 #[test]
 fn removed_device_does_not_get_presences_queued_for_its_socket() {
-    let mut rig = RelayEngineFixture::directory();
-    let one = rig.join("alice", 1);
-    let two = rig.join("alice", 2);
+    let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
     let bob = rig.join("bob", 3);
     let here = rig.here("bob", 3, 1);
     rig.say(bob, &json!({"t": "presence", "env": here}));
@@ -211,8 +204,7 @@ fn removed_device_does_not_get_presences_queued_for_its_socket() {
 
 #[test]
 fn each_directory_request_spends_its_own_budget() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let limited = |frames: &[Value], id: &str| {
         nacked(frames, &json!(id), "rate_limited");
         assert!(frames[0]["retryAfterMs"].as_u64().unwrap() > 0);
@@ -261,8 +253,7 @@ fn each_directory_request_spends_its_own_budget() {
 
 #[test]
 fn a_presence_reads_no_watchers_profile_after_another_person_signs_in() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let watchers = Vec::from_iter((2..12).map(|n| rig.join(&format!("watcher{n}"), n)));
     for conn in &watchers {
         rig.done(*conn, &json!({"t": "presence.watch", "persons": [person("alice")]}));

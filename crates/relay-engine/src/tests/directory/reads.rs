@@ -65,8 +65,7 @@ fn a_device_learns_whose_it_is_when_an_epoch_says_so() {
 
 #[test]
 fn tree_heads_are_proven_at_every_size() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     for _ in 0..6 {
         rig.pass(600_000);
     }
@@ -108,8 +107,7 @@ fn tree_heads_are_proven_at_every_size() {
 
 #[test]
 fn persons_are_served_at_the_last_32_epochs_as_each_committed_them() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let name = |number: u8| format!("p{number}");
     let mut readers = Vec::new();
     for number in 10..50 {
@@ -140,8 +138,7 @@ fn persons_are_served_at_the_last_32_epochs_as_each_committed_them() {
 
 #[test]
 fn a_replaced_statement_goes_when_no_epoch_shows_it() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let stored = |rig: &RelayEngineFixture| {
         let rows = rig
             .relay
@@ -168,8 +165,7 @@ fn a_replaced_statement_goes_when_no_epoch_shows_it() {
 
 #[test]
 fn a_full_frame_holds_fewer_views_and_the_rest_is_asked_again() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let names: Vec<String> = (0..40).map(|n| format!("p{n}")).collect();
 
     for (name, number) in names.iter().zip(10..) {

@@ -40,8 +40,7 @@ fn a_realm_is_fixed_at_its_first_start() {
 
 #[test]
 fn a_key_is_changed_with_the_key_before_and_clients_follow() {
-    let mut rig = RelayEngineFixture::directory();
-    let alice = rig.join("alice", 1);
+    let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let mut reader = VerifyingTestReader::new(&rig, alice);
     reader.adopt(&mut rig);
     let next = |epoch_key: u8, previous: Option<u8>| DirectoryConfig {

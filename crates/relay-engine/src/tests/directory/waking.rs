@@ -25,9 +25,7 @@ impl RelayEngineFixture {
 
 #[test]
 fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
-    let mut rig = RelayEngineFixture::directory();
-    let one = rig.join("alice", 1);
-    let two = rig.join("alice", 2);
+    let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
     let conn = rig.open();
     nacked(&rig.arm(conn, URL), &json!("w"), "forbidden");
     nacked(&rig.arm(one, "https://evil.example/hosts/hst_1/wake"), &json!("w"), "invalid_request");
@@ -54,9 +52,7 @@ fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
 
 #[test]
 fn a_host_that_did_not_hear_is_asked_again_also_by_the_next_process() {
-    let mut rig = RelayEngineFixture::directory();
-    let one = rig.join("alice", 1);
-    let two = rig.join("alice", 2);
+    let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
     rig.arm(one, URL);
     rig.turn(vec![RelayInput::Closed { conn: one }]);
     rig.outside().wake_status = 503;
@@ -78,9 +74,7 @@ fn a_host_that_did_not_hear_is_asked_again_also_by_the_next_process() {
 #[test]
 fn a_ticket_is_forgotten_when_it_is_disarmed_or_its_device_removed() {
     for removed in [false, true] {
-        let mut rig = RelayEngineFixture::directory();
-        let one = rig.join("alice", 1);
-        let two = rig.join("alice", 2);
+        let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
         rig.arm(one, URL);
         assert_eq!(rig.count("SELECT COUNT(*) FROM dir_wakes WHERE ticket <> ''"), 1);
         if removed {

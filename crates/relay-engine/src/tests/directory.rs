@@ -130,6 +130,10 @@ pub(super) fn config() -> DirectoryConfig {
     }
 }
 
+fn following() -> DirectoryConfig {
+    DirectoryConfig { deletion_feed: true, ..config() }
+}
+
 fn new_store(config: &DirectoryConfig) -> SqlStore {
     let records = directory_records(RELAY, config).unwrap();
     let records: Vec<(&str, &str)> =
@@ -275,6 +279,14 @@ impl RelayEngineFixture {
             "hello",
             json!(HostedHello::sign(&challenge, &realm, &person, ts, &key(number)).unwrap()),
         )
+    }
+
+    /// Opens a connection and sends a device's hello, leaving the answer unread.
+    fn say_hello(&mut self, account: &str, number: u8) -> ConnId {
+        let conn = self.open_and_skip_challenge();
+        let hello = self.hosted(conn, account, number);
+        self.say(conn, &hello);
+        conn
     }
 
     /// Connects a device, and returns after its welcome.

@@ -13,10 +13,6 @@ fn page(events: &[(&str, &str)]) -> AccountFeedResponse {
     AccountFeedResponse::Page(page.to_string().into_bytes())
 }
 
-fn following() -> DirectoryConfig {
-    DirectoryConfig { deletion_feed: true, ..config() }
-}
-
 fn rig() -> RelayEngineFixture {
     let mut rig = RelayEngineFixture::directory();
     rig.outside().feed.push_back(page(&[]));

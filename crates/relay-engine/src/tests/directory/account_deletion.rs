@@ -4,10 +4,6 @@
 use super::*;
 use crate::{AccountFeedResponse, ErasureCause};
 
-fn following() -> DirectoryConfig {
-    DirectoryConfig { deletion_feed: true, ..config() }
-}
-
 fn deleted(accounts: &[&str], cursor: &str) -> AccountFeedResponse {
     let events: Vec<Value> = accounts
         .iter()

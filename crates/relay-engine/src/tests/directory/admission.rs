@@ -307,9 +307,7 @@ fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
     // entry.
     told(&mut rig, Some(iat));
     assert_eq!(rig.unbind(bob, "bob", 2, 2)[0]["t"], "dir.ok");
-    let conn = rig.open_and_skip_challenge();
-    let hello = rig.hosted(conn, "alice", 1);
-    rig.say(conn, &hello);
+    let conn = rig.say_hello("alice", 1);
     closed(&rig.look(conn), "unknown_device", 4001);
     // The revocation is withdrawn.
     told(&mut rig, None);
@@ -409,9 +407,7 @@ fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
     assert_eq!(unbound["t"], "dir.unbound");
     assert_eq!(unbound["entry"]["device"], json!(device(2)));
     assert_eq!(unbound["sth"]["size"], before + 1);
-    let conn = rig.open_and_skip_challenge();
-    let hello = rig.hosted(conn, "alice", 2);
-    rig.say(conn, &hello);
+    let conn = rig.say_hello("alice", 2);
     closed(&rig.look(conn), "unknown_device", 4001);
     let again = rig.bind_entry("alice", 2);
     let conn = rig.open_and_skip_challenge();

@@ -121,9 +121,7 @@ fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
     assert_eq!(rig.look(two), [ObservedConnEvent::Closed(4003)], "its binding is gone");
     let dropped = RelayLogEvent::TailDropped { person: person("alice"), seq: 1 };
     assert!(rig.logs.contains(&dropped), "{:?}", rig.logs);
-    let conn = rig.open_and_skip_challenge();
-    let hello = rig.hosted(conn, "alice", 1);
-    rig.say(conn, &hello);
+    let conn = rig.say_hello("alice", 1);
     closed(&rig.look(conn), "unknown_device", 4001);
     let two = rig.join("alice", 2);
     rig.epoch();

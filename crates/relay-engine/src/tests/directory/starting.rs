@@ -230,9 +230,7 @@ fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
     let mut rig = rig.again();
 
     let bob = rig.enter("bob", 2);
-    let conn = rig.open_and_skip_challenge();
-    let hello = rig.hosted(conn, "alice", 1);
-    rig.say(conn, &hello);
+    let conn = rig.say_hello("alice", 1);
     closed(&rig.look(conn), "unknown_device", 4001);
 
     let mut ask = |persons: &[&str]| {

@@ -29,8 +29,7 @@ fn settle(world: &mut DirectoryClientSim, home: usize, size: u64, root: Hash) ->
 
 #[test]
 fn an_anchor_of_the_same_history_is_consistent_however_old_and_is_settled_once() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let old = world.homes[home].client.head().unwrap().clone();
     world.settled("bob");
     let person = world.person("bob");
@@ -45,8 +44,7 @@ fn an_anchor_of_the_same_history_is_consistent_however_old_and_is_settled_once()
 
 #[test]
 fn an_anchor_above_is_adopted_first_and_one_that_nobody_reaches_is_ahead() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let other = world.settled("bob");
     let theirs = world.homes[other].client.head().unwrap().clone();
     assert!(theirs.size > world.homes[home].client.head().unwrap().size);
@@ -57,13 +55,11 @@ fn an_anchor_above_is_adopted_first_and_one_that_nobody_reaches_is_ahead() {
 
 #[test]
 fn an_anchor_of_another_history_raises_the_alarm_with_the_envelope_as_evidence() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let other = Hash::from_bytes(&[5; 32]);
     let size = world.homes[home].client.head().unwrap().size.get();
     for size in [size - 1, size] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.settled("alice");
+        let (mut world, home) = DirectoryClientSim::with_alice();
         assert!(matches!(settle(&mut world, home, size, other), Ok(Relation::Diverged { .. })));
         let alarm = world.homes[home].client.alarm().unwrap().clone();
         assert_eq!((alarm.kind, &alarm.evidence["kind"]), (AlarmKind::Directory, &json!("anchor")));

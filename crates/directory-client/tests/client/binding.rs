@@ -13,8 +13,7 @@ use crate::world::{DirectoryClientSim, code};
 
 #[test]
 fn a_first_binding_starts_the_log_and_a_second_one_extends_the_head() {
-    let mut world = DirectoryClientSim::new();
-    let first = world.home();
+    let (mut world, first) = DirectoryClientSim::with_home();
     let token = world.token("alice", first);
     let done = world.does(first, DirectoryTestDevice::bind(token)).unwrap();
     let person = world.accounts.person("alice").unwrap();
@@ -47,8 +46,7 @@ fn a_first_binding_starts_the_log_and_a_second_one_extends_the_head() {
 
 #[test]
 fn a_lost_answer_to_a_binding_leads_to_the_same_end() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.home();
+    let (mut world, home) = DirectoryClientSim::with_home();
     let token = world.token("alice", home);
     world.cuts = Some("dir.ok");
     let done = world.does(home, DirectoryTestDevice::bind(token)).unwrap();
@@ -59,8 +57,7 @@ fn a_lost_answer_to_a_binding_leads_to_the_same_end() {
 
 #[test]
 fn a_token_of_another_account_is_refused_before_anything_is_signed_or_sent() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let token = world.token("bob", home);
     let said = world.homes[home].said.len();
     let own = world.homes[home].store.own.clone();
@@ -72,8 +69,7 @@ fn a_token_of_another_account_is_refused_before_anything_is_signed_or_sent() {
 #[test]
 fn a_clock_that_is_some_minutes_behind_keeps_no_token_from_the_directory() {
     for (behind_ms, sent) in [(299_000, 1), (301_000, 0)] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.home();
+        let (mut world, home) = DirectoryClientSim::with_home();
         let device = world.homes[home].device();
         let now = world.now.wall.plus(behind_ms);
         let token = world.accounts.host_token("alice", &device, now).unwrap();
@@ -87,8 +83,7 @@ fn a_clock_that_is_some_minutes_behind_keeps_no_token_from_the_directory() {
 #[test]
 fn binding_succeeds_despite_a_disconnect_at_any_frame() {
     for cut in ["challenge", "dir.sthIs", "dir.headsAre", "dir.ok", "welcome", "dir.persons"] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.home();
+        let (mut world, home) = DirectoryClientSim::with_home();
         let token = world.token("alice", home);
         world.cuts = Some(cut);
         let done = world.does(home, DirectoryTestDevice::bind(token)).unwrap();
@@ -102,8 +97,7 @@ fn binding_succeeds_despite_a_disconnect_at_any_frame() {
 #[test]
 fn a_process_that_ends_at_any_moment_of_a_binding_is_bound_or_may_try_again() {
     for ms in (0..12_000).step_by(331) {
-        let mut world = DirectoryClientSim::new();
-        let home = world.home();
+        let (mut world, home) = DirectoryClientSim::with_home();
         let token = world.token("alice", home);
         world.step(home, |client, step| {
             client.begin(step, DirectoryTestDevice::bind(token)).unwrap()
@@ -123,8 +117,7 @@ fn a_process_that_ends_at_any_moment_of_a_binding_is_bound_or_may_try_again() {
 
 #[test]
 fn two_devices_that_are_bound_within_one_epoch_are_both_bound() {
-    let mut world = DirectoryClientSim::new();
-    let first = world.home();
+    let (mut world, first) = DirectoryClientSim::with_home();
     let second = world.home();
     for home in [first, second] {
         let token = world.token("alice", home);
@@ -139,8 +132,7 @@ fn two_devices_that_are_bound_within_one_epoch_are_both_bound() {
 
 #[test]
 fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let due = |world: &DirectoryClientSim| match world.homes[home].client.binding() {
         BindingState::Bound(seat) => seat.attest_due.unwrap(),
         other => panic!("{other:?}"),
@@ -162,8 +154,7 @@ fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
 
 #[test]
 fn binding_to_an_erased_person_is_refused() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let token = world.token("alice", home);
     world.does(home, DirectoryOp::Erase { token }).unwrap();
     world.pass(10_000);
@@ -176,8 +167,7 @@ fn binding_to_an_erased_person_is_refused() {
 
 #[test]
 fn unreachable_account_service_is_unavailable_and_invalidates_no_token() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.home();
+    let (mut world, home) = DirectoryClientSim::with_home();
     let token = world.token("alice", home);
     world.accounts.faults.down = true;
     assert_eq!(
@@ -191,8 +181,7 @@ fn unreachable_account_service_is_unavailable_and_invalidates_no_token() {
 
 #[test]
 fn home_restored_to_before_its_binding_detects_the_restore() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.home();
+    let (mut world, home) = DirectoryClientSim::with_home();
     let before = world.homes[home].store.clone();
     let token = world.token("alice", home);
     world.does(home, DirectoryTestDevice::bind(token)).unwrap();

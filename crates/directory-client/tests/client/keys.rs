@@ -15,8 +15,7 @@ fn published(world: &DirectoryClientSim, home: usize) -> Option<EncKey> {
 
 #[test]
 fn a_key_is_published_once_and_not_again_while_the_directory_has_it() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     assert_eq!(world.homes[home].count("dir.keys"), 1);
     let own = world.homes[home].keys.as_ref().map(|keys| *keys.enc.public());
     assert_eq!(published(&world, home), own);
@@ -32,8 +31,7 @@ fn a_key_is_published_once_and_not_again_while_the_directory_has_it() {
 #[test]
 fn new_key_replaces_the_old_one_despite_lost_answers() {
     for cut in [None, Some("dir.ok"), Some("dir.persons")] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.settled("alice");
+        let (mut world, home) = DirectoryClientSim::with_alice();
         world.pass(5_000);
         let enc = EncKey::from_bytes(&[4; 32]);
         world.cuts = cut;
@@ -52,8 +50,7 @@ fn new_key_replaces_the_old_one_despite_lost_answers() {
 
 #[test]
 fn a_device_publishes_four_keys_a_day_and_is_told_when_the_next_one_may_go() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     for key in 1..4 {
         let enc = EncKey::from_bytes(&[key; 32]);
         world.does(home, DirectoryOp::Publish { enc }).unwrap();

@@ -24,8 +24,7 @@ fn read(shown: &DeviceLinkOffer) -> Box<LinkRequest> {
 
 #[test]
 fn device_is_approved_after_the_person_compares_digits_and_key() {
-    let mut world = DirectoryClientSim::new();
-    let old = world.settled("alice");
+    let (mut world, old) = DirectoryClientSim::with_alice();
     let new = world.home();
     let (job, shown) = ask(&mut world, new);
     let newcomer = world.homes[old].client.preview(&read(&shown), world.now.wall).unwrap();
@@ -54,8 +53,7 @@ fn device_is_approved_after_the_person_compares_digits_and_key() {
 
 #[test]
 fn three_wrong_codes_end_a_request_on_this_device() {
-    let mut world = DirectoryClientSim::new();
-    let old = world.settled("alice");
+    let (mut world, old) = DirectoryClientSim::with_alice();
     let new = world.home();
     let (_, shown) = ask(&mut world, new);
     let wrong = if shown.sas == "000000" { "000001" } else { "000000" };
@@ -74,8 +72,7 @@ fn three_wrong_codes_end_a_request_on_this_device() {
 
 #[test]
 fn a_request_lives_for_ten_minutes_and_a_new_one_takes_its_place() {
-    let mut world = DirectoryClientSim::new();
-    let old = world.settled("alice");
+    let (mut world, old) = DirectoryClientSim::with_alice();
     let new = world.home();
     let (first, shown) = ask(&mut world, new);
     let (second, _) = ask(&mut world, new);
@@ -103,8 +100,7 @@ fn approval_of_a_superseded_link_request_is_refused() {
 #[test]
 fn approved_device_raises_no_restore_alarm_however_its_request_ended() {
     for fate in ["another took its place", "the process ended", "it was given up", "it expired"] {
-        let mut world = DirectoryClientSim::new();
-        let old = world.settled("alice");
+        let (mut world, old) = DirectoryClientSim::with_alice();
         let new = world.home();
         let (job, shown) = ask(&mut world, new);
         let act = DirectoryOp::Approve { link: read(&shown), sas: shown.sas };
@@ -132,8 +128,7 @@ fn approved_device_raises_no_restore_alarm_however_its_request_ended() {
 
 #[test]
 fn device_approved_through_another_copy_of_its_home_reports_a_restore() {
-    let mut world = DirectoryClientSim::new();
-    let old = world.settled("alice");
+    let (mut world, old) = DirectoryClientSim::with_alice();
     let new = world.home();
     let copied = world.homes[new].store.clone();
     let (_, shown) = ask(&mut world, new);
@@ -151,8 +146,7 @@ fn device_approved_through_another_copy_of_its_home_reports_a_restore() {
 
 #[test]
 fn an_approval_is_signed_again_when_the_log_moved_on() {
-    let mut world = DirectoryClientSim::new();
-    let old = world.settled("alice");
+    let (mut world, old) = DirectoryClientSim::with_alice();
     let other = world.home();
     let new = world.home();
     let (_, shown) = ask(&mut world, new);
@@ -166,8 +160,7 @@ fn an_approval_is_signed_again_when_the_log_moved_on() {
 #[test]
 fn a_link_wait_survives_every_break_of_its_connection() {
     for cut in ["challenge", "dir.headsAre", "dir.sthIs", "dir.persons", "welcome"] {
-        let mut world = DirectoryClientSim::new();
-        let old = world.settled("alice");
+        let (mut world, old) = DirectoryClientSim::with_alice();
         let new = world.home();
         let (_, shown) = ask(&mut world, new);
         world.pass(3_000);

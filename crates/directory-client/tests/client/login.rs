@@ -42,8 +42,7 @@ fn end(
 
 #[test]
 fn a_device_that_signed_in_is_bound_and_later_vouched_for_again() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.home();
+    let (mut world, home) = DirectoryClientSim::with_home();
     for expected in [LoginPurpose::Bind, LoginPurpose::Attest] {
         let (job, typed, purpose) = begin(&mut world, home, PostLoginAction::Bind);
         assert_eq!(purpose, expected);
@@ -62,8 +61,7 @@ fn a_device_that_signed_in_is_bound_and_later_vouched_for_again() {
 
 #[test]
 fn a_sign_in_removes_a_device_or_erases_the_person() {
-    let mut world = DirectoryClientSim::new();
-    let keeper = world.settled("alice");
+    let (mut world, keeper) = DirectoryClientSim::with_alice();
     let lost = world.settled("alice");
     world.pass(10_000);
     let device = world.homes[lost].device();
@@ -89,8 +87,7 @@ fn another_account_a_denial_and_a_code_that_nobody_types_bind_nobody() {
         (Some(None), Code::LoginDenied),
         (None, Code::Expired),
     ] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.settled("alice");
+        let (mut world, home) = DirectoryClientSim::with_alice();
         let (job, typed, purpose) = begin(&mut world, home, PostLoginAction::Bind);
         if let Some(account) = account {
             approve(&mut world, &typed, account);
@@ -105,8 +102,7 @@ fn another_account_a_denial_and_a_code_that_nobody_types_bind_nobody() {
 
 #[test]
 fn a_newer_sign_in_a_cancel_and_a_restart_end_the_one_before() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.home();
+    let (mut world, home) = DirectoryClientSim::with_home();
     let (first, _, _) = begin(&mut world, home, PostLoginAction::Bind);
     let (second, typed, _) = begin(&mut world, home, PostLoginAction::Bind);
     assert!(world.homes[home].ended(first).unwrap().is_err());

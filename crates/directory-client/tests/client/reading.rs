@@ -11,8 +11,7 @@ use crate::world::DirectoryClientSim;
 
 #[test]
 fn a_device_that_is_not_known_is_found_by_reading_its_person_once() {
-    let mut world = DirectoryClientSim::new();
-    let alice = world.settled("alice");
+    let (mut world, alice) = DirectoryClientSim::with_alice();
     let bob = world.settled("bob");
     let person = world.person("bob");
     assert_eq!(world.reads(alice, &person, RequiredFreshness::First), Ok(()));
@@ -27,8 +26,7 @@ fn a_device_that_is_not_known_is_found_by_reading_its_person_once() {
 
 #[test]
 fn cached_persons_are_watched_and_their_changes_arrive_with_the_next_epoch() {
-    let mut world = DirectoryClientSim::new();
-    let alice = world.settled("alice");
+    let (mut world, alice) = DirectoryClientSim::with_alice();
     let _ = world.settled("bob");
     let person = world.person("bob");
     world.reads(alice, &person, RequiredFreshness::First).unwrap();
@@ -63,8 +61,7 @@ fn cached_persons_are_watched_and_their_changes_arrive_with_the_next_epoch() {
 
 #[test]
 fn without_a_connection_a_read_ends_after_half_a_minute() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     world.offline.insert(home);
     world.cut(home);
     let person = world.person("bob");
@@ -78,8 +75,7 @@ fn without_a_connection_a_read_ends_after_half_a_minute() {
 
 #[test]
 fn repeated_lookup_gets_its_own_full_timeout() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     world.offline.insert(home);
     world.cut(home);
     let person = world.person("bob");
@@ -96,8 +92,7 @@ fn repeated_lookup_gets_its_own_full_timeout() {
 
 #[test]
 fn person_unknown_to_the_directory_has_no_devices() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let person = world.person("nobody");
     assert_eq!(world.reads(home, &person, RequiredFreshness::First), Ok(()));
     let view = world.homes[home].client.view().unwrap();
@@ -106,8 +101,7 @@ fn person_unknown_to_the_directory_has_no_devices() {
 
 #[test]
 fn a_directory_that_stops_and_starts_is_caught_up_with() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     world.stop_relay();
     world.pass(1_200_000);
     assert!(!world.homes[home].client.is_ready());
@@ -122,8 +116,7 @@ fn a_directory_that_stops_and_starts_is_caught_up_with() {
 
 #[test]
 fn persons_are_found_by_address_and_discoverability_is_said_once_a_connection() {
-    let mut world = DirectoryClientSim::new();
-    let alice = world.settled("alice");
+    let (mut world, alice) = DirectoryClientSim::with_alice();
     let bob = world.settled("bob");
     assert_eq!(world.homes[alice].count("dir.discoverable"), 1);
     let email = |account: &str| format!("{account}@example.org").parse().unwrap();
@@ -151,8 +144,7 @@ fn persons_are_found_by_address_and_discoverability_is_said_once_a_connection() 
 
 #[test]
 fn a_question_that_nobody_answers_ends_after_half_a_minute() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.home();
+    let (mut world, home) = DirectoryClientSim::with_home();
     let token = world.token("alice", home);
     world.offline.insert(home);
     let start = world.now.mono;
@@ -163,8 +155,7 @@ fn a_question_that_nobody_answers_ends_after_half_a_minute() {
 
 #[test]
 fn lookup_completes_only_after_all_persons_in_its_batch_are_known() {
-    let mut world = DirectoryClientSim::new();
-    let alice = world.settled("alice");
+    let (mut world, alice) = DirectoryClientSim::with_alice();
     let _ = world.settled("bob");
     let _ = world.settled("carol");
     let persons = [world.person("bob"), world.person("carol")];
@@ -183,8 +174,7 @@ fn lookup_completes_only_after_all_persons_in_its_batch_are_known() {
 
 #[test]
 fn nonexistent_persons_do_not_displace_watched_persons() {
-    let mut world = DirectoryClientSim::new();
-    let alice = world.settled("alice");
+    let (mut world, alice) = DirectoryClientSim::with_alice();
     let _ = world.settled("bob");
     let bob = world.person("bob");
     world.reads(alice, &bob, RequiredFreshness::First).unwrap();

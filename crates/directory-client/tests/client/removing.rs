@@ -21,8 +21,7 @@ fn remove(world: &mut DirectoryClientSim, by: usize, home: usize) -> DirectoryOp
 #[test]
 fn a_removed_device_verifies_its_removal_and_is_never_bound_again() {
     for online in [true, false] {
-        let mut world = DirectoryClientSim::new();
-        let keeper = world.settled("alice");
+        let (mut world, keeper) = DirectoryClientSim::with_alice();
         let lost = world.settled("alice");
         world.pass(10_000);
         let bob = world.settled("bob");
@@ -67,8 +66,7 @@ fn a_removed_device_verifies_its_removal_and_is_never_bound_again() {
 
 #[test]
 fn of_many_removals_at_once_none_is_refused_for_those_before_it() {
-    let mut world = DirectoryClientSim::new();
-    let keeper = world.settled("alice");
+    let (mut world, keeper) = DirectoryClientSim::with_alice();
     let others: Vec<usize> = (0..9).map(|_| world.settled("alice")).collect();
     world.pass(10_000);
     let jobs: Vec<_> = others
@@ -88,8 +86,7 @@ fn of_many_removals_at_once_none_is_refused_for_those_before_it() {
 #[test]
 fn a_device_removes_itself_without_a_token() {
     for cut in [None, Some("dir.ok"), Some("dir.unbound")] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.settled("alice");
+        let (mut world, home) = DirectoryClientSim::with_alice();
         let device = world.homes[home].device();
         let act = DirectoryOp::Remove { device, reason: UnbindReason::Itself, token: None };
         world.cuts = cut;
@@ -102,8 +99,7 @@ fn a_device_removes_itself_without_a_token() {
 
 #[test]
 fn invalid_device_removal_is_refused_without_a_request() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let own = world.homes[home].device();
     let other = world.settled("bob");
     let other = world.homes[other].device();
@@ -125,8 +121,7 @@ fn invalid_device_removal_is_refused_without_a_request() {
 
 #[test]
 fn a_removal_is_signed_again_when_the_log_moved_on() {
-    let mut world = DirectoryClientSim::new();
-    let keeper = world.settled("alice");
+    let (mut world, keeper) = DirectoryClientSim::with_alice();
     let lost = world.settled("alice");
     let new = world.home();
     world.pass(10_000);
@@ -140,8 +135,7 @@ fn a_removal_is_signed_again_when_the_log_moved_on() {
 #[test]
 fn an_erased_person_has_no_devices_and_every_device_learns_it() {
     for cut in [None, Some("dir.ok")] {
-        let mut world = DirectoryClientSim::new();
-        let first = world.settled("alice");
+        let (mut world, first) = DirectoryClientSim::with_alice();
         let second = world.settled("alice");
         let bob = world.settled("bob");
         let alice = world.person("alice");

@@ -33,8 +33,7 @@ fn replacing(
 #[test]
 fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
     for restarts in [false, true] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.settled("alice");
+        let (mut world, home) = DirectoryClientSim::with_alice();
         let other = world.settled("bob");
         let old = world.homes[home].device();
 
@@ -95,8 +94,7 @@ fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
 
 #[test]
 fn a_restored_home_publishes_nothing_admits_nobody_and_is_replaced() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let older = world.homes[home].store.clone();
     let token = world.token("alice", home);
     world.does(home, DirectoryTestDevice::bind(token)).unwrap();
@@ -146,8 +144,7 @@ fn a_person_with_ten_devices_makes_room_before_any_key_is_made() {
 
 #[test]
 fn a_sign_in_vouches_for_one_act_so_a_replacement_takes_two() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     replacing(world.does(home, replace(None)));
     make_keys(&mut world, home);
     let device = world.homes[home].device();
@@ -172,8 +169,7 @@ fn a_sign_in_vouches_for_one_act_so_a_replacement_takes_two() {
 
 #[test]
 fn a_predecessor_that_is_removed_meanwhile_needs_no_removal() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let keeper = world.settled("alice");
     world.pass(10_000);
     let old = world.homes[home].device();
@@ -189,8 +185,7 @@ fn a_predecessor_that_is_removed_meanwhile_needs_no_removal() {
 
 #[test]
 fn replace_sign_in_without_new_keys_starts_the_replacement() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     let old = world.homes[home].device();
     let act = || DirectoryOp::Login { purpose: PostLoginAction::Replace, label: None, kind: None };
     assert_eq!(replacing(world.does(home, act())), ReplacementProgress::MakeKeys);
@@ -227,8 +222,7 @@ fn devices(
 #[test]
 fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
     for by_host in [true, false] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.settled("alice");
+        let (mut world, home) = DirectoryClientSim::with_alice();
         let other = world.settled("bob");
         let first = world.homes[home].device();
 
@@ -275,8 +269,7 @@ fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
 #[test]
 fn keys_that_are_lost_before_their_binding_was_answered_leave_no_device_behind() {
     for arrives in [true, false] {
-        let mut world = DirectoryClientSim::new();
-        let home = world.settled("alice");
+        let (mut world, home) = DirectoryClientSim::with_alice();
         let other = world.settled("bob");
         lose_keys(&mut world, home, 83);
         let token = world.token("alice", home);
@@ -294,8 +287,7 @@ fn keys_that_are_lost_before_their_binding_was_answered_leave_no_device_behind()
 
 #[test]
 fn refusal_of_a_request_sent_before_a_binding_does_not_undo_the_binding() {
-    let mut world = DirectoryClientSim::new();
-    let home = world.settled("alice");
+    let (mut world, home) = DirectoryClientSim::with_alice();
     lose_keys(&mut world, home, 85);
     // The new keys are in no log yet, so they cannot be used to read this person's log.
     let alice = world.person("alice");

@@ -80,6 +80,20 @@ impl DirectoryClientSim {
         world
     }
 
+    /// Starts a world with one home that is not bound yet.
+    pub(crate) fn with_home() -> (Self, usize) {
+        let mut world = Self::new();
+        let home = world.home();
+        (world, home)
+    }
+
+    /// Starts a world with one home that is settled as Alice's.
+    pub(crate) fn with_alice() -> (Self, usize) {
+        let mut world = Self::new();
+        let home = world.settled("alice");
+        (world, home)
+    }
+
     pub(crate) fn start_relay(&mut self) {
         self.relay.start(self.now);
         let said = self.relay.turn(self.now, vec![RelayInput::Tick]);

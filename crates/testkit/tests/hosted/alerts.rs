@@ -21,8 +21,7 @@ fn texts(alerts: &[Value]) -> Vec<&str> {
 
 #[test]
 fn each_device_addition_or_removal_alerts_the_other_devices_once() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     bench.pass(10_000);
 
     let second = bench.home();
@@ -68,8 +67,7 @@ fn each_device_addition_or_removal_alerts_the_other_devices_once() {
 
 #[test]
 fn device_change_while_offline_raises_an_alert_after_restart() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     bench.pass(10_000);
     bench.kill(home);
     bench.settled("alice");
@@ -84,8 +82,7 @@ fn device_change_while_offline_raises_an_alert_after_restart() {
 
 #[test]
 fn an_alert_says_how_this_device_removes_the_other() {
-    let mut bench = HostedWorldFixture::new();
-    let signs_in = bench.settled("alice");
+    let (mut bench, signs_in) = HostedWorldFixture::with_alice();
     let host = bench.host();
     bench.bind(host, "alice");
     let linked = linked(&mut bench, signs_in);

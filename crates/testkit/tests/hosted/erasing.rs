@@ -9,8 +9,7 @@ use crate::linking::linked;
 
 #[test]
 fn erase_previews_the_deletion_and_completes_with_a_sign_in() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let other = bench.settled("alice");
     bench.pass(10_000);
 
@@ -48,10 +47,7 @@ fn erase_previews_the_deletion_and_completes_with_a_sign_in() {
 
 #[test]
 fn erase_under_a_host_requires_a_token() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.host();
-    bench.bind(home, "alice");
-    bench.pass(10_000);
+    let (mut bench, home) = HostedWorldFixture::with_supervised_alice();
     assert_eq!(bench.ask(home, "directory.erase.preview", json!({}))["signIns"], 0);
     let refused = bench.call(home, "directory.erase", json!({})).unwrap_err();
     assert_eq!(refused["data"], json!({"code": "invalid_request", "field": "token"}));
@@ -63,8 +59,7 @@ fn erase_under_a_host_requires_a_token() {
 
 #[test]
 fn linked_or_unbound_device_cannot_erase_an_account() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let linked = linked(&mut bench, home);
     let stranger = bench.home();
     for (home, code) in [(linked, Code::Forbidden), (stranger, Code::NoIdentity)] {

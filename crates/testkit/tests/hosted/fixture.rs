@@ -42,6 +42,29 @@ impl HostedWorldFixture {
         bench
     }
 
+    /// Starts a world with one home that is not bound yet.
+    pub(crate) fn with_home() -> (Self, usize) {
+        let mut bench = Self::new();
+        let home = bench.home();
+        (bench, home)
+    }
+
+    /// Starts a world with one home that is settled as Alice's.
+    pub(crate) fn with_alice() -> (Self, usize) {
+        let mut bench = Self::new();
+        let home = bench.settled("alice");
+        (bench, home)
+    }
+
+    /// Starts a world in which a supervising host bound Alice's home ten seconds ago.
+    pub(crate) fn with_supervised_alice() -> (Self, usize) {
+        let mut bench = Self::new();
+        let home = bench.host();
+        bench.bind(home, "alice");
+        bench.pass(10_000);
+        (bench, home)
+    }
+
     /// Starts a new home in the directory's realm and connects its person's client.
     pub(crate) fn home(&mut self) -> usize {
         let home = self.world.add_hosted(0);

@@ -42,8 +42,7 @@ fn other_digits(link: &Value) -> &'static str {
 
 #[test]
 fn both_screens_show_digits_and_fingerprint_before_the_device_is_approved() {
-    let mut bench = HostedWorldFixture::new();
-    let old = bench.settled("alice");
+    let (mut bench, old) = HostedWorldFixture::with_alice();
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({"label": "desk"}));
     let ends = bench.world.true_time().0 + 600_000;
@@ -72,8 +71,7 @@ fn both_screens_show_digits_and_fingerprint_before_the_device_is_approved() {
 
 #[test]
 fn a_link_is_made_only_by_a_device_that_never_had_an_account() {
-    let mut bench = HostedWorldFixture::new();
-    let bound = bench.settled("alice");
+    let (mut bench, bound) = HostedWorldFixture::with_alice();
     let host = bench.host();
     let device = bench.device(bound);
     assert_eq!(bench.refused(bound, "device.link", json!({})), Code::InvalidState);
@@ -85,8 +83,7 @@ fn a_link_is_made_only_by_a_device_that_never_had_an_account() {
 
 #[test]
 fn malformed_foreign_or_expired_link_is_refused_by_preview_and_approval() {
-    let mut bench = HostedWorldFixture::new();
-    let old = bench.settled("alice");
+    let (mut bench, old) = HostedWorldFixture::with_alice();
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
     let elsewhere = LinkDraft {
@@ -113,8 +110,7 @@ fn malformed_foreign_or_expired_link_is_refused_by_preview_and_approval() {
 
 #[test]
 fn the_third_wrong_code_ends_a_link() {
-    let mut bench = HostedWorldFixture::new();
-    let old = bench.settled("alice");
+    let (mut bench, old) = HostedWorldFixture::with_alice();
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
     for _ in 0..3 {
@@ -132,8 +128,7 @@ fn the_third_wrong_code_ends_a_link() {
 
 #[test]
 fn linked_or_unbound_device_cannot_approve_another_device() {
-    let mut bench = HostedWorldFixture::new();
-    let old = bench.settled("alice");
+    let (mut bench, old) = HostedWorldFixture::with_alice();
     let linked = linked(&mut bench, old);
     let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
@@ -148,8 +143,7 @@ fn linked_or_unbound_device_cannot_approve_another_device() {
 
 #[test]
 fn a_person_has_ten_devices_at_most() {
-    let mut bench = HostedWorldFixture::new();
-    let old = bench.settled("alice");
+    let (mut bench, old) = HostedWorldFixture::with_alice();
     fill(&mut bench, old);
     bench.pass(86_400_000);
     let new = bench.home();

@@ -14,8 +14,7 @@ fn follow(bench: &mut HostedWorldFixture, home: usize) {
 
 #[test]
 fn the_page_the_code_and_the_fingerprint_are_shown_and_then_the_device_is_bound() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
     follow(&mut bench, home);
 
     for (purpose, kind) in [("bind", "server"), ("attest", "laptop")] {
@@ -63,8 +62,7 @@ fn the_page_the_code_and_the_fingerprint_are_shown_and_then_the_device_is_bound(
 
 #[test]
 fn a_newer_sign_in_takes_the_place_of_the_one_before_and_a_cancel_needs_none() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
     follow(&mut bench, home);
     let idle = json!({"state": "idle"});
     assert_eq!(bench.ask(home, "device.login.status", json!({"waitMs": 9_000})), idle);
@@ -87,8 +85,7 @@ fn a_newer_sign_in_takes_the_place_of_the_one_before_and_a_cancel_needs_none() {
 
 #[test]
 fn login_status_waits_for_a_change_only_until_its_timeout() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
     bench.ask(home, "device.login", json!({}));
     let began = bench.world.now();
     let waits = bench.begin(home, "device.login.status", json!({"waitMs": 50_000}));
@@ -101,8 +98,7 @@ fn a_sign_in_that_fails_says_why() {
     for (account, code) in
         [(Some(None), "login_denied"), (None, "expired"), (Some(Some("bob")), "binding_invalid")]
     {
-        let mut bench = HostedWorldFixture::new();
-        let home = bench.settled("alice");
+        let (mut bench, home) = HostedWorldFixture::with_alice();
         follow(&mut bench, home);
         let start = bench.ask(home, "device.login", json!({}));
         if let Some(account) = account {
@@ -119,8 +115,7 @@ fn a_sign_in_that_fails_says_why() {
 
 #[test]
 fn sign_in_failure_before_the_browser_step_is_returned_to_the_caller() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
     let host = bench.host();
     assert_eq!(bench.refused(host, "device.login", json!({})), Code::InvalidState);
     bench.world.outside_mut().unwrap().accounts.faults.down = true;
@@ -131,8 +126,7 @@ fn sign_in_failure_before_the_browser_step_is_returned_to_the_caller() {
 
 #[test]
 fn a_sign_in_removes_another_device_of_the_person() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let lost = bench.settled("alice");
     let linked = linked(&mut bench, home);
     let stranger = bench.settled("bob");
@@ -158,8 +152,7 @@ fn a_sign_in_removes_another_device_of_the_person() {
 
 #[test]
 fn a_restart_forgets_a_sign_in() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
     let start = bench.ask(home, "device.login", json!({}));
     bench.restart(home);
     bench.decide(&start, Some("alice"));

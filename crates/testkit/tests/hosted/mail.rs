@@ -107,8 +107,7 @@ fn agents_of_two_persons_exchange_mail_and_get_delivery_receipts() {
 
 #[test]
 fn task_to_another_person_follows_their_replacement_device() {
-    let mut bench = HostedWorldFixture::new();
-    let alice = bench.settled("alice");
+    let (mut bench, alice) = HostedWorldFixture::with_alice();
     let bob = bench.host();
     bench.bind(bob, "bob");
     let ada = HostedTestAgent::new(&mut bench, alice, "ada");
@@ -200,8 +199,7 @@ fn held_task_can_be_cancelled_by_the_requesters_replacement_device() {
 
 #[test]
 fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_other() {
-    let mut bench = HostedWorldFixture::new();
-    let desk = bench.settled("alice");
+    let (mut bench, desk) = HostedWorldFixture::with_alice();
     let bob = bench.settled("bob");
     let server = linked(&mut bench, desk);
     bench.pass(10_000);
@@ -229,8 +227,7 @@ fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_ot
 
 #[test]
 fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
-    let mut bench = HostedWorldFixture::new();
-    let alice = bench.settled("alice");
+    let (mut bench, alice) = HostedWorldFixture::with_alice();
     let bob = bench.settled("bob");
     let carol = bench.settled("carol");
     let phone = bench.settled("bob");
@@ -258,8 +255,7 @@ fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
 
 #[test]
 fn mail_to_a_device_that_was_removed_meanwhile_is_refused_and_never_sealed_again() {
-    let mut bench = HostedWorldFixture::new();
-    let alice = bench.settled("alice");
+    let (mut bench, alice) = HostedWorldFixture::with_alice();
     let bob = bench.settled("bob");
     let lost = bench.home();
     let token = bench.token("bob", lost);
@@ -345,8 +341,7 @@ fn device_offline_for_several_epochs_accepts_mail_with_newer_anchors() {
 
 #[test]
 fn a_home_counts_as_connected_while_its_presence_is_new() {
-    let mut bench = HostedWorldFixture::new();
-    let alice = bench.settled("alice");
+    let (mut bench, alice) = HostedWorldFixture::with_alice();
     let other = bench.settled("alice");
     bench.pass(20_000);
     let online = |bench: &mut HostedWorldFixture| {

@@ -8,8 +8,7 @@ use crate::fixture::HostedWorldFixture;
 
 #[test]
 fn unbound_home_reports_its_state_and_the_first_step() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
 
     let device = bench.ask(home, "device.status", json!({}));
     assert_eq!((&device["kind"], &device["binding"]), (&json!("directory"), &json!("none")));
@@ -64,8 +63,7 @@ fn unbound_home_reports_its_state_and_the_first_step() {
 
 #[test]
 fn a_home_has_an_identity_once_it_is_bound_and_its_key_is_in_the_directory() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
     let token = bench.token("alice", home);
     let bound = bench.ask(home, "device.bind", json!({"token": token, "label": "desk"}));
     let status = bench.ask(home, "daemon.status", json!({}));
@@ -87,8 +85,7 @@ fn a_home_has_an_identity_once_it_is_bound_and_its_key_is_in_the_directory() {
 
 #[test]
 fn a_home_that_is_to_be_vouched_for_again_says_so_and_works() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     bench.rest(home, 29 * 86_400_000);
     assert_eq!(bench.binding(home), "bound");
     bench.rest(home, 2 * 86_400_000);
@@ -101,8 +98,7 @@ fn a_home_that_is_to_be_vouched_for_again_says_so_and_works() {
 
 #[test]
 fn health_says_when_the_directory_is_away() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let health = |bench: &mut HostedWorldFixture| {
         let health = bench.ask(home, "daemon.health", json!({}));
         (health["relay"].clone(), health["directory"].clone())

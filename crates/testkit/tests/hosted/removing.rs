@@ -9,8 +9,7 @@ use crate::linking::linked;
 
 #[test]
 fn another_device_is_removed_with_a_fresh_token_for_this_one() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let old = bench.settled("alice");
     let device = bench.device(old);
     let preview = json!({"device": device, "reason": "lost", "token": "is not read"});
@@ -39,8 +38,7 @@ fn another_device_is_removed_with_a_fresh_token_for_this_one() {
 
 #[test]
 fn a_device_removes_itself_without_a_token_and_a_reason() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let device = bench.device(home);
     assert_eq!(bench.ask(home, "device.remove.preview", json!({"device": device}))["self"], true);
     for extra in [("reason", json!("lost")), ("token", json!(bench.token("alice", home)))] {
@@ -62,8 +60,7 @@ fn a_device_removes_itself_without_a_token_and_a_reason() {
 
 #[test]
 fn linked_device_can_remove_only_itself() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let linked = linked(&mut bench, home);
     let own = bench.device(linked);
     let other = bench.device(home);
@@ -75,8 +72,7 @@ fn linked_device_can_remove_only_itself() {
 
 #[test]
 fn only_devices_of_the_person_are_shown_or_removed() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let other = bench.settled("bob");
     let stranger = bench.home();
     let device = bench.device(other);

@@ -41,8 +41,7 @@ fn count(rows: &StoreReader<'_>, sql: &str) -> i64 {
 
 #[test]
 fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let other = bench.settled("alice");
     bench.pass(10_000);
     let old = bench.device(home);
@@ -106,10 +105,7 @@ fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
 
 #[test]
 fn hosts_single_token_binds_the_new_keys_and_removes_the_old() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.host();
-    bench.bind(home, "alice");
-    bench.pass(10_000);
+    let (mut bench, home) = HostedWorldFixture::with_supervised_alice();
     let old = bench.device(home);
     assert_eq!(preview(&mut bench, home)["signIns"], 0);
     let token = bench.token("alice", home);
@@ -129,10 +125,7 @@ fn hosts_single_token_binds_the_new_keys_and_removes_the_old() {
 
 #[test]
 fn token_passed_to_identity_replace_completes_the_replacement() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.host();
-    bench.bind(home, "alice");
-    bench.pass(10_000);
+    let (mut bench, home) = HostedWorldFixture::with_supervised_alice();
     replace(&mut bench, home);
     let token = bench.token("alice", home);
     let done = bench.ask(home, "identity.replace", json!({"token": token, "label": "desk"}));
@@ -143,8 +136,7 @@ fn token_passed_to_identity_replace_completes_the_replacement() {
 
 #[test]
 fn grants_survive_key_replacement_and_mail_sealed_by_old_keys_is_refused() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let other = bench.settled("alice");
     let bob = bench.settled("bob");
     bench.pass(10_000);
@@ -174,8 +166,7 @@ fn grants_survive_key_replacement_and_mail_sealed_by_old_keys_is_refused() {
 
 #[test]
 fn a_home_without_its_keys_is_bound_again_only_by_replacing_them() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     bench.pass(10_000);
     let old = bench.device(home);
     bench.kill(home);
@@ -199,8 +190,7 @@ fn a_home_without_its_keys_is_bound_again_only_by_replacing_them() {
 
 #[test]
 fn a_home_from_an_older_copy_admits_nobody_until_its_keys_are_replaced() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     let copy = bench.world.copy_home(home).unwrap();
     bench.bind(home, "alice");
     bench.pass(10_000);
@@ -229,10 +219,7 @@ fn a_home_from_an_older_copy_admits_nobody_until_its_keys_are_replaced() {
 fn key_replacement_resumes_after_a_crash_at_any_step() {
     // Crash this many ms into each step, both before and after the file is written.
     for dies_after in [0, 1, 2, 3, 5, 8, 20, 60, 150, 400, 2_000, 9_000] {
-        let mut bench = HostedWorldFixture::new();
-        let home = bench.host();
-        bench.bind(home, "alice");
-        bench.pass(10_000);
+        let (mut bench, home) = HostedWorldFixture::with_supervised_alice();
         let old = bench.device(home);
 
         bench.begin(home, "identity.replace", json!({}));
@@ -272,8 +259,7 @@ fn key_replacement_resumes_after_a_crash_at_any_step() {
 #[test]
 fn keys_that_cannot_be_written_replace_none() {
     for fault in [FileFault::Lost, FileFault::AppliedButReportedLost] {
-        let mut bench = HostedWorldFixture::new();
-        let home = bench.settled("alice");
+        let (mut bench, home) = HostedWorldFixture::with_alice();
         bench.pass(10_000);
         bench.world.set_file_fault(home, Some(fault));
         let refused = bench.call(home, "identity.replace", json!({})).unwrap_err();
@@ -286,8 +272,7 @@ fn keys_that_cannot_be_written_replace_none() {
 
 #[test]
 fn a_person_with_ten_devices_removes_one_before_any_key_is_made() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.settled("alice");
+    let (mut bench, home) = HostedWorldFixture::with_alice();
     fill(&mut bench, home);
     let old = bench.device(home);
     assert_eq!(bench.refused(home, "identity.replace", json!({})), Code::DeviceLimit);
@@ -297,8 +282,7 @@ fn a_person_with_ten_devices_removes_one_before_any_key_is_made() {
 
 #[test]
 fn unbound_or_removed_device_cannot_replace_its_keys() {
-    let mut bench = HostedWorldFixture::new();
-    let home = bench.home();
+    let (mut bench, home) = HostedWorldFixture::with_home();
     let removed = bench.settled("alice");
     let device = bench.device(removed);
     bench.ask(removed, "device.remove", json!({"device": device}));

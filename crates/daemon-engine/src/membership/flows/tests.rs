@@ -16,25 +16,18 @@ use serde_json::{Value, json};
 use crate::identity::IdentityFile;
 use crate::realm::home::MemberStatus;
 use crate::store::kv;
-use crate::tests::fixture::{DaemonEngineFixture, START, URL};
+use crate::tests::fixture::{CONN, DaemonEngineFixture, START, URL};
 use crate::tests::relay::RosterPageTampering;
-use crate::turn::input::{ConnId, DaemonInput, SocketTier};
-
-const CONN: u64 = 5_000_000;
-
-fn connect(bench: &mut DaemonEngineFixture, at: usize) {
-    bench.input(
-        at,
-        DaemonInput::IpcOpened {
-            conn: ConnId(CONN),
-            tier: SocketTier::Admin,
-            lineage: crate::ClientProcessAncestry::default(),
-        },
-    );
-}
 
 fn founding() -> Value {
     json!({"relay": URL, "team": "Demo", "person": "alice", "label": "laptop"})
+}
+
+/// Builds a device that is in no team, with its person's client connected.
+fn founder() -> DaemonEngineFixture {
+    let mut bench = DaemonEngineFixture::homeless();
+    bench.admin(0);
+    bench
 }
 
 fn found(bench: &mut DaemonEngineFixture) -> Result<Value, String> {
@@ -43,18 +36,24 @@ fn found(bench: &mut DaemonEngineFixture) -> Result<Value, String> {
 
 /// Builds a one-person team, and a device that is in no team.
 fn team_and_newcomer() -> (DaemonEngineFixture, usize) {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     found(&mut bench).unwrap();
     bench.advance(2_000);
     let newcomer = bench.newcomer();
-    connect(&mut bench, newcomer);
+    bench.admin(newcomer);
     (bench, newcomer)
 }
 
 fn ticket(bench: &mut DaemonEngineFixture, person: &str) -> String {
     let answer = bench.call(0, CONN, "team.invite", json!({"person": person})).unwrap();
     answer["ticket"].as_str().unwrap().to_owned()
+}
+
+/// Builds a team, a newcomer, and a ticket for Bob.
+fn invited_bob() -> (DaemonEngineFixture, usize, String) {
+    let (mut bench, at) = team_and_newcomer();
+    let ticket = ticket(&mut bench, "bob");
+    (bench, at, ticket)
 }
 
 fn joining(ticket: &str, label: &str) -> Value {
@@ -84,13 +83,12 @@ fn restart(bench: &mut DaemonEngineFixture, at: usize) {
     let store = bench.kill(at);
     bench.start(at, store);
     bench.settle();
-    connect(bench, at);
+    bench.admin(at);
 }
 
 #[test]
 fn team_create_sets_up_the_home() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     let created = found(&mut bench).unwrap();
     let machine = *bench.daemons[0].keys.machine();
     let team = *bench.relay.roster.team_id().unwrap();
@@ -113,8 +111,7 @@ fn team_create_sets_up_the_home() {
 
 #[test]
 fn keys_are_on_disk_before_anything_is_sent() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     bench.daemons[0].can_save = false;
     assert_eq!(found(&mut bench), Err("internal".into()));
     assert!(bench.relay.heard.is_empty());
@@ -125,8 +122,7 @@ fn keys_are_on_disk_before_anything_is_sent() {
 
 #[test]
 fn a_configuration_that_cannot_be_written_is_written_at_the_next_start() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     let id = bench.begin(0, CONN, "team.create", founding());
     while !bench.daemons[0].has_keys {
         assert!(bench.step());
@@ -144,8 +140,7 @@ fn a_configuration_that_cannot_be_written_is_written_at_the_next_start() {
 
 #[test]
 fn a_relay_that_is_away_or_refuses_leaves_a_clean_home() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     bench.relay.up = false;
     assert_eq!(found(&mut bench), Err("relay_unavailable".into()));
     bench.relay.up = true;
@@ -163,8 +158,7 @@ fn a_relay_that_is_away_or_refuses_leaves_a_clean_home() {
 
 #[test]
 fn a_relay_that_says_nothing_is_not_waited_for_for_ever() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     bench.relay.silent = true;
     let id = bench.begin(0, CONN, "team.create", founding());
     bench.advance(60_000);
@@ -179,8 +173,7 @@ fn a_relay_that_says_nothing_is_not_waited_for_for_ever() {
 
 #[test]
 fn one_create_or_join_at_a_time() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     bench.relay.silent = true;
     let first = bench.begin(0, CONN, "team.create", founding());
     bench.settle();
@@ -191,8 +184,7 @@ fn one_create_or_join_at_a_time() {
 
 #[test]
 fn team_create_recovers_from_a_lost_relay_answer() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     bench.relay.swallows = 1;
     let id = bench.begin(0, CONN, "team.create", founding());
     bench.advance(10_000);
@@ -203,8 +195,7 @@ fn team_create_recovers_from_a_lost_relay_answer() {
 
 #[test]
 fn a_ticket_admits_a_machine_and_everybody_sees_it() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     let joined = join(&mut bench, at, &ticket, "desk").unwrap();
     let machine = *bench.daemons[at].keys.machine();
     let team = *bench.relay.roster.team_id().unwrap();
@@ -267,11 +258,10 @@ fn rejected_tickets_report_the_reason() {
 
 #[test]
 fn a_ticket_works_once() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     join(&mut bench, at, &ticket, "desk").unwrap();
     let third = bench.newcomer();
-    connect(&mut bench, third);
+    bench.admin(third);
     assert_eq!(join(&mut bench, third, &ticket, "pad"), Err("invite_invalid".into()));
 }
 
@@ -287,8 +277,7 @@ fn a_label_that_is_taken_is_known_before_the_ticket_is_spent() {
 
 #[test]
 fn a_joiner_whose_clock_is_behind_is_told_so() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     let op = Op::MemberRekey {
         machine: bench.machine(0),
         enc: *bench.daemons[0].keys.identity.enc.public(),
@@ -333,7 +322,7 @@ fn a_redeem_that_loses_a_race_is_signed_again() {
     assert!(join(&mut bench, at, &first, "desk").is_ok());
 
     let third = bench.newcomer();
-    connect(&mut bench, third);
+    bench.admin(third);
     let second = ticket(&mut bench, "carol");
     bench.relay.entry_nacks.extend([Code::RosterConflict; 4]);
     assert_eq!(join(&mut bench, third, &second, "pad"), Err("roster_conflict".into()));
@@ -378,8 +367,7 @@ fn other_team(ticket: &str, bench: &DaemonEngineFixture) -> Roster {
 
 #[test]
 fn a_joiner_whose_answer_was_lost_is_a_member_in_the_same_call() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.relay.swallows = 1;
     let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     bench.advance(10_000);
@@ -389,8 +377,7 @@ fn a_joiner_whose_answer_was_lost_is_a_member_in_the_same_call() {
 
 #[test]
 fn join_succeeds_when_the_relay_stores_the_redeem_but_refuses_it() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.relay.denies = 1;
     let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     bench.advance(10_000);
@@ -400,8 +387,7 @@ fn join_succeeds_when_the_relay_stores_the_redeem_but_refuses_it() {
 
 #[test]
 fn join_succeeds_when_the_redeem_lands_after_a_refused_hello() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.relay.slow_entries = true;
     let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     bench.advance(20_000);
@@ -412,8 +398,7 @@ fn join_succeeds_when_the_redeem_lands_after_a_refused_hello() {
 
 #[test]
 fn a_redeem_that_arrives_late_is_found_by_a_machine_that_died_meanwhile() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.relay.slow_entries = true;
     bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     bench.settle();
@@ -426,8 +411,7 @@ fn a_redeem_that_arrives_late_is_found_by_a_machine_that_died_meanwhile() {
 #[test]
 fn join_completes_despite_a_refusal_while_its_redeem_is_in_flight() {
     for code in [Code::RateLimited, Code::InviteInvalid, Code::Internal] {
-        let (mut bench, at) = team_and_newcomer();
-        let ticket = ticket(&mut bench, "bob");
+        let (mut bench, at, ticket) = invited_bob();
         bench.relay.slow_entries = true;
         bench.relay.slower = 1;
         // After its hello is refused, the joiner requests the roster again.
@@ -445,8 +429,7 @@ fn join_completes_despite_a_refusal_while_its_redeem_is_in_flight() {
 #[test]
 fn join_completes_when_the_first_roster_fetch_is_refused() {
     for code in [Code::Internal, Code::RateLimited] {
-        let (mut bench, at) = team_and_newcomer();
-        let ticket = ticket(&mut bench, "bob");
+        let (mut bench, at, ticket) = invited_bob();
         bench.relay.swallows = 1;
         let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
         while bench.relay.swallows > 0 {
@@ -465,8 +448,7 @@ fn join_completes_when_the_first_roster_fetch_is_refused() {
 
 #[test]
 fn a_join_that_never_arrived_is_forgotten_when_it_cannot_arrive_any_more() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     while bench.relay.heard_from(at, "join") == 0 && bench.step() {}
     restart(&mut bench, at);
@@ -479,8 +461,7 @@ fn a_join_that_never_arrived_is_forgotten_when_it_cannot_arrive_any_more() {
 
 #[test]
 fn a_joiner_that_was_told_to_wait_becomes_a_member_by_itself() {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.relay.swallows = 1;
     let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     bench.settle();
@@ -540,8 +521,7 @@ fn a_joiner_that_died_is_a_member_although_its_ticket_has_expired_since() {
 #[test]
 fn joiner_that_crashed_before_admission_is_told_its_invite_is_invalid() {
     for is_revoked in [false, true] {
-        let (mut bench, at) = team_and_newcomer();
-        let ticket = ticket(&mut bench, "bob");
+        let (mut bench, at, ticket) = invited_bob();
         bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
         while bench.relay.heard_from(at, "join") == 0 && bench.step() {}
         bench.relay.up = false;
@@ -565,8 +545,7 @@ fn joiner_that_crashed_before_admission_is_told_its_invite_is_invalid() {
 
 /// Runs a join and kills the joiner after `steps` steps; then the person repeats the command until it is done.
 fn join_with_a_death(steps: usize, swallow: bool) -> bool {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.relay.swallows = u32::from(swallow);
     bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     let mut more = true;
@@ -606,8 +585,7 @@ fn join_survives_a_crash_at_any_step() {
 fn team_create_survives_a_crash_at_any_step() {
     let mut steps = 0;
     loop {
-        let mut bench = DaemonEngineFixture::homeless();
-        connect(&mut bench, 0);
+        let mut bench = founder();
         bench.begin(0, CONN, "team.create", founding());
         let mut more = true;
         for _ in 0..steps {
@@ -635,8 +613,7 @@ fn team_create_survives_a_crash_at_any_step() {
 
 /// Runs a join while one write of the joiner's store fails.
 fn join_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
-    let (mut bench, at) = team_and_newcomer();
-    let ticket = ticket(&mut bench, "bob");
+    let (mut bench, at, ticket) = invited_bob();
     bench.set_faults(at, FaultPlan::nth(step, how, StoreError::Io));
     let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
     bench.advance(60_000);
@@ -669,8 +646,7 @@ fn join_survives_any_failed_write() {
 
 #[test]
 fn an_intent_without_its_keys_is_forgotten() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     bench.begin(0, CONN, "team.create", founding());
     assert!(intends(&bench, 0));
     // The daemon dies before its keys are written.

@@ -17,6 +17,13 @@ fn pair(bench: &mut DaemonEngineFixture, at: usize) -> Result<Value, String> {
     bench.call(at, CONN, "team.pair", params)
 }
 
+/// Builds a team, and a newcomer that has prepared its card for it.
+fn paired_newcomer() -> (DaemonEngineFixture, usize, Value) {
+    let (mut bench, at) = team_and_newcomer();
+    let card = pair(&mut bench, at).unwrap();
+    (bench, at, card)
+}
+
 fn add(bench: &mut DaemonEngineFixture, card: &Value) -> Result<Value, String> {
     let AdmitCard { machine, enc, person, label, .. } =
         AdmitCard::decode(card["card"].as_str().unwrap()).unwrap();
@@ -48,8 +55,7 @@ fn is_in(bench: &DaemonEngineFixture, at: usize) {
 
 #[test]
 fn a_machine_is_added_without_a_ticket() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     assert!(!bench.daemons[at].has_keys, "identity.json is untouched");
     assert_eq!(claim(&mut bench, at, 0), Ok(json!({"state": "waiting"})));
     let added = add(&mut bench, &card).unwrap();
@@ -71,8 +77,7 @@ fn a_machine_is_added_without_a_ticket() {
 
 #[test]
 fn a_claim_waits_for_the_admin() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     let id = bench.begin(at, CONN, "team.claim", json!({"waitMs": 60_000}));
     bench.advance(10_000);
     assert_eq!(bench.answer(at, &id), None);
@@ -104,8 +109,7 @@ fn a_claim_that_nobody_answers_leaves_the_keys_and_asks_no_more() {
 
 #[test]
 fn claim_fails_when_the_roster_entry_has_other_keys_or_names() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     let machine: MachineId = serde_json::from_value(card["machine"].clone()).unwrap();
     let mut wrong = card.clone();
     // The admin mistyped the label.
@@ -123,8 +127,7 @@ fn claim_fails_when_the_roster_entry_has_other_keys_or_names() {
 
 #[test]
 fn team_add_needs_an_admin_and_an_entry_the_roster_accepts() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     add(&mut bench, &card).unwrap();
     claim(&mut bench, at, 0).unwrap();
     assert_eq!(add(&mut bench, &card), Err("forbidden".into()), "it is in already");
@@ -169,8 +172,7 @@ fn only_one_pairing_or_team_preparation_is_pending_at_a_time() {
 
 #[test]
 fn prepared_keys_survive_a_restart_and_become_the_team_creators_keys() {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     let prepared = bench.call(0, CONN, "team.prepare", json!({})).unwrap();
     restart(&mut bench, 0);
     let again = bench.call(0, CONN, "team.prepare", json!({})).unwrap();
@@ -226,8 +228,7 @@ fn keys_that_waited_are_dropped_when_a_ticket_came_instead() {
 
 #[test]
 fn keys_that_could_not_be_dropped_are_dropped_at_the_next_start() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     add(&mut bench, &card).unwrap();
     let id = bench.begin(at, CONN, "team.claim", json!({}));
     while !bench.daemons[at].has_keys {
@@ -245,8 +246,7 @@ fn keys_that_could_not_be_dropped_are_dropped_at_the_next_start() {
 
 #[test]
 fn a_long_history_is_read_by_a_claim_too() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     add(&mut bench, &card).unwrap();
     let admin = bench.daemons[0].keys.identity.signing.clone();
     let mut rng = SeededRandom::new(5);
@@ -265,8 +265,7 @@ fn a_long_history_is_read_by_a_claim_too() {
 
 #[test]
 fn hostile_relay_cannot_complete_a_claim_with_another_teams_roster() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     // Another team in which these keys are a member.
     let (mut other, keys) = crate::tests::fixture::team(&[("alice", "laptop")]);
     let admit = AdmitCard::decode(card["card"].as_str().unwrap()).unwrap();
@@ -285,8 +284,7 @@ fn hostile_relay_cannot_complete_a_claim_with_another_teams_roster() {
 
 #[test]
 fn cards_and_tickets_are_not_interchangeable() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     let admit = card["card"].as_str().unwrap();
     let team = bench.call(0, CONN, "team.list", json!({})).unwrap()["card"].clone();
     let team = team.as_str().unwrap();
@@ -300,8 +298,7 @@ fn cards_and_tickets_are_not_interchangeable() {
 /// Runs a claim and kills the device after `steps` steps. The person then repeats the command until
 /// it succeeds.
 fn claim_with_a_death(steps: usize) -> bool {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     add(&mut bench, &card).unwrap();
     bench.begin(at, CONN, "team.claim", json!({}));
     let mut more = true;
@@ -350,8 +347,7 @@ fn a_machine_that_dies_while_its_keys_are_made_or_dropped_has_them_whole_or_not_
 
 /// Runs a claim while one write of the store fails.
 fn claim_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     add(&mut bench, &card).unwrap();
     bench.set_faults(at, FaultPlan::nth(step, how, StoreError::Io));
     let id = bench.begin(at, CONN, "team.claim", json!({}));
@@ -387,8 +383,7 @@ fn claim_survives_any_failed_write() {
 
 #[test]
 fn admin_can_replace_another_devices_encryption_key() {
-    let (mut bench, at) = team_and_newcomer();
-    let card = pair(&mut bench, at).unwrap();
+    let (mut bench, at, card) = paired_newcomer();
     add(&mut bench, &card).unwrap();
     claim(&mut bench, at, 0).unwrap();
     let machine = bench.machine(at);

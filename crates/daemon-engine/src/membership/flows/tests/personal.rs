@@ -7,8 +7,7 @@ fn names() -> Value {
 }
 
 fn personal() -> DaemonEngineFixture {
-    let mut bench = DaemonEngineFixture::homeless();
-    connect(&mut bench, 0);
+    let mut bench = founder();
     bench.call(0, CONN, "team.createPersonal", names()).unwrap();
     bench
 }
@@ -32,8 +31,7 @@ fn personal_team_never_connects_and_can_move_to_a_relay_at_any_time() {
 #[test]
 fn a_crash_at_any_step_of_creation_keeps_the_first_keys() {
     for steps in 0..4 {
-        let mut bench = DaemonEngineFixture::homeless();
-        connect(&mut bench, 0);
+        let mut bench = founder();
         bench.begin(0, CONN, "team.createPersonal", names());
         (0..steps).for_each(|_| _ = bench.step());
         let written = bench.daemons[0].has_keys.then(|| bench.machine(0));

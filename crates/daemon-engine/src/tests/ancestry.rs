@@ -323,8 +323,7 @@ fn loop_count_survives_a_restart_and_resets_for_a_new_session() {
     for _ in 0..3 {
         send(&mut bench, &api, "bob/web", json!({})).unwrap();
     }
-    let store = bench.kill(0);
-    bench.start(0, store);
+    bench.restart(0);
     bench.advance(2_000);
     let api = bench.resume(&api);
     send(&mut bench, &api, "bob/web", json!({})).unwrap();

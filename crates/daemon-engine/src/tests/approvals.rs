@@ -312,8 +312,7 @@ fn the_computer_stays_awake_while_the_person_is_away_also_after_a_restart() {
     let (mut bench, _) = with_person();
     for away in [true, false] {
         bench.call(0, PERSON, "approval.away", json!({"away": away})).unwrap();
-        let store = bench.kill(0);
-        bench.start(0, store);
+        bench.restart(0);
         connect(
             &mut bench,
             PERSON,

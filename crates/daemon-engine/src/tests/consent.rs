@@ -109,8 +109,7 @@ impl ConsentFixture {
     }
 
     fn restart(&mut self, at: usize) {
-        let store = self.bench.kill(at);
-        self.bench.start(at, store);
+        self.bench.restart(at);
         self.bench.advance(2_000);
         self.bench.admin(at);
         if at == self.alice.daemon {
@@ -126,7 +125,6 @@ impl ConsentFixture {
 fn remove(bench: &mut DaemonEngineFixture, at: usize) {
     let op = messaging_core::roster::Op::MemberRemove { machine: bench.machine(at) };
     let entry = super::roster::entry(bench, &op, bench.now.wall);
-    bench.relay.append(&entry);
-    bench.settle();
+    bench.append_and_settle(&entry);
     bench.advance(1_000);
 }

@@ -176,8 +176,7 @@ fn a_daemon_killed_at_any_step_loses_nothing() {
         };
         for round in 0..kills {
             let who = round % 2;
-            let store = scene.bench.kill(who);
-            scene.bench.start(who, store);
+            scene.bench.restart(who);
             let session = if who == 0 { &scene.alice } else { &scene.bob };
             let session = scene.bench.resume(session);
             if who == 0 {
@@ -215,8 +214,7 @@ fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
     };
     let signing = bench.daemons[0].keys.identity.signing.clone();
     let entry = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
-    bench.relay.append(&entry);
-    bench.settle();
+    bench.append_and_settle(&entry);
     assert_ne!(first(bench), before);
     bench.advance(60_000);
     assert_eq!(bench.engine(0).realm.head(), bench.relay.roster.head());

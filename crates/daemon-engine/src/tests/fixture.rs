@@ -227,6 +227,12 @@ impl DaemonEngineFixture {
         self.daemons[at].running.take().unwrap().into_store()
     }
 
+    /// Kills a daemon and starts it again on the same store.
+    pub(crate) fn restart(&mut self, at: usize) {
+        let store = self.kill(at);
+        self.start(at, store);
+    }
+
     /// Restarts a daemon from a snapshot of its database.
     pub(crate) fn restore(&mut self, at: usize) {
         let store = self.kill(at);
@@ -249,8 +255,7 @@ impl DaemonEngineFixture {
     /// Changes a daemon's configuration and restarts it.
     pub(crate) fn configure(&mut self, at: usize, change: impl FnOnce(&mut DaemonConfig)) {
         change(&mut self.daemons[at].config);
-        let store = self.kill(at);
-        self.start(at, store);
+        self.restart(at);
         self.advance(2_000);
     }
 
@@ -309,6 +314,23 @@ impl DaemonEngineFixture {
             }
         }
         panic!("the daemons never came to rest");
+    }
+
+    /// Appends a roster entry at the relay, and lets the daemons take it in.
+    pub(crate) fn append_and_settle(&mut self, entry: &Value) {
+        self.relay.append(entry);
+        self.settle();
+    }
+
+    /// Cuts a daemon's link, and has the relay refuse new ones.
+    pub(crate) fn take_offline(&mut self, at: usize) {
+        self.relay.up = false;
+        self.cut(at);
+    }
+
+    /// Takes `steps` steps. Returns `false` if the last one found nothing left to do.
+    pub(crate) fn run_steps(&mut self, steps: usize) -> bool {
+        (0..steps).fold(true, |_, _| self.step())
     }
 
     /// Carries out one effect or delivers one frame. Returns `false` if nothing is left to do.

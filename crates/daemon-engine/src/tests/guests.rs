@@ -53,8 +53,7 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
                 0 => send["replyTo"] = json!(bench.send(&readers[at], GUEST, "a question")),
                 1 => send["metadata"] = json!({"consent": "self"}),
                 2 => {
-                    let store = bench.kill(0);
-                    bench.start(0, store);
+                    bench.restart(0);
                     guest = register(&mut bench);
                     readers = readers.map(|reader| bench.resume(&reader));
                 }

@@ -109,8 +109,7 @@ fn a_pause_ends_when_its_signer_is_gone() {
     bench.send(&bob, "alice/api", "waits");
     assert!(bench.texts(&alice).is_empty());
     let remove = entry(&bench, &Op::MemberRemove { machine: bench.machine(2) }, bench.now.wall);
-    bench.relay.append(&remove);
-    bench.settle();
+    bench.append_and_settle(&remove);
     assert!(!bench.engine(1).realm.sends_paused());
     bench.advance(3_000);
     assert_eq!(bench.texts(&alice), ["waits"]);

@@ -62,8 +62,7 @@ fn backoff_doubles_to_its_bound_and_starts_again_after_a_welcome_that_lasted() {
 fn an_absence_of_the_relay_is_counted_from_its_beginning_over_all_tries() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.admin(0);
-    bench.relay.up = false;
-    bench.cut(0);
+    bench.take_offline(0);
     let left = bench.now.wall;
     bench.advance(600_000);
     let status = bench.call(0, CONN, "daemon.status", json!({})).unwrap();
@@ -389,8 +388,7 @@ fn no_receipt_is_queued_for_a_removed_member() {
         Op::MemberRole { machine: bench.machine(1), role: messaging_core::roster::Role::Admin };
     for op in [role, op] {
         let entry = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
-        bench.relay.append(&entry);
-        bench.settle();
+        bench.append_and_settle(&entry);
     }
     bench.ask(&bob, "item.read", json!({"id": id})).unwrap();
     assert_eq!(bench.count(1, "SELECT count(*) FROM outbox"), 0);
@@ -446,8 +444,7 @@ fn device_reconnects_at_once_after_sleep_and_resends_in_flight_mail() {
     assert!(bench.engine(0).link.is_ready());
     assert_eq!(bench.texts(&bob), ["x"]);
     // During a backoff, the daemon reconnects without waiting for the next attempt.
-    bench.relay.up = false;
-    bench.cut(0);
+    bench.take_offline(0);
     bench.advance(20_000);
     bench.relay.up = true;
     bench.call(0, super::fixture::CONN, "daemon.woke", json!({})).unwrap();

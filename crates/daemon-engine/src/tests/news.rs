@@ -109,8 +109,7 @@ fn every_kind_of_acknowledgement_waits_for_its_confirmation_and_is_undone_withou
                 }
                 "harness killed" => scene.bench.leave(&scene.bob),
                 _ => {
-                    let store = scene.bench.kill(1);
-                    scene.bench.start(1, store);
+                    scene.bench.restart(1);
                     scene.bench.advance(3_000);
                 }
             }

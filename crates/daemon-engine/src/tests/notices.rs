@@ -37,8 +37,7 @@ fn admit(bench: &mut DaemonEngineFixture, label: &str, seed: u64) -> Member {
 
 fn append(bench: &mut DaemonEngineFixture, op: &Op) {
     let entry = entry(bench, op, bench.now.wall);
-    bench.relay.append(&entry);
-    bench.settle();
+    bench.append_and_settle(&entry);
 }
 
 #[test]
@@ -96,15 +95,13 @@ fn the_teams_admin_can_remove_a_device_and_another_member_cannot() {
 fn device_change_while_offline_notifies_once_after_reconnect() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
-    bench.relay.up = false;
-    bench.cut(1);
+    bench.take_offline(1);
     admit(&mut bench, "phone", 71);
     assert_eq!(notices(&mut bench, 1).len(), 0);
     bench.relay.up = true;
     bench.advance(60_000);
     assert_eq!(notices(&mut bench, 1).len(), 1);
-    let store = bench.kill(1);
-    bench.start(1, store);
+    bench.restart(1);
     bench.advance(60_000);
     bench.admin(1);
     assert_eq!(notices(&mut bench, 1).len(), 1, "a start tells nothing again");
@@ -114,8 +111,7 @@ fn device_change_while_offline_notifies_once_after_reconnect() {
 fn notification_of_an_old_event_is_retained_from_its_creation_time() {
     let mut bench = DaemonEngineFixture::connected(&TEAM);
     (0..3).for_each(|at| bench.admin(at));
-    bench.relay.up = false;
-    bench.cut(1);
+    bench.take_offline(1);
     let happened = bench.now.wall;
     admit(&mut bench, "phone", 71);
     bench.now.wall = bench.now.wall.plus(40 * 86_400_000);

@@ -263,8 +263,7 @@ fn plain_mail_and_anything_from_below_an_offer_are_refused() {
 #[test]
 fn an_offer_keeps_its_name_and_tasks_while_its_server_is_down() {
     let (mut bench, _) = devices(true);
-    let store = bench.kill(SERVER);
-    bench.start(SERVER, store);
+    bench.restart(SERVER);
     bench.admin(SERVER);
     bench.doze(2 * 86_400_000);
     bench.session(SERVER, "tests", json!({}));

@@ -86,8 +86,7 @@ fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
     let entry = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
     bench.daemons[1].keys.identity.enc = new;
     bench.configure(1, |_| {});
-    bench.relay.append(&entry);
-    bench.settle();
+    bench.append_and_settle(&entry);
     let bob = bench.resume(&bob);
     bench.send(&alice, "bob/web@desk", "to the new key");
     assert_eq!(bench.texts(&bob), ["to the new key"]);

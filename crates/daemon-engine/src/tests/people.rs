@@ -75,8 +75,7 @@ fn unknown_person_is_fetched_from_the_directory_before_being_shown() {
     let nobody = PersonId::parse(&format!("p_{}", "a".repeat(26))).unwrap();
     assert_eq!(get(&mut bench, ALICE, &nobody).unwrap_err(), "not_found");
     // Without the directory, new persons cannot be looked up, but cached ones still work.
-    bench.relay.up = false;
-    bench.cut(CAROL);
+    bench.take_offline(CAROL);
     assert_eq!(get(&mut bench, CAROL, &bob).unwrap_err(), "directory_unavailable");
     assert_eq!(get(&mut bench, CAROL, &carol).unwrap()["person"]["name"], "Carol");
 }

@@ -217,8 +217,7 @@ fn under_a_host_a_person_is_away_until_a_window_of_theirs_is_visible() {
     assert!(!says(&mut bench, true));
 
     // After a restart, the window's state is unknown again.
-    let store = bench.kill(0);
-    bench.start(0, store);
+    bench.restart(0);
     bench.advance(5_000);
     assert!(shown(&mut bench, 1));
 

@@ -16,8 +16,7 @@ const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 /// Has the team's creator append `op`, and checks both daemons after they receive it.
 fn after(bench: &mut DaemonEngineFixture, op: &Op) {
     let entry = entry(bench, op, bench.now.wall);
-    bench.relay.append(&entry);
-    bench.settle();
+    bench.append_and_settle(&entry);
     (0..2).for_each(|at| check(bench, at));
 }
 
@@ -70,8 +69,7 @@ fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write(
     // sends it again.
     bench.set_faults(1, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
     let remove = entry(&bench, &Op::MemberRemove { machine }, bench.now.wall);
-    bench.relay.append(&remove);
-    bench.settle();
+    bench.append_and_settle(&remove);
     assert!(bench.engine(1).realm.device(&machine).is_some());
 
     bench.advance(60_000);

@@ -64,8 +64,7 @@ fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
     for _ in 0..600 {
         let op = invite(&mut bench);
         let entry = entry(&bench, &op, bench.now.wall);
-        bench.relay.append(&entry);
-        bench.settle();
+        bench.append_and_settle(&entry);
     }
 
     let carol_enc = bench.daemons[2].keys.identity.enc.public();
@@ -80,8 +79,7 @@ fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
         label: "new".parse().unwrap(),
     };
     let add = entry(&bench, &Op::MemberAdd { member }, bench.now.wall);
-    bench.relay.append(&add);
-    bench.settle();
+    bench.append_and_settle(&add);
     bench.send(&alice, "bob/web", "sealed on the newest head");
 
     bench.relay.up = true;
@@ -120,15 +118,13 @@ fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
     // The chain's own rule: an entry's timestamp may precede the previous entry's by at most the
     // clock skew.
     let within = entry(&bench, &op, old.plus(CLOCK_SKEW_MS));
-    bench.relay.append(&within);
-    bench.settle();
+    bench.append_and_settle(&within);
     assert_eq!(seq(&bench, 1), 3);
 
     bench.advance(3 * CLOCK_SKEW_MS);
     let op = invite(&mut bench);
     let stale = entry(&bench, &op, bench.now.wall.minus(2 * CLOCK_SKEW_MS + 1));
-    bench.relay.append(&stale);
-    bench.settle();
+    bench.append_and_settle(&stale);
     assert_eq!(seq(&bench, 1), 3, "not applied");
     assert_eq!(bench.last_error(1), Some("the relay sent a roster entry that failed verification"));
     // A fetched entry is limited only by the chain's rule.
@@ -145,8 +141,7 @@ fn an_entry_past_the_next_is_fetched_with_those_before_it() {
     bench.relay.roster.apply(&first, None).unwrap();
     let second = invite(&mut bench);
     let second = entry(&bench, &second, bench.now.wall);
-    bench.relay.append(&second);
-    bench.settle();
+    bench.append_and_settle(&second);
     assert_eq!(seq(&bench, 1), 4);
 }
 
@@ -159,8 +154,7 @@ fn two_valid_entries_of_one_number_are_a_fork_and_junk_is_ignored() {
     let other = entry(&bench, &other, bench.now.wall);
     let mut junk = other.clone();
     junk["extra"] = json!(1);
-    bench.relay.append(&one);
-    bench.settle();
+    bench.append_and_settle(&one);
 
     broadcast(&mut bench, 1, &one);
     broadcast(&mut bench, 1, &junk);
@@ -178,8 +172,7 @@ fn relay_with_an_older_or_forked_roster_is_reported() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let op = invite(&mut bench);
     let new = entry(&bench, &op, bench.now.wall);
-    bench.relay.append(&new);
-    bench.settle();
+    bench.append_and_settle(&new);
     bench.cut(1);
     bench.relay.shows = Some(1);
     bench.advance(3_000);
@@ -213,8 +206,7 @@ fn restored() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle, Str
     for _ in 0..3 {
         let op = invite(&mut bench);
         let new = entry(&bench, &op, bench.now.wall);
-        bench.relay.append(&new);
-        bench.settle();
+        bench.append_and_settle(&new);
     }
     bench.relay.up = false;
     (0..3).for_each(|at| bench.cut(at));
@@ -291,8 +283,7 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     bench.relay.silent = false;
 
     let remove = entry(&bench, &Op::MemberRemove { machine: bench.machine(1) }, bench.now.wall);
-    bench.relay.append(&remove);
-    bench.settle();
+    bench.append_and_settle(&remove);
     assert_eq!(bench.engine(1).member_status(), MemberStatus::Removed);
     assert_eq!(bench.daemons[1].link, None, "it closed the link itself");
 
@@ -321,8 +312,7 @@ fn a_machine_removed_while_away_stops_only_on_its_own_verified_roster() {
     bench.cut(1);
     bench.relay.up = false;
     let remove = entry(&bench, &Op::MemberRemove { machine: bench.machine(1) }, bench.now.wall);
-    bench.relay.append(&remove);
-    bench.settle();
+    bench.append_and_settle(&remove);
     bench.relay.up = true;
     bench.relay.silent = true;
     bench.advance(2_000);
@@ -343,16 +333,14 @@ fn admin_rekey_is_only_reported_but_a_lost_own_key_raises_an_alarm() {
     .enc
     .public();
     let rekey = entry(&bench, &Op::MemberRekey { machine: bench.machine(1), enc }, bench.now.wall);
-    bench.relay.append(&rekey);
-    bench.settle();
+    bench.append_and_settle(&rekey);
     assert_eq!(bench.last_error(1), Some("an admin replaced this device's encryption key"));
     assert_eq!(crate::realm::home::alarm(bench.engine(1)), None);
 
     let op = Op::MemberRekey { machine: bench.machine(2), enc };
     let signing = bench.daemons[2].keys.identity.signing.clone();
     let own = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
-    bench.relay.append(&own);
-    bench.settle();
+    bench.append_and_settle(&own);
     let alarm = crate::realm::home::alarm(bench.engine(2));
     assert_eq!(alarm, Some(messaging_ipc::shapes::DaemonAlarm::Restored));
     let told = crate::process::status::device(bench.engine(2), Ms(0)).alarm.unwrap();

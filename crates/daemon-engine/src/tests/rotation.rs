@@ -125,8 +125,7 @@ fn rotation_schedule_is_reported_persisted_and_can_be_disabled() {
 #[test]
 fn missed_periods_are_made_up_for_by_one_rotation() {
     let mut bench = bench();
-    bench.relay.up = false;
-    bench.cut(1);
+    bench.take_offline(1);
     bench.doze(40 * DAY);
     assert_eq!(rekeys(&bench), 0, "not while offline");
     assert!(bench.daemons[1].keys.pending.is_none(), "nor begun");
@@ -190,8 +189,7 @@ fn a_clock_that_went_wrong_erases_nothing_until_the_relay_agrees() {
 #[test]
 fn a_rotation_is_refused_offline_with_an_alarm_and_with_too_many_keys() {
     let mut bench = manual();
-    bench.relay.up = false;
-    bench.cut(1);
+    bench.take_offline(1);
     assert_eq!(rotate(&mut bench), Err("relay_unavailable".into()));
     bench.relay.up = true;
     let mut rng = SeededRandom::new(3);
@@ -208,8 +206,7 @@ fn a_rotation_is_refused_offline_with_an_alarm_and_with_too_many_keys() {
     assert!(rotate(&mut bench).is_ok());
 
     let lost = own_rekey(&bench, *Identity::generate(&mut rng).enc.public());
-    bench.relay.append(&lost);
-    bench.settle();
+    bench.append_and_settle(&lost);
     assert!(bench.engine(1).is_restored());
     assert_eq!(rotate(&mut bench), Err("invalid_state".into()));
 }
@@ -396,12 +393,8 @@ fn rotate_with_a_death(steps: usize, swallow: bool) -> bool {
     let first = current(&bench);
     bench.relay.swallows = u32::from(swallow);
     bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    let mut more = true;
-    for _ in 0..steps {
-        more = bench.step();
-    }
-    let store = bench.kill(1);
-    bench.start(1, store);
+    let more = bench.run_steps(steps);
+    bench.restart(1);
     bench.advance(3 * 60_000);
     let about = format!("after {steps} steps");
     is_settled(&bench, &about);

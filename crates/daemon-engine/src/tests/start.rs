@@ -131,8 +131,7 @@ fn live_sessions_of_the_last_process_are_kept() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(0, "api", json!({"state": "busy"}));
     bench.session(0, "term", json!({"agent": "cli"}));
-    let store = bench.kill(0);
-    bench.start(0, store);
+    bench.restart(0);
     bench.settle();
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE kept_at IS NOT NULL"), 1);
     let cli = "SELECT count(*) FROM sessions WHERE agent = 'cli' AND kept_at IS NULL AND closed_at IS NULL";

@@ -25,8 +25,7 @@ fn directory_counts_as_unreached_after_two_hours_not_on_disconnect() {
         (health["directory"].clone(), status(bench)["unchecked"].clone())
     };
     assert_eq!(told(&mut bench), (json!("ok"), Value::Null));
-    bench.relay.up = false;
-    bench.cut(0);
+    bench.take_offline(0);
     bench.advance(1_000);
     assert_eq!(told(&mut bench), (json!("unavailable"), Value::Null));
     bench.advance(7_500_000);

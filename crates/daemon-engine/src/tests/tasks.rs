@@ -104,8 +104,7 @@ impl TaskFixture {
 
     /// Restarts a daemon and resumes its sessions.
     fn restart(&mut self, at: usize) {
-        let store = self.bench.kill(at);
-        self.bench.start(at, store);
+        self.bench.restart(at);
         self.bench.advance(2_000);
         self.alice = self.bench.resume(&self.alice);
         self.bob = self.bench.resume(&self.bob);

@@ -187,8 +187,7 @@ fn mail_sealed_before_a_rekey_uses_the_retained_key_or_gets_roster_conflict() {
     let old = std::mem::replace(&mut keys.identity.enc, new);
     keys.retained.push(RetainedKey { secret: old, until: bench.now.wall.plus(TTL_MS) });
     bench.configure(1, |_| {});
-    bench.relay.append(&entry);
-    bench.settle();
+    bench.append_and_settle(&entry);
     assert!(!bench.engine(1).is_restored());
     check(&mut bench, &before, Some("delivered"), true);
     let after = bench.forge(0, 1, mail("web", "late"));

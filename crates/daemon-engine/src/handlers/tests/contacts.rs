@@ -84,8 +84,7 @@ fn offline_device_keeps_its_contact_entries() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     bench.session(1, "api", json!({}));
     bench.advance(10_000);
-    bench.relay.up = false;
-    bench.cut(1);
+    bench.take_offline(1);
     bench.advance(1_000);
     let conn = connect(&mut bench, 0, SocketTier::Agent);
     let contacts = bench.call(0, conn, "contacts.list", json!({})).unwrap();

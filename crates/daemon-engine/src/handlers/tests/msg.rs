@@ -170,8 +170,7 @@ fn a_repeated_call_survives_a_restart() {
     let (mut bench, sender) = team();
     let params = json!({"idempotencyKey": "k"});
     let first = send(&mut bench, &sender, "alice/only", params.clone()).unwrap();
-    let store = bench.kill(2);
-    bench.start(2, store);
+    bench.restart(2);
     bench.advance(2_000);
     let sender = bench.resume(&sender);
     assert_eq!(send(&mut bench, &sender, "alice/only", params).unwrap(), first);
@@ -279,8 +278,7 @@ fn a_send_without_a_relay_is_accepted_and_goes_out_in_order_later() {
     let api = bench.session(0, "api", json!({}));
     let sender = bench.session(1, "sender", json!({}));
     bench.advance(5_000);
-    bench.relay.up = false;
-    bench.cut(1);
+    bench.take_offline(1);
     let texts: Vec<String> = (0..20).map(|n| format!("m{n}")).collect();
     for text in &texts {
         let sent = send(&mut bench, &sender, "alice/api", json!({"parts": [{"text": text}]}));

@@ -148,8 +148,7 @@ fn restart_keeps_sessions_and_starts_their_one_day_retention() {
     register(&mut bench, conn, "a", json!({"name": "api"})).unwrap();
     register(&mut bench, conn, "t", json!({"name": "term", "agent": "cli"})).unwrap();
     bench.advance(DAY_MS);
-    let store = bench.kill(0);
-    bench.start(0, store);
+    bench.restart(0);
     bench.advance(DAY_MS - 120_000);
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE closed_at IS NULL"), 2);
     bench.advance(180_000);

@@ -132,8 +132,7 @@ fn entries_that_lose_a_race_are_signed_again() {
 #[test]
 fn without_a_relay_an_admin_is_told_so() {
     let (mut bench, admin, _) = team();
-    bench.relay.up = false;
-    bench.cut(0);
+    bench.take_offline(0);
     let id = bench.begin(0, admin, "team.invite", json!({"person": "dave"}));
     bench.advance(20_000);
     assert_eq!(bench.answer(0, &id).unwrap(), Err("relay_unavailable".into()));
@@ -180,8 +179,7 @@ fn invites_are_revoked_even_if_the_daemon_crashed_in_between() {
     let id = bench.begin(0, admin, "team.remove", bob);
     bench.settle();
     assert_eq!(bench.answer(0, &id), None);
-    let store = bench.kill(0);
-    bench.start(0, store);
+    bench.restart(0);
     bench.advance(60_000);
     let conn = connect(&mut bench, 0, SocketTier::Admin);
     let left = invites(&mut bench, 0, conn);
@@ -218,8 +216,7 @@ fn home_restored_from_an_old_backup_can_remove_but_not_admit() {
     };
     let signing = bench.daemons[0].keys.identity.signing.clone();
     let entry = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
-    bench.relay.append(&entry);
-    bench.settle();
+    bench.append_and_settle(&entry);
     assert!(bench.engine(0).is_restored());
     let bob = bench.machine(1);
     let carol = bench.machine(2);

@@ -80,8 +80,7 @@ fn intends(bench: &DaemonEngineFixture, at: usize) -> bool {
 }
 
 fn restart(bench: &mut DaemonEngineFixture, at: usize) {
-    let store = bench.kill(at);
-    bench.start(at, store);
+    bench.restart(at);
     bench.settle();
     bench.admin(at);
 }
@@ -548,10 +547,7 @@ fn join_with_a_death(steps: usize, swallow: bool) -> bool {
     let (mut bench, at, ticket) = invited_bob();
     bench.relay.swallows = u32::from(swallow);
     bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
-    let mut more = true;
-    for _ in 0..steps {
-        more = bench.step();
-    }
+    let more = bench.run_steps(steps);
     restart(&mut bench, at);
     bench.advance(40_000);
     if standing(&bench, at) == MemberStatus::Outside {
@@ -587,10 +583,7 @@ fn team_create_survives_a_crash_at_any_step() {
     loop {
         let mut bench = founder();
         bench.begin(0, CONN, "team.create", founding());
-        let mut more = true;
-        for _ in 0..steps {
-            more = bench.step();
-        }
+        let more = bench.run_steps(steps);
         restart(&mut bench, 0);
         bench.advance(40_000);
         if standing(&bench, 0) == MemberStatus::Outside {

@@ -44,8 +44,7 @@ impl HostedDaemonFixture {
     }
 
     fn restart(&mut self) {
-        let store = self.bench.kill(0);
-        self.bench.start(0, store);
+        self.bench.restart(0);
         self.bench.advance(2 * S);
     }
 

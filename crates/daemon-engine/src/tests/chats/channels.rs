@@ -248,8 +248,7 @@ fn only_members_invite_and_post_and_only_creators_and_admins_remove() {
 
     let machine = bench.machine(BOB);
     let admin = entry(&bench, &Op::MemberRole { machine, role: Role::Admin }, bench.now.wall);
-    bench.relay.append(&admin);
-    bench.settle();
+    bench.append_and_settle(&admin);
     assert_eq!(by(&mut bench, BOB, 20, "remove", &["carol"]), "delivered", "an admin may");
     assert_eq!(
         by(&mut bench, BOB, 21, "remove", &["carol"]),
@@ -336,8 +335,7 @@ fn large_channel_is_deleted_at_once_and_its_messages_in_batches() {
         Err("not_found".into())
     );
 
-    let store = bench.kill(ALICE);
-    bench.start(ALICE, store);
+    bench.restart(ALICE);
     bench.settle();
     assert!(lines(&bench) <= 501, "a start goes on with it");
 
@@ -428,8 +426,7 @@ fn a_person_with_no_machine_left_is_in_no_channel() {
     for (at, left) in [(BOB, json!(["alice", "bob", "carol"])), (CAROL, json!(["alice", "bob"]))] {
         let machine = bench.machine(at);
         let remove = entry(&bench, &Op::MemberRemove { machine }, bench.now.wall);
-        bench.relay.append(&remove);
-        bench.settle();
+        bench.append_and_settle(&remove);
         for at in [ALICE, ALICE_PAD, BOB_PHONE] {
             assert_eq!(persons(&mut bench, at, "ops"), left, "{at}: bob has another machine");
         }
@@ -451,8 +448,7 @@ fn device_that_joins_later_receives_its_persons_channels() {
         let mut bench = bench();
         let machine = bench.machine(BOB_PHONE);
         let remove = entry(&bench, &Op::MemberRemove { machine }, bench.now.wall);
-        bench.relay.append(&remove);
-        bench.settle();
+        bench.append_and_settle(&remove);
         found(&mut bench, ALICE, "ops", &["bob"]);
         found(&mut bench, ALICE, "board", &["carol"]);
         say(&mut bench, ALICE, OPS, "earlier").unwrap();

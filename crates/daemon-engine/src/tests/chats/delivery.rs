@@ -130,8 +130,7 @@ fn a_recipient_that_leaves_the_team_settles_its_copies() {
     say(&mut bench, ALICE, "dm:carol", "hello").unwrap();
     let machine = bench.machine(CAROL);
     let remove = entry(&bench, &Op::MemberRemove { machine }, bench.now.wall);
-    bench.relay.append(&remove);
-    bench.settle();
+    bench.append_and_settle(&remove);
     let refused = (json!("refused"), json!(["carol"]));
     assert_eq!(state(&mut bench, ALICE, "dm:carol"), refused, "and the conversation can be read");
 }

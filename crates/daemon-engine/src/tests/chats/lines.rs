@@ -130,8 +130,7 @@ fn a_reply_joins_the_thread_of_the_line_it_names() {
 #[test]
 fn a_line_is_stored_with_its_envelopes_or_not_at_all() {
     let mut bench = bench();
-    bench.relay.up = false;
-    bench.cut(ALICE);
+    bench.take_offline(ALICE);
     for step in 0..12 {
         let faults = FaultPlan::nth(step, StoreFaultMode::Lost, StoreError::Full);
         bench.set_faults(ALICE, faults);

@@ -59,8 +59,7 @@ fn asked(case: RequestAnswerCase) -> (ConsentFixture, String) {
         town.bench.send(&town.alice, "bob/web@desk", "may I?")
     };
     town.bench.advance(2_000);
-    town.bench.relay.up = false;
-    town.bench.cut(DESK);
+    town.bench.take_offline(DESK);
     (town, id)
 }
 
@@ -87,8 +86,7 @@ fn answer(town: &mut ConsentFixture, id: &str, case: RequestAnswerCase) -> Resul
 
 /// Restarts Bob's desk, still offline.
 fn restart(town: &mut ConsentFixture) {
-    let store = town.bench.kill(DESK);
-    town.bench.start(DESK, store);
+    town.bench.restart(DESK);
     town.bench.settle();
     town.bench.admin(DESK);
     town.bob = town.bench.resume(&town.bob);

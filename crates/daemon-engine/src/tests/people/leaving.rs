@@ -57,8 +57,7 @@ fn first_message_waits_for_a_fresh_view_even_if_already_sealed() {
     assert_eq!(bench.stage(&agent, &id), "accepted directory_unavailable");
 
     // The wait survives a restart.
-    let store = bench.kill(ALICE);
-    bench.start(ALICE, store);
+    bench.restart(ALICE);
     bench.advance(120_000);
     assert_eq!(sent_to(&bench, &device), 0);
 

@@ -184,8 +184,7 @@ fn unknown_and_undiscoverable_email_addresses_are_indistinguishable() {
     assert_eq!(errors[0]["data"]["code"], "not_found");
 
     // The setting is sent again on every connection, even by a newly started process.
-    let store = bench.kill(CAROL);
-    bench.start(CAROL, store);
+    bench.restart(CAROL);
     bench.advance(10_000);
     let said: Vec<bool> = discoverable(&bench, CAROL);
     assert_eq!(said, [true, false, false]);

@@ -73,8 +73,7 @@ fn offline_search_fails_but_a_cached_person_is_still_shown() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let bob = bench.person(BOB);
     get(&mut bench, ALICE, &bob).unwrap();
-    bench.relay.up = false;
-    bench.cut(ALICE);
+    bench.take_offline(ALICE);
     let search = bench.wait(ALICE, CONN, "people.search", json!({"query": "bob"}));
     assert_eq!(search.unwrap_err(), "directory_unavailable");
     assert_eq!(get(&mut bench, ALICE, &bob).unwrap()["person"]["name"], "Bob");
@@ -98,8 +97,7 @@ fn agents_find_colleagues_but_no_stranger_and_known_names_without_the_directory(
     for query in ["carol", "carol@home.test"] {
         assert_eq!(find(&mut bench, query, false), Ok(vec![]), "{query}");
     }
-    bench.relay.up = false;
-    bench.cut(ALICE);
+    bench.take_offline(ALICE);
     assert_eq!(find(&mut bench, "bob", false), Err("directory_unavailable".into()));
     for query in ["bob", "bob@example.org"] {
         assert_eq!(find(&mut bench, query, true), bob, "{query}");

@@ -36,8 +36,7 @@ fn without_the_relay_no_call_waits_and_mail_to_a_known_person_is_queued() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE);
     let [bob, carol] = [BOB, CAROL].map(|at| bench.person(at));
     get(&mut bench, ALICE, &bob).unwrap();
-    bench.relay.up = false;
-    bench.cut(ALICE);
+    bench.take_offline(ALICE);
     // Bob's cached record is now too old for a first message.
     bench.advance(3_600_000);
     let line = json!({"conversation": format!("dm:{bob}"), "text": "later"});

@@ -66,8 +66,7 @@ fn a_task_between_own_agents_is_listed_once_and_canceled_on_both_sides() {
 fn a_block_cancels_open_tasks_and_withdraws_results_that_have_not_left() {
     let (mut pair, asked) = TaskFixture::asked();
     pair.say(&asked, "WORKING");
-    pair.bench.relay.up = false;
-    pair.bench.cut(1);
+    pair.bench.take_offline(1);
     pair.update(&asked, json!({"artifact": artifact("a", "the result")})).unwrap();
     pair.person(1, "grant.set", json!({"subject": {"person": "alice"}, "chat": "blocked"}));
     assert_eq!(

@@ -141,8 +141,7 @@ fn team_add_needs_an_admin_and_an_entry_the_roster_accepts() {
     assert_eq!(taken, Err("forbidden".into()), "bob has a desk");
     let by_member = bench.call(at, CONN, "team.add", params("pad"));
     assert_eq!(by_member, Err("forbidden".into()));
-    bench.relay.up = false;
-    bench.cut(0);
+    bench.take_offline(0);
     let id = bench.begin(0, CONN, "team.add", params("pad"));
     bench.advance(60_000);
     assert_eq!(bench.answer(0, &id), Some(Err("relay_unavailable".into())));
@@ -301,10 +300,7 @@ fn claim_with_a_death(steps: usize) -> bool {
     let (mut bench, at, card) = paired_newcomer();
     add(&mut bench, &card).unwrap();
     bench.begin(at, CONN, "team.claim", json!({}));
-    let mut more = true;
-    for _ in 0..steps {
-        more = bench.step();
-    }
+    let more = bench.run_steps(steps);
     restart(&mut bench, at);
     bench.advance(10_000);
     if standing(&bench, at) == MemberStatus::Outside {

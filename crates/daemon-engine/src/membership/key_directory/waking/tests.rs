@@ -117,8 +117,7 @@ fn offline_wake_ticket_survives_a_restart_and_the_newest_is_sent_on_connect() {
     for name in ["one", "two"] {
         assert_eq!(arm(&mut bench, name), Ok(json!({"relay": "pending", "awaiting": 0})));
     }
-    let store = bench.kill(0);
-    bench.start(0, store);
+    bench.restart(0);
     up(&mut bench, true);
     assert_eq!((heard(&mut bench), is_pending(&bench)), (vec!["two".to_owned()], false));
 

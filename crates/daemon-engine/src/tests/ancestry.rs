@@ -4,10 +4,9 @@
 
 use serde_json::{Value, json};
 
-use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, THREE, TestSessionHandle};
 use crate::tests::merged;
 
-const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 const FOUR: [(&str, &str); 4] =
     [("alice", "laptop"), ("bob", "desk"), ("carol", "pc"), ("dan", "mini")];
 

@@ -8,12 +8,8 @@ use serde_json::{Value, json};
 
 use super::fixture::{CONN, DaemonEngineFixture};
 
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
-
 fn bench() -> DaemonEngineFixture {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    bench.admin(0);
-    bench.admin(1);
+    let mut bench = DaemonEngineFixture::two_with_admin_clients();
     bench.advance(3_000);
     bench
 }

@@ -7,11 +7,9 @@ use messaging_core::limits::TTL_MS;
 use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
 
-use super::fixture::DaemonEngineFixture;
+use super::fixture::{DaemonEngineFixture, TWO};
 use super::forge::{ForgedEnvelope, mail, message, personal, receipt};
 use crate::config::InboxQuota;
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Builds a bench in which Bob has a session and full budgets.
 fn bench() -> DaemonEngineFixture {

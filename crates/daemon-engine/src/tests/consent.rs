@@ -12,10 +12,7 @@ mod judge;
 
 use serde_json::{Value, json};
 
-use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
-const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
+use super::fixture::{CONN, DaemonEngineFixture, THREE, TWO, TestSessionHandle};
 
 /// A team without grants, with Alice's `api`, Bob's `web`, and the persons' own connections.
 struct ConsentFixture {

@@ -8,8 +8,6 @@ use serde_json::json;
 use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use crate::events::LogEvent;
 
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
-
 struct WriteFailureFixture {
     bench: DaemonEngineFixture,
     alice: TestSessionHandle,
@@ -17,8 +15,7 @@ struct WriteFailureFixture {
 }
 
 fn scene() -> WriteFailureFixture {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     WriteFailureFixture { bench, alice, bob }
 }
 

@@ -38,6 +38,12 @@ pub(crate) const URL: &str = "ws://127.0.0.1:8080/v1/connect";
 /// The connection for calls that belong to no session.
 pub(crate) const CONN: u64 = 5_000_000;
 
+/// The persons and device labels of a team of two.
+pub(crate) const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
+
+/// The persons and device labels of a team of three.
+pub(crate) const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
+
 /// Several daemons with their team's relay, or with a key directory.
 pub(crate) struct DaemonEngineFixture {
     pub(crate) now: Now,
@@ -123,6 +129,21 @@ impl DaemonEngineFixture {
         for at in 0..bench.daemons.len() {
             assert!(bench.engine(at).link.is_ready(), "daemon {at} is not connected");
         }
+        bench
+    }
+
+    /// Builds the team of [`TWO`], with Alice's session `api` and Bob's session `web`.
+    pub(crate) fn alice_and_bob() -> (Self, TestSessionHandle, TestSessionHandle) {
+        let mut bench = Self::connected(&TWO);
+        let (alice, bob) = bench.api_and_web();
+        (bench, alice, bob)
+    }
+
+    /// Builds the team of [`TWO`], with an admin connection to each daemon.
+    pub(crate) fn two_with_admin_clients() -> Self {
+        let mut bench = Self::connected(&TWO);
+        bench.admin(0);
+        bench.admin(1);
         bench
     }
 

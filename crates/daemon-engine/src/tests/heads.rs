@@ -6,12 +6,10 @@ use messaging_core::roster::{Op, Roster};
 use messaging_core::time::Ms;
 use serde_json::json;
 
-use super::fixture::DaemonEngineFixture;
+use super::fixture::{DaemonEngineFixture, THREE};
 use super::forge::mail;
 use super::roster::{entry, evidence_rows, invite, seq};
 use crate::store::evidence;
-
-const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
 #[test]
 fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {

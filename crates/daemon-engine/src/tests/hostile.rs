@@ -10,8 +10,6 @@ use serde_json::{Map, Value, json};
 use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use super::forge::{mail, receipt};
 
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
-
 /// Returns plausible relay frames, to be mutated.
 fn frames(bench: &mut DaemonEngineFixture) -> Vec<Value> {
     let env = bench.forge(0, 1, mail("web", "x"));
@@ -98,8 +96,7 @@ fn is_well(bench: &mut DaemonEngineFixture, alice: &TestSessionHandle, bob: &Tes
 #[test]
 fn mutated_frames_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(11);
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let head = bench.engine(1).realm.head();
     for round in 0..1_000 {
         let frames = frames(&mut bench);
@@ -124,8 +121,7 @@ fn mutated_frames_do_not_break_the_daemon() {
 #[test]
 fn random_bytes_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(12);
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     for _ in 0..300 {
         let mut bytes = vec![0; 40];
         rng.fill(&mut bytes);
@@ -140,8 +136,7 @@ fn random_bytes_do_not_break_the_daemon() {
 #[test]
 fn mutated_signed_envelopes_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(13);
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     for round in 0..500 {
         let mut env = bench.forge(0, 1, mail("web", "x"));
         bend(&mut env, &mut rng);
@@ -167,8 +162,7 @@ fn mutated_signed_envelopes_do_not_break_the_daemon() {
 #[test]
 fn mutated_payloads_with_valid_encryption_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(14);
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     for round in 0..300 {
         let forged = mail("web", "x");
         let mut payload = forged.payload.clone();

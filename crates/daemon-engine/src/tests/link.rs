@@ -9,11 +9,9 @@ use messaging_core::roster::Op;
 use messaging_wire::text;
 use serde_json::json;
 
-use super::fixture::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture, TWO};
 use crate::events::LogEvent;
 use crate::turn::input::{DaemonInput, RelayLinkError};
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 fn dials(bench: &DaemonEngineFixture, at: usize) -> usize {
     let dial = |event: &&LogEvent| matches!(event, LogEvent::RelayConnecting { .. });
@@ -122,8 +120,7 @@ fn late_event_from_an_old_connection_is_ignored() {
 
 #[test]
 fn mail_waits_for_a_machine_that_is_away_and_arrives_in_order() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     bench.cut(1);
     bench.cut(0);
     bench.relay.up = false;
@@ -142,8 +139,7 @@ fn mail_waits_for_a_machine_that_is_away_and_arrives_in_order() {
 
 #[test]
 fn in_flight_envelope_is_resent_byte_for_byte() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     bench.relay.silent = true;
     let id = bench.send(&alice, "bob/web", "once");
     bench.relay.silent = false;
@@ -158,8 +154,7 @@ fn in_flight_envelope_is_resent_byte_for_byte() {
 
 #[test]
 fn a_relay_that_answers_nothing_is_given_up() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, _) = bench.api_and_web();
+    let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
     bench.advance(59_000);
@@ -173,8 +168,7 @@ fn a_relay_that_answers_nothing_is_given_up() {
 
 #[test]
 fn a_burst_leaves_at_once_and_the_relay_owes_at_most_64_answers() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, _) = bench.api_and_web();
+    let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     bench.relay.silent = true;
     for n in 0..100 {
         bench.send(&alice, "bob/web", &format!("m{n}"));
@@ -191,8 +185,7 @@ fn nacked(
     after: Option<u64>,
     nacks: usize,
 ) -> (DaemonEngineFixture, super::fixture::TestSessionHandle, String) {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, _) = bench.api_and_web();
+    let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     bench.relay.nacks.extend(vec![(code, after); nacks]);
     let id = bench.send(&alice, "bob/web", "x");
     (bench, alice, id)
@@ -311,8 +304,7 @@ fn a_refused_head_is_synced_and_tried_once_more() {
 
 #[test]
 fn mail_that_nobody_took_in_time_expires() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, _) = bench.api_and_web();
+    let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     bench.cut(0);
     bench.relay.up = false;
     let id = bench.send(&alice, "bob/web", "x");
@@ -327,8 +319,7 @@ fn mail_that_nobody_took_in_time_expires() {
 
 #[test]
 fn the_outbox_survives_the_process_and_holds_no_plaintext() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     bench.cut(0);
     bench.relay.up = false;
     bench.send(&alice, "bob/web", "THE WORDS THEMSELVES");
@@ -355,8 +346,7 @@ fn the_outbox_survives_the_process_and_holds_no_plaintext() {
 
 #[test]
 fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, _) = bench.api_and_web();
+    let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     let store = bench.kill(0);
     let store = super::fixture::write(store, |tx| {
         tx.execute(
@@ -378,8 +368,7 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
 
 #[test]
 fn no_receipt_is_queued_for_a_removed_member() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let id = bench.send(&alice, "bob/web", "x");
     let op = Op::MemberRemove { machine: bench.machine(0) };
     let signing = bench.daemons[0].keys.identity.signing.clone();
@@ -413,8 +402,7 @@ fn no_refusal_delays_mail_for_more_than_an_hour() {
 #[test]
 fn mail_deferred_under_a_fast_clock_is_sent_after_the_clock_is_corrected() {
     let year = 365 * 86_400_000;
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let right = bench.now.wall;
     // Only this device's clock is wrong. The envelope that it sealed before the clock jumps is
     // valid, but the relay's answer arrives after the jump.
@@ -431,8 +419,7 @@ fn mail_deferred_under_a_fast_clock_is_sent_after_the_clock_is_corrected() {
 
 #[test]
 fn device_reconnects_at_once_after_sleep_and_resends_in_flight_mail() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     bench.admin(0);
     // The link died during sleep, and the daemon has not noticed.
     bench.relay.silent = true;

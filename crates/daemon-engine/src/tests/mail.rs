@@ -5,10 +5,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use serde_json::json;
 
-use super::fixture::DaemonEngineFixture;
+use super::fixture::{DaemonEngineFixture, TWO};
 use super::forge::{ForgedEnvelope, mail};
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 #[test]
 fn mail_goes_from_one_agent_to_another_and_is_read() {
@@ -68,8 +66,7 @@ fn reply_marks_a_message_replied_only_if_from_the_recipient_device() {
 #[test]
 fn answered_mail_is_not_resent_when_the_relays_ack_was_lost() {
     for (word, stage) in [("receipt", "delivered"), ("reply", "replied")] {
-        let mut bench = DaemonEngineFixture::connected(&TWO);
-        let (alice, _) = bench.api_and_web();
+        let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
         bench.relay.loses_ack = true;
         bench.relay.holds_back = word == "reply";
         let id = bench.send(&alice, "bob/web", "hello");
@@ -130,8 +127,7 @@ fn verified_provenance_overwrites_the_peers_claim() {
 
 #[test]
 fn receipts_go_out_in_the_order_of_their_stages() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let id = bench.send(&alice, "bob/web", "x");
     for stage in ["handed_to_agent", "handed_to_agent", "read", "handed_to_agent"] {
         bench.ask(&bob, "inbox.ack", json!({"ids": [id], "stage": stage})).unwrap();
@@ -142,8 +138,7 @@ fn receipts_go_out_in_the_order_of_their_stages() {
 
 #[test]
 fn preview_is_truncated_and_non_text_parts_count_as_attachments() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let parts = json!([
         {"text": "😀".repeat(139)}, {"data": {"k": 1}}, {"text": "tail"}, {"url": "https://a.example/"},
     ]);

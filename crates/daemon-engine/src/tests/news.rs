@@ -19,9 +19,7 @@ fn hooked() -> Value {
 
 impl AgentNewsFixture {
     fn new() -> Self {
-        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-        bench.admin(0);
-        bench.admin(1);
+        let mut bench = DaemonEngineFixture::two_with_admin_clients();
         let alice = bench.session(0, "api", json!({}));
         let bob = bench.session(1, "web", hooked());
         bench.advance(3_000);

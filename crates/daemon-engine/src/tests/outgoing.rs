@@ -11,14 +11,12 @@ use messaging_core::roster::Op;
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use super::fixture::{CONN, DaemonEngineFixture, team};
+use super::fixture::{CONN, DaemonEngineFixture, TWO, team};
 use super::forge::{ForgedEnvelope, mail};
 use crate::config::DaemonConfig;
 use crate::engine::{DaemonEngine, EngineStartParams};
 use crate::turn::input::{ConnId, DaemonEffect, DaemonInput, SocketTier};
 use messaging_ipc::request::{Request, RequestId};
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 #[test]
 fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
@@ -77,8 +75,7 @@ fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
 
 #[test]
 fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     // Bob rotates and throws the old key away at once: whatever was sealed to it would be lost.
     let new = Identity::generate(&mut SeededRandom::new(5)).enc;
     let op = Op::MemberRekey { machine: bench.machine(1), enc: *new.public() };

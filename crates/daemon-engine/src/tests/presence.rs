@@ -6,10 +6,8 @@ use messaging_core::presence::{Draft, PresencePayload, PresenceSeq};
 use messaging_ipc::hello::Deployment;
 use serde_json::{Value, json};
 
-use super::fixture::{CONN, DaemonEngineFixture};
+use super::fixture::{CONN, DaemonEngineFixture, TWO};
 use crate::config::PresenceSharing;
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Returns the body of the last presence that a daemon sent.
 fn last(bench: &DaemonEngineFixture, at: usize) -> Value {

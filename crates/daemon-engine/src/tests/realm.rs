@@ -6,12 +6,10 @@ use messaging_core::roster::{Member, Op, Role};
 use messaging_core::testing::SeededRandom;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 
-use super::fixture::DaemonEngineFixture;
+use super::fixture::{DaemonEngineFixture, TWO};
 use super::roster::entry;
 use crate::identity::IdentityFile;
 use crate::realm::RealmDevice;
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Has the team's creator append `op`, and checks both daemons after they receive it.
 fn after(bench: &mut DaemonEngineFixture, op: &Op) {

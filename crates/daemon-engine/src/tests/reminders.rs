@@ -24,9 +24,7 @@ fn task() -> Value {
 
 impl ReminderFixture {
     fn new() -> Self {
-        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-        bench.admin(0);
-        bench.admin(1);
+        let mut bench = DaemonEngineFixture::two_with_admin_clients();
         let alice = bench.session(0, "api", json!({}));
         let own = bench.session(1, "api", json!({}));
         let web = bench.session(1, "web", json!({"hooks": true}));

@@ -11,14 +11,12 @@ use messaging_core::time::Ms;
 use messaging_wire::text;
 use serde_json::{Value, json};
 
-use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, THREE, TestSessionHandle};
 use super::forge::mail;
 use super::heads::other_history;
 use super::relay::RosterPageTampering;
 use crate::realm::home::MemberStatus;
 use crate::store::evidence;
-
-const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
 /// Signs an entry as the team's creator, on the relay's head.
 pub(super) fn entry(bench: &DaemonEngineFixture, op: &Op, ts: Ms) -> Value {

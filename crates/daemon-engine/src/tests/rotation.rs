@@ -18,14 +18,11 @@ use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::identity::RetainedKey;
 use crate::realm::home;
 
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const DAY: u64 = 86_400_000;
 const WINDOW: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 
 fn bench() -> DaemonEngineFixture {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    bench.admin(0);
-    bench.admin(1);
+    let mut bench = DaemonEngineFixture::two_with_admin_clients();
     bench.advance(3_000);
     bench
 }

@@ -19,9 +19,7 @@ struct StalledWorkFixture {
 
 impl StalledWorkFixture {
     fn new() -> Self {
-        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-        bench.admin(0);
-        bench.admin(1);
+        let mut bench = DaemonEngineFixture::two_with_admin_clients();
         let lineage = ClientProcessAncestry {
             is_typed: true,
             has_terminal: true,

@@ -7,7 +7,7 @@ use messaging_ipc::shapes::{DaemonAlarm, DaemonState};
 use messaging_store::{FaultPlan, SqlStore, StoreError, StoreFaultMode, TurnLoop};
 use serde_json::json;
 
-use super::fixture::{DaemonEngineFixture, START, home, team, write};
+use super::fixture::{DaemonEngineFixture, START, TWO, home, team, write};
 use crate::config::DaemonConfig;
 use crate::engine::{DaemonEngine, EngineStartError, EngineStartParams};
 use crate::events::{ConfigKey, LogEvent};
@@ -16,8 +16,6 @@ use crate::process::status;
 use crate::realm::home::{self, MemberStatus};
 use crate::store::{LAYOUT, kv};
 use crate::turn::input::{DaemonEffect, DaemonInput};
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 fn start(
     store: SqlStore,
@@ -140,8 +138,7 @@ fn live_sessions_of_the_last_process_are_kept() {
 
 #[test]
 fn stop_waits_two_seconds_for_the_relay_and_logs_the_shutdown() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, _) = bench.api_and_web();
+    let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     bench.relay.silent = true;
     bench.send(&alice, "bob/web", "x");
     bench.input(0, DaemonInput::Stop);
@@ -166,8 +163,7 @@ fn stop_with_nothing_pending_is_immediate() {
 
 #[test]
 fn health_says_whether_anything_waits() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let busy = |bench: &DaemonEngineFixture, at| status::health(bench.engine(at)).busy;
     assert!(!busy(&bench, 0) && !busy(&bench, 1));
     bench.relay.silent = true;
@@ -187,8 +183,7 @@ fn health_says_whether_anything_waits() {
 
 #[test]
 fn retention_sweep_keeps_unread_mail_and_deletes_finished_mail() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, bob) = bench.api_and_web();
+    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let read = bench.send(&alice, "bob/web", "read");
     bench.send(&alice, "bob/web", "unread");
     bench.ask(&bob, "item.read", json!({"id": read})).unwrap();
@@ -240,8 +235,7 @@ fn failed_startup_writes_are_retried_later() {
 
 #[test]
 fn seen_ids_are_deleted_within_a_minute_of_expiry() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let (alice, _) = bench.api_and_web();
+    let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     bench.send(&alice, "bob/web", "x");
     let marks = "SELECT count(*) FROM seen";
     assert_eq!(bench.count(1, marks), 1);

@@ -14,11 +14,8 @@ mod updates;
 
 use serde_json::{Value, json};
 
-use super::fixture::{DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{DaemonEngineFixture, THREE, TWO, TestSessionHandle};
 use crate::tests::merged;
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
-const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
 /// Alice's `api` as the requester, and Bob's `web` as the executor.
 struct TaskFixture {

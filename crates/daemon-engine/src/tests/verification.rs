@@ -11,11 +11,9 @@ use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
-use super::fixture::DaemonEngineFixture;
+use super::fixture::{DaemonEngineFixture, THREE};
 use super::forge::{ForgedEnvelope, mail, message, personal, receipt};
 use crate::identity::RetainedKey;
-
-const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
 
 fn bench() -> DaemonEngineFixture {
     let mut bench = DaemonEngineFixture::connected(&THREE);

@@ -5,13 +5,11 @@ use messaging_core::ids::Ulid;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
-use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, TWO, TestSessionHandle};
 use super::forge::mail;
 use crate::config::WakeCommand;
 use crate::events::LogEvent;
 use crate::turn::input::{DaemonInput, WakeAttemptOutcome, WakeHost, WakeId};
-
-const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
 /// Alice's `api` writes to Bob's agents, whose clients have disconnected.
 struct AgentWakeFixture {

@@ -50,11 +50,6 @@ impl<E> SimEventQueue<E> {
             }
         }
     }
-
-    /// Returns the pending events, in order.
-    pub fn waiting(&self) -> impl Iterator<Item = &E> {
-        self.events.values()
-    }
 }
 
 impl<E> Default for SimEventQueue<E> {

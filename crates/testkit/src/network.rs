@@ -225,12 +225,6 @@ impl SimNetwork {
         }
     }
 
-    /// Whether a device is partitioned from the relay.
-    #[must_use]
-    pub fn is_cut_off(&self, machine: usize) -> bool {
-        self.cut_off.contains(&machine)
-    }
-
     /// Closes a dead process's ends immediately. The other ends notice soon or after a long
     /// timeout.
     pub fn on_process_died<E: From<InTransitEvent>>(

@@ -39,8 +39,6 @@ pub type TestRunError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A timeout long enough for any host. Reaching it means failure.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
-/// The released name of [`WAIT_TIMEOUT`].
-pub const PATIENCE: Duration = WAIT_TIMEOUT;
 
 /// The polling interval.
 const POLL: Duration = Duration::from_millis(5);

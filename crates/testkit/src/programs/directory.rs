@@ -24,17 +24,10 @@ pub struct DirectoryProcess {
 }
 
 impl DirectoryProcess {
-    /// Creates the directory's keys in `folder`, starts it there and waits until it listens. The
-    /// sign-in polling interval is one second.
+    /// Creates the directory's keys in `folder`, starts it there with the additional relay flags
+    /// `more` and waits until it listens. The sign-in polling interval is one second.
     ///
     /// Errors: the directory failed to start. The error includes its output.
-    pub fn start(executable: &Path, folder: &Path) -> Result<Self, TestRunError> {
-        Self::start_with(executable, folder, &[])
-    }
-
-    /// Starts a directory with additional relay flags.
-    ///
-    /// Errors: as [`start`](Self::start).
     pub fn start_with(
         executable: &Path,
         folder: &Path,

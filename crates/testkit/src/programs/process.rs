@@ -36,22 +36,11 @@ impl TestChildProcess {
         command
     }
 
-    /// Starts a program. On Linux it also exits when the starting thread does, so that a killed run
+    /// Starts a program with its wall clock `ahead_ms` ahead of the system's. Works only in debug
+    /// builds. On Linux the program also exits when the starting thread does, so that a killed run
     /// leaves no processes behind.
     ///
     /// Errors: an OS error.
-    pub fn start(
-        executable: &Path,
-        program: &str,
-        arguments: &[&OsStr],
-    ) -> Result<Self, TestRunError> {
-        Self::start_ahead(executable, program, arguments, 0)
-    }
-
-    /// Starts a program with its wall clock `ahead_ms` ahead of the system's. Works only in debug
-    /// builds.
-    ///
-    /// Errors: as [`start`](Self::start).
     pub fn start_ahead(
         executable: &Path,
         program: &str,
@@ -63,7 +52,7 @@ impl TestChildProcess {
 
     /// Starts a program with a clock offset and additional environment variables.
     ///
-    /// Errors: as [`start`](Self::start).
+    /// Errors: as [`start_ahead`](Self::start_ahead).
     pub fn start_in(
         executable: &Path,
         program: &str,

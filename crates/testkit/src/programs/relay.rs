@@ -3,8 +3,6 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use rustix::process::Signal;
-
 use super::{TestChildProcess, TestRunError, WAIT_TIMEOUT, until};
 
 /// The flag that sets who may create a team.
@@ -84,11 +82,6 @@ impl RelayProcess {
         let status = self.process()?.stop()?;
         self.process = None;
         if status.success() { Ok(()) } else { Err(format!("the relay's stop: {status}").into()) }
-    }
-
-    /// Sends a signal to the relay. Errors: an OS error.
-    pub fn signal(&mut self, signal: Signal) -> Result<(), TestRunError> {
-        self.process()?.signal(signal)
     }
 
     /// Restarts the relay on the same store and port, after a stop or a kill.

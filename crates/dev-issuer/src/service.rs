@@ -112,12 +112,6 @@ impl AccountService {
         }
     }
 
-    /// Returns the service's settings.
-    #[must_use]
-    pub fn settings(&self) -> &DevIssuerSettings {
-        &self.settings
-    }
-
     /// Returns an account's person id.
     ///
     /// Errors: the name is invalid.

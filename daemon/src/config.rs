@@ -118,12 +118,7 @@ fn system(kind: io::ErrorKind) -> DaemonStartError {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn home() -> (tempfile::TempDir, DaemonHome) {
-        let base = tempfile::tempdir().unwrap();
-        let home = DaemonHome::open(&base.path().join("home")).unwrap();
-        (base, home)
-    }
+    use crate::home::temporary_home;
 
     fn save(home: &DaemonHome) -> Result<(), DaemonStartError> {
         save_membership(
@@ -137,13 +132,13 @@ mod tests {
 
     #[test]
     fn missing_config_file_gives_the_defaults() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         assert_eq!(load(&home).unwrap(), (DaemonConfig::default(), vec![]));
     }
 
     #[test]
     fn a_membership_is_written_privately_and_reads_back() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         std::fs::write(home.config(), br#"{"later": [1, 2], "wake": {"bridge": false}}"#).unwrap();
         save(&home).unwrap();
         assert!(messaging_runtime::access::of_path(&home.config()).unwrap().is_private());
@@ -160,7 +155,7 @@ mod tests {
         let cases: [&[u8]; 6] =
             [b"", b"{", b"[]", b"{\"log\":{},\"log\":{}}", b"\xef\xbb{}", b"{\"relay\":\"x\xff\"}"];
         for text in cases {
-            let (_base, home) = home();
+            let (_base, home) = temporary_home();
             std::fs::write(home.config(), text).unwrap();
             assert_eq!(load(&home).unwrap_err().exit_status(), 78);
             save(&home).unwrap_err();
@@ -170,7 +165,7 @@ mod tests {
 
     #[test]
     fn invalid_json_error_reports_only_the_position() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         std::fs::write(home.config(), "{\n  \"relay\": hunter2\n}").unwrap();
         let told = load(&home).unwrap_err().to_string();
         assert!(told.starts_with("invalid_request: config.json is not JSON: line 2, "), "{told}");
@@ -182,7 +177,7 @@ mod tests {
 
     #[test]
     fn the_size_limit_is_exact() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         for (extra, fits) in [(0, true), (1, false)] {
             let mut text = b"{}".to_vec();
             text.resize(CONFIG_BYTES + extra, b' ');
@@ -193,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_file_that_would_be_too_large_to_be_read_again_is_not_written() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         let text = format!("{{\"later\":\"{}\"}}", "x".repeat(CONFIG_BYTES - 20));
         std::fs::write(home.config(), &text).unwrap();
         load(&home).unwrap();
@@ -204,7 +199,7 @@ mod tests {
     #[test]
     #[cfg(unix)]
     fn a_link_or_a_pipe_is_refused() {
-        let (base, home) = home();
+        let (base, home) = temporary_home();
         std::os::unix::fs::symlink(base.path().join("elsewhere"), home.config()).unwrap();
         assert_eq!(load(&home).unwrap_err().exit_status(), 77);
     }

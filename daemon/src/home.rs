@@ -252,6 +252,14 @@ pub const MAX_HOME_BYTES: usize = local::PATH_BYTES - "/run/agent.sock".len();
 /// The maximum length of the socket folder's path.
 const MAX_RUN_BYTES: usize = local::PATH_BYTES - "/agent.sock".len();
 
+/// Opens a new home in a temporary folder.
+#[cfg(test)]
+pub(crate) fn temporary_home() -> (tempfile::TempDir, DaemonHome) {
+    let base = tempfile::tempdir().unwrap();
+    let home = DaemonHome::open(&base.path().join("home")).unwrap();
+    (base, home)
+}
+
 #[cfg(test)]
 #[cfg(unix)]
 mod tests {

@@ -127,16 +127,11 @@ fn system(error: std::io::Error) -> DaemonStartError {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn home() -> (tempfile::TempDir, DaemonHome) {
-        let base = tempfile::tempdir().unwrap();
-        let home = DaemonHome::open(&base.path().join("home")).unwrap();
-        (base, home)
-    }
+    use crate::home::temporary_home;
 
     #[test]
     fn the_second_owner_is_refused_and_told_the_pid() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         let first = HomeLock::take(&home).unwrap();
         let before = std::fs::read(home.run().join("messagingd.lock")).unwrap();
         assert_eq!(before, format!("{}\n", std::process::id()).as_bytes());
@@ -154,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_home_stays_owned_when_its_run_folder_is_hidden() {
-        let (base, home) = home();
+        let (base, home) = temporary_home();
         let first = HomeLock::take(&home).unwrap();
         std::fs::rename(home.run(), base.path().join("hidden")).unwrap();
         let second = DaemonHome::open(home.root()).unwrap();
@@ -183,7 +178,7 @@ mod tests {
 
     #[test]
     fn the_lock_database_is_private_and_stays_empty() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         let _lock = HomeLock::take(&home).unwrap();
         let path = home.run().join("messagingd.lock.db");
         assert!(access::of_path(&path).unwrap().is_private());
@@ -192,7 +187,7 @@ mod tests {
 
     #[test]
     fn no_pid_file_decides_ownership() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         let init = "1\n";
         let cases = [
             init,
@@ -230,7 +225,7 @@ mod tests {
     #[test]
     #[cfg(unix)]
     fn a_link_or_a_foreign_file_in_the_locks_place_is_refused() {
-        let (base, home) = home();
+        let (base, home) = temporary_home();
         let path = home.run().join("messagingd.lock.db");
         std::os::unix::fs::symlink(base.path().join("elsewhere"), &path).unwrap();
         assert_eq!(HomeLock::take(&home).unwrap_err().exit_status(), 77);

@@ -136,17 +136,12 @@ const PAIRING: &str = "pairing.json";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::home::temporary_home;
     use messaging_runtime::access;
     #[cfg(unix)]
     use std::os::unix::fs::{PermissionsExt, symlink};
 
     use messaging_core::testing::SeededRandom;
-
-    fn home() -> (tempfile::TempDir, DaemonHome) {
-        let base = tempfile::tempdir().unwrap();
-        let home = DaemonHome::open(&base.path().join("home")).unwrap();
-        (base, home)
-    }
 
     fn identity() -> IdentityFile {
         IdentityFile::generate(&mut SeededRandom::new(7))
@@ -159,7 +154,7 @@ mod tests {
 
     #[test]
     fn an_identity_reads_back_as_it_was_saved_and_is_0600() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         assert!(load(&home).unwrap().is_none());
         let saved = identity();
         save(&home, saved.to_value()).unwrap();
@@ -182,7 +177,7 @@ mod tests {
     #[test]
     #[cfg(unix)]
     fn a_file_others_can_read_is_refused() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         save(&home, identity().to_value()).unwrap();
         for mode in [0o640, 0o604, 0o660, 0o644] {
             chmod(&home, mode);
@@ -195,7 +190,7 @@ mod tests {
     #[test]
     #[cfg(unix)]
     fn a_link_or_anothers_file_is_refused() {
-        let (base, home) = home();
+        let (base, home) = temporary_home();
         save(&home, identity().to_value()).unwrap();
         let real = base.path().join("real.json");
         std::fs::rename(home.identity(), &real).unwrap();
@@ -211,7 +206,7 @@ mod tests {
 
     #[test]
     fn keys_that_do_not_belong_together_are_refused_and_not_quoted() {
-        let (_base, home) = home();
+        let (_base, home) = temporary_home();
         let other = IdentityFile::generate(&mut SeededRandom::new(8)).to_value();
         for member in ["signingKey", "encKey", "machine", "enc"] {
             let mut value = identity().to_value();

@@ -1,8 +1,7 @@
 //! The program's errors and the next step for each. None of them is evidence against a directory.
 
-use std::fmt;
-use std::io;
 use std::path::PathBuf;
+use std::{fmt, io};
 
 use messaging_core::code::{Code, Failure};
 

@@ -14,14 +14,13 @@ use std::net::IpAddr;
 
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, MachineId, Nonce32, TeamName, Ulid};
-use messaging_core::invite;
 use messaging_core::keys::{Identity, SigningKey};
 use messaging_core::limits::{FRAME_BYTES, TTL_MS};
-use messaging_core::random;
 use messaging_core::relay_auth::{Challenge, RosterHello};
 use messaging_core::roster::{Member, Op, Role, Roster, sign_genesis};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
+use messaging_core::{invite, random};
 use messaging_store::{SqlStore, TurnLoop};
 use serde_json::{Value, json};
 

@@ -11,11 +11,10 @@ mod agent;
 mod invariants;
 pub mod lifecycle;
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 use serde_json::{Value, json};
 

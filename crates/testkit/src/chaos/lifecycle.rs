@@ -5,11 +5,10 @@
 //! restarts the daemon and completes the operation. A message in each direction then proves that
 //! the device kept its identity.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 use messaging_daemon_engine::LAYOUT;
 use messaging_store::SqlStore;

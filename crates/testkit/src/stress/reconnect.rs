@@ -3,12 +3,11 @@
 //! Spec: §7 "Limits" (the pre-auth defaults), "Delivery", §2
 
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
+use std::{fmt, fs};
 
 use futures_util::SinkExt as _;
 use messaging_core::backoff::Backoff;

@@ -6,11 +6,10 @@
 //! per-minute frame limit. At the end, the accepted, waiting and refused messages must add up to
 //! those sent.
 
-use std::fmt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use messaging_core::json;

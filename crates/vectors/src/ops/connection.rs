@@ -4,10 +4,9 @@
 use messaging_core::code::{Code, Failure};
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, HostedPerson, Nonce32};
-use messaging_core::json;
 use messaging_core::relay_auth::{Challenge, DirReadProof, Hello, HostedHello, RosterHello};
 use messaging_core::time::Ms;
-use messaging_core::url;
+use messaging_core::{json, url};
 use serde_json::json;
 
 use super::{VectorOpFn, keys};

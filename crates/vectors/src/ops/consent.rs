@@ -10,9 +10,8 @@ use messaging_core::consent::{
 };
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, MachineId, PersonId};
-use messaging_core::jcs;
-use messaging_core::json;
 use messaging_core::time::Ms;
+use messaging_core::{jcs, json};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

@@ -4,9 +4,8 @@ use messaging_core::code::Failure;
 use messaging_core::delegation::{GrantRequest, Hop, create_grant, grant_hash, verify_chain};
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, MachineId, ScopeLabel, SessionAddress, Ulid};
-use messaging_core::jcs;
-use messaging_core::json;
 use messaging_core::time::Ms;
+use messaging_core::{jcs, json};
 use serde::Deserialize;
 use serde_json::json;
 

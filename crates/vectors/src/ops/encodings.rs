@@ -1,11 +1,10 @@
 //! Encodings: strict JSON, canonical JSON, base64url, ULIDs and addresses.
 
-use messaging_core::b64;
 use messaging_core::code::Failure;
 use messaging_core::ids::{Address, Ulid};
 use messaging_core::jcs::{self, Canonical};
-use messaging_core::json;
 use messaging_core::time::Ms;
+use messaging_core::{b64, json};
 use serde_json::json;
 
 use super::VectorOpFn;

@@ -1,10 +1,8 @@
 //! Envelopes: sealing, verifying, opening, and the head that a signature commits to.
 
-use messaging_core::b64;
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::{Checked, End, SealedType, signed_head as head_of};
 use messaging_core::ids::{EncKey, Hash, Label, MachineId, PersonId, Ulid};
-use messaging_core::json;
 use messaging_core::keys::EncSecret;
 use messaging_core::realm::{Anchor, DeviceView, RealmView, RosterView, TableView};
 use messaging_core::roster::Roster;
@@ -13,6 +11,7 @@ use messaging_core::seal::{SealRequest, padded_len, seal, seal_padded, seal_xwin
 use messaging_core::time::Ms;
 use messaging_core::verify::{SelfRef, Verified, verify};
 use messaging_core::xwing::{XWingKey, XWingSecret};
+use messaging_core::{b64, json};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

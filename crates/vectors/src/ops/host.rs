@@ -3,9 +3,8 @@
 
 use messaging_core::host_grant::{ActionKey, Call, GrantLedger, params_digest};
 use messaging_core::ids::MachineId;
-use messaging_core::jcs;
-use messaging_core::json;
 use messaging_core::time::Ms;
+use messaging_core::{jcs, json};
 use messaging_ipc::methods::{Class, Method, Scope};
 use serde_json::json;
 

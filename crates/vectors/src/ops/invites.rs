@@ -3,10 +3,9 @@
 use messaging_core::code::{Code, Failure};
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, MachineId, Nonce32, Sig, Ulid};
-use messaging_core::invite;
-use messaging_core::json;
 use messaging_core::keys::PublicKey;
 use messaging_core::ticket::{InviteTicket, TextForm as _};
+use messaging_core::{invite, json};
 use serde_json::json;
 
 use super::{VectorOpFn, keys};

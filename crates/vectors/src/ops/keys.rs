@@ -1,12 +1,11 @@
 //! Keys and signatures: checking that a key is usable, deriving keys, and signing and verifying
 //! with a domain prefix.
 
-use messaging_core::b64;
 use messaging_core::code::{Code, Failure};
 use messaging_core::domain::Domain;
 use messaging_core::ids::{EncKey, MachineId, Sig};
-use messaging_core::jcs;
 use messaging_core::keys::{EncSecret, Identity, PublicKey, SigningKey, fingerprint, signed_text};
+use messaging_core::{b64, jcs};
 use serde_json::json;
 
 use super::VectorOpFn;

@@ -2,11 +2,10 @@
 
 use messaging_core::code::Failure;
 use messaging_core::domain::Domain;
-use messaging_core::jcs;
-use messaging_core::json;
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::roster::{HeadRelation, Invite, Live, Roster, RosterHead};
 use messaging_core::time::Ms;
+use messaging_core::{jcs, json};
 use serde_json::{Value, json};
 
 use super::{VectorOpFn, keys};

@@ -3,14 +3,13 @@
 
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, MachineId, Ulid};
-use messaging_core::jcs;
 use messaging_core::keys::Identity;
 use messaging_core::limits::TTL_MS;
-use messaging_core::random;
 use messaging_core::roster::{Member, Op, Role, Roster, sign_genesis};
 use messaging_core::seal::testing::seal_bytes;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
+use messaging_core::{jcs, random};
 use serde_json::{Value, json};
 
 use super::builder::{VectorFileBuilder, VectorWriteError, or_write_error, text};

@@ -1,8 +1,9 @@
 //! Cases for a roster entry's position in the chain, its time and signature, and for replay, forks
 //! and heads.
 
-use messaging_core::code::Code::Forbidden;
-use messaging_core::code::Code::{BadSignature, Expired, InvalidRequest, RosterConflict};
+use messaging_core::code::Code::{
+    BadSignature, Expired, Forbidden, InvalidRequest, RosterConflict,
+};
 use messaging_core::domain::Domain;
 use messaging_core::ids::{Hash, MachineId};
 use messaging_core::limits::CLOCK_SKEW_MS;

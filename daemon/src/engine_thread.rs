@@ -22,19 +22,16 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::timeout;
 
-use crate::config;
 use crate::files::RelayFileCredentials;
 use crate::home::DaemonHome;
 use crate::idle_sleep::SleepInhibitor;
 use crate::ipc::LineQueue;
-use crate::keepers;
-use crate::keys;
 use crate::link::LinkCommand;
-use crate::log;
 use crate::notify::NotificationDispatcher;
 use crate::snapshot::SnapshotRunner;
 use crate::wake::WakeAttemptRunner;
 use crate::web::WebRequestRunner;
+use crate::{config, keepers, keys, log};
 
 /// The other side of a channel has ended: the daemon is stopping.
 #[derive(Debug, Clone, Copy)]

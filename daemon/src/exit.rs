@@ -2,8 +2,7 @@
 //!
 //! Spec: §8.1
 
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
 use messaging_core::code::{Code, Failure};
 use messaging_runtime::access::HAS_MODES;

@@ -7,8 +7,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use messaging_runtime::access;
-use messaging_runtime::local;
+use messaging_runtime::{access, local};
 
 use crate::exit::{DaemonStartError, HostSetupError, PrivacyRule};
 

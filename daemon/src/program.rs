@@ -8,17 +8,15 @@ use std::process::ExitCode;
 
 use messaging_daemon_engine::LAYOUT;
 use messaging_ipc::hello::release;
-use messaging_runtime::access;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
-use messaging_runtime::{fatal, files};
+use messaging_runtime::{access, fatal, files};
 
 use crate::args::DaemonProgramArgs;
 use crate::daemon::{DaemonInstance, DaemonStartOptions};
 use crate::environment::DaemonEnvironment;
 use crate::exit::{DaemonStartError, status};
-use crate::keys;
-use crate::repair;
+use crate::{keys, repair};
 
 /// Runs `messagingd` with a command line whose first word is the program's name.
 #[must_use]

@@ -10,14 +10,11 @@
 //! An interrupted repair leaves either the old store or the repaired one. A daemon refuses to start
 //! halfway through the swap, and the next repair resumes it.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use messaging_daemon_engine::{LAYOUT, repair};
-use messaging_runtime::access;
-use messaging_runtime::clock;
-use messaging_runtime::files;
+use messaging_runtime::{access, clock, files};
 use messaging_store::{SqlStore, StoreOpenError};
 use serde_json::{Value, json};
 

@@ -5,8 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args};
-use messaging_core::input;
-use messaging_core::url;
+use messaging_core::{input, url};
 use messaging_relay_engine::{DirectoryConfig, ServiceKey};
 use messaging_wire::CONNECT_PATH;
 

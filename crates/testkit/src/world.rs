@@ -8,6 +8,7 @@ mod daemon;
 mod directory;
 mod files;
 mod homes;
+mod host;
 mod invariants;
 mod misbehavior;
 mod persons;
@@ -196,7 +197,7 @@ impl SimWorld {
     #[must_use]
     pub fn wall(&self, machine: usize) -> Option<Ms> {
         let daemon = self.daemons.get(machine).filter(|daemon| daemon.is_up())?;
-        Some(daemon.clock.read(self.agenda.now()).wall)
+        Some(daemon.host.clock.read(self.agenda.now()).wall)
     }
 
     /// Adds a device whose wall clock is `offset` ms ahead. Its daemon is not started.
@@ -224,10 +225,11 @@ impl SimWorld {
     /// Crashes a process: immediately if it has no queued input, otherwise in its next turn.
     pub fn crash(&mut self, party: SimProcessId, crash: SimCrashPlan) {
         let waits = match party {
-            SimProcessId::Relay => self.relay.schedule_crash(crash),
-            SimProcessId::Daemon(machine) => {
-                self.daemons.get_mut(machine).is_some_and(|daemon| daemon.schedule_crash(crash))
-            }
+            SimProcessId::Relay => self.relay.host.schedule_crash(crash),
+            SimProcessId::Daemon(machine) => self
+                .daemons
+                .get_mut(machine)
+                .is_some_and(|daemon| daemon.host.schedule_crash(crash)),
         };
         if !waits {
             self.die(party, crash.silent);
@@ -247,10 +249,10 @@ impl SimWorld {
     /// Makes chosen writes of a process's store fail from now on.
     pub fn set_faults(&mut self, party: SimProcessId, faults: FaultPlan) {
         match party {
-            SimProcessId::Relay => self.relay.set_faults(faults),
+            SimProcessId::Relay => self.relay.host.set_faults(faults),
             SimProcessId::Daemon(machine) => {
                 if let Some(daemon) = self.daemons.get_mut(machine) {
-                    daemon.set_faults(faults);
+                    daemon.host.set_faults(faults);
                 }
             }
         }
@@ -266,10 +268,10 @@ impl SimWorld {
     /// Sets a process's wall clock `offset` ms ahead of the true time.
     pub fn set_clock(&mut self, party: SimProcessId, offset: i64) {
         match party {
-            SimProcessId::Relay => self.relay.clock.set(offset),
+            SimProcessId::Relay => self.relay.host.clock.set(offset),
             SimProcessId::Daemon(machine) => {
                 if let Some(daemon) = self.daemons.get_mut(machine) {
-                    daemon.clock.set(offset);
+                    daemon.host.clock.set(offset);
                 }
             }
         }
@@ -346,14 +348,14 @@ impl SimWorld {
 
     fn on_tick(&mut self, party: SimProcessId, life: u32, at: SimTimeMs) {
         match party {
-            SimProcessId::Relay if self.relay.expects_tick(life, at) => {
+            SimProcessId::Relay if self.relay.host.expects_tick(life, at) => {
                 self.relay_input(messaging_relay_engine::RelayInput::Tick);
             }
             SimProcessId::Daemon(machine) => {
                 let expected = self
                     .daemons
                     .get_mut(machine)
-                    .is_some_and(|daemon| daemon.expects_tick(life, at));
+                    .is_some_and(|daemon| daemon.host.expects_tick(life, at));
                 if expected {
                     self.daemon_input(machine, messaging_daemon_engine::DaemonInput::Tick);
                 }

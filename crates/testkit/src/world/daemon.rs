@@ -10,30 +10,21 @@ use messaging_daemon_engine::{
 };
 use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 use messaging_ipc::request::Request;
-use messaging_store::{FaultPlan, MAX_BATCH, SqlStore, StoreReader, TurnLoop};
+use messaging_store::{MAX_BATCH, SqlStore, StoreReader};
 
 use super::files::{SimFileWrite, SimHomeFiles};
+use super::host::SimHost;
 use super::relay::truncate_for_trace;
-use super::{
-    RELAY_URL, SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld, SimWorldEvent,
-};
+use super::{RELAY_URL, SimClientId, SimObservation, SimProcessId, SimWorld, SimWorldEvent};
 use crate::clock::SimClock;
 use crate::event_queue::SimTimeMs;
 use crate::network::{InTransitEvent, SimLinkEnd, SimLinkId as NetworkLink, SimNetworkEvent};
 
 /// A daemon's process, up or down, and the home it runs from.
 pub struct SimDaemon {
-    engine: Option<TurnLoop<DaemonEngine>>,
-    pub(super) disk: Option<SqlStore>,
+    pub(super) host: SimHost<DaemonEngine>,
     /// The home's files.
     pub files: SimHomeFiles,
-    pub(super) clock: SimClock,
-    pub(super) life: u32,
-    inbox: Vec<DaemonInput>,
-    turn_due: bool,
-    tick_at: Option<SimTimeMs>,
-    doomed: Option<SimCrashPlan>,
-    faults: FaultPlan,
     /// The number of attempts to connect to the relay.
     pub dials: u32,
     link: Option<(LinkId, NetworkLink)>,
@@ -51,16 +42,8 @@ struct SimClientSocket {
 impl SimDaemon {
     pub(super) fn new(clock: SimClock) -> Self {
         Self {
-            engine: None,
-            disk: SqlStore::memory(&LAYOUT, &[]).ok(),
+            host: SimHost::new(SqlStore::memory(&LAYOUT, &[]).ok(), clock),
             files: SimHomeFiles::default(),
-            clock,
-            life: 0,
-            inbox: Vec::new(),
-            turn_due: false,
-            tick_at: None,
-            doomed: None,
-            faults: FaultPlan::none(),
             dials: 0,
             link: None,
             clients: BTreeMap::new(),
@@ -70,37 +53,13 @@ impl SimDaemon {
     /// Whether the process is up.
     #[must_use]
     pub fn is_up(&self) -> bool {
-        self.engine.is_some()
+        self.host.engine.is_some()
     }
 
     /// Returns the committed rows, whether or not the process is up.
     #[must_use]
     pub fn rows(&self) -> Option<StoreReader<'_>> {
-        self.engine.as_ref().map(TurnLoop::view).or_else(|| self.disk.as_ref().map(SqlStore::view))
-    }
-
-    pub(super) fn set_faults(&mut self, faults: FaultPlan) {
-        self.faults = faults.clone();
-        if let Some(engine) = &mut self.engine {
-            engine.set_faults(faults);
-        }
-    }
-
-    /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
-    pub(super) fn schedule_crash(&mut self, crash: SimCrashPlan) -> bool {
-        if self.engine.is_some() && !self.inbox.is_empty() {
-            self.doomed = Some(crash);
-            return true;
-        }
-        false
-    }
-
-    pub(super) fn expects_tick(&mut self, life: u32, at: SimTimeMs) -> bool {
-        let expected = self.life == life && self.tick_at == Some(at) && self.engine.is_some();
-        if expected {
-            self.tick_at = None;
-        }
-        expected
+        self.host.rows()
     }
 }
 
@@ -108,7 +67,7 @@ impl SimWorld {
     /// Connects a client to a daemon's socket. Returns `None` if the daemon is down.
     pub fn connect(&mut self, machine: usize, tier: SocketTier) -> Option<SimClientId> {
         let daemon = self.daemons.get_mut(machine)?;
-        daemon.engine.as_ref()?;
+        daemon.host.engine.as_ref()?;
         self.clients += 1;
         let client = self.clients;
         daemon.clients.insert(client, SimClientSocket { busy: 0, asking: 0 });
@@ -182,9 +141,9 @@ impl SimWorld {
     pub(super) fn daemon_starts(&mut self, machine: usize) {
         let now = self.agenda.now();
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
-        let Some(disk) = daemon.disk.take() else { return };
-        daemon.life += 1;
-        daemon.clock.restart(now);
+        let Some(disk) = daemon.host.disk.take() else { return };
+        daemon.host.life += 1;
+        daemon.host.clock.restart(now);
         let boot = EngineStartParams {
             config: daemon.files.config(),
             unknown_keys: Vec::new(),
@@ -192,18 +151,18 @@ impl SimWorld {
             pairing: daemon.files.pairing(),
             host: None,
             offers: None,
-            pid: 1_000 * daemon.life + u32::try_from(machine).unwrap_or_default(),
+            pid: 1_000 * daemon.host.life + u32::try_from(machine).unwrap_or_default(),
             version: "0.0.0",
         };
-        let life = daemon.life;
-        let clock = daemon.clock;
-        let faults = daemon.faults.clone();
+        let life = daemon.host.life;
+        let clock = daemon.host.clock;
+        let faults = daemon.host.faults.clone();
         let rng = self.rng(SimProcessId::Daemon(machine), life);
         match DaemonEngine::start(disk, boot, clock.read(now), rng) {
             Ok((mut engine, first)) => {
                 engine.set_faults(faults);
                 if let Some(daemon) = self.daemons.get_mut(machine) {
-                    daemon.engine = Some(engine);
+                    daemon.host.engine = Some(engine);
                 }
                 for out in first {
                     self.apply_daemon_effect(machine, out);
@@ -220,12 +179,9 @@ impl SimWorld {
 
     pub(super) fn daemon_dies(&mut self, machine: usize, silent: bool) {
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
-        let Some(engine) = daemon.engine.take() else { return };
-        daemon.disk = Some(engine.into_store());
-        daemon.inbox.clear();
-        daemon.turn_due = false;
-        daemon.tick_at = None;
-        daemon.doomed = None;
+        if !daemon.host.die() {
+            return;
+        }
         daemon.link = None;
         let kept = self.dice.below(1 + daemon.files.pending() as u64);
         daemon.files.crash(usize::try_from(kept).unwrap_or_default());
@@ -237,15 +193,15 @@ impl SimWorld {
 
     pub(super) fn daemon_input(&mut self, machine: usize, input: DaemonInput) {
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
-        if daemon.engine.is_none() {
+        if daemon.host.engine.is_none() {
             return;
         }
-        daemon.inbox.push(input);
-        if !daemon.turn_due {
-            daemon.turn_due = true;
+        daemon.host.inbox.push(input);
+        if !daemon.host.turn_due {
+            daemon.host.turn_due = true;
             let busy = self.dice.below(3);
             self.agenda
-                .after(busy, SimWorldEvent::Turn(SimProcessId::Daemon(machine), daemon.life));
+                .after(busy, SimWorldEvent::Turn(SimProcessId::Daemon(machine), daemon.host.life));
         }
     }
 
@@ -289,14 +245,14 @@ impl SimWorld {
         id: WebRequestId,
         answer: Option<IssuerHttpResponse>,
     ) {
-        if self.daemons.get(machine).is_some_and(|daemon| daemon.life == life) {
+        if self.daemons.get(machine).is_some_and(|daemon| daemon.host.life == life) {
             self.daemon_input(machine, DaemonInput::Answered { id, answer });
         }
     }
 
     pub(super) fn file_written(&mut self, machine: usize, life: u32) {
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
-        if daemon.life != life || daemon.engine.is_none() {
+        if daemon.host.life != life || daemon.host.engine.is_none() {
             return;
         }
         if let Some((token, ok)) = daemon.files.end_write() {
@@ -307,16 +263,16 @@ impl SimWorld {
     pub(super) fn daemon_turn(&mut self, machine: usize, life: u32) -> SimObservation {
         let now = self.agenda.now();
         let Some(daemon) = self.daemons.get_mut(machine) else { return SimObservation::Nothing };
-        if daemon.life != life {
+        if daemon.host.life != life {
             return SimObservation::Nothing;
         }
-        let Some(engine) = &mut daemon.engine else { return SimObservation::Nothing };
-        daemon.turn_due = false;
-        let doomed = daemon.doomed.take();
-        let take = doomed.map_or(MAX_BATCH, |crash| crash.inputs).min(daemon.inbox.len());
-        let inputs: Vec<DaemonInput> = daemon.inbox.drain(..take).collect();
+        let Some(engine) = &mut daemon.host.engine else { return SimObservation::Nothing };
+        daemon.host.turn_due = false;
+        let doomed = daemon.host.doomed.take();
+        let take = doomed.map_or(MAX_BATCH, |crash| crash.inputs).min(daemon.host.inbox.len());
+        let inputs: Vec<DaemonInput> = daemon.host.inbox.drain(..take).collect();
         let mut released: Vec<DaemonEffect> =
-            engine.turn(daemon.clock.read(now), inputs).into_iter().collect();
+            engine.turn(daemon.host.clock.read(now), inputs).into_iter().collect();
         if let Some(crash) = doomed {
             released.truncate(crash.effects);
         }
@@ -340,21 +296,8 @@ impl SimWorld {
     }
 
     fn schedule_daemon(&mut self, machine: usize) {
-        let now = self.agenda.now();
-        let Some(daemon) = self.daemons.get_mut(machine) else { return };
-        let Some(engine) = &daemon.engine else { return };
-        let party = SimProcessId::Daemon(machine);
-        if !daemon.inbox.is_empty() && !daemon.turn_due {
-            daemon.turn_due = true;
-            self.agenda.after(0, SimWorldEvent::Turn(party, daemon.life));
-        }
-        // Even a tick that is due immediately advances time by 1 ms.
-        let tick_at = engine.deadline().map(|mono| daemon.clock.when(mono, now + 1));
-        if tick_at != daemon.tick_at {
-            daemon.tick_at = tick_at;
-            if let Some(at) = tick_at {
-                self.agenda.at(at, SimWorldEvent::Tick(party, daemon.life, at));
-            }
+        if let Some(daemon) = self.daemons.get_mut(machine) {
+            daemon.host.schedule(SimProcessId::Daemon(machine), &mut self.agenda);
         }
     }
 
@@ -499,6 +442,6 @@ impl SimWorld {
         let delay = self.dice.tail(3, 200);
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         daemon.files.queue_write(token, write);
-        self.agenda.after(delay, SimWorldEvent::Written(machine, daemon.life));
+        self.agenda.after(delay, SimWorldEvent::Written(machine, daemon.host.life));
     }
 }

@@ -85,7 +85,7 @@ impl SimWorld {
     #[must_use]
     pub fn hosted(seed: u64) -> Self {
         let mut world = Self::new(seed);
-        world.relay.disk = SimulatedDirectory::at(RELAY_ORIGIN).store(None).ok();
+        world.relay.host.disk = SimulatedDirectory::at(RELAY_ORIGIN).store(None).ok();
         world.outside = Some(SimExternalServices::new());
         world
     }
@@ -160,7 +160,7 @@ impl SimWorld {
         } else {
             self.dice.tail(20, 2_000)
         };
-        self.agenda.after(takes, SimWorldEvent::Errand(self.relay.life, Box::new(errand)));
+        self.agenda.after(takes, SimWorldEvent::Errand(self.relay.host.life, Box::new(errand)));
     }
 
     /// Completes a background job. The result is dropped if the requesting process has died.
@@ -168,7 +168,7 @@ impl SimWorld {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else { return };
         let answer = outside.run(errand, now);
-        if life == self.relay.life {
+        if life == self.relay.host.life {
             self.relay_input(RelayInput::Answer(answer));
         }
     }
@@ -188,7 +188,7 @@ impl SimWorld {
         let takes = delay.saturating_add(self.dice.tail(50, 2_000));
         let (takes, answer) = if takes > WEB_MS { (WEB_MS, None) } else { (takes, answer) };
         self.note(|| format!("machine {machine} asks {}", ask.url));
-        let life = self.daemons.get(machine).map_or(0, |daemon| daemon.life);
+        let life = self.daemons.get(machine).map_or(0, |daemon| daemon.host.life);
         self.agenda.after(takes, SimWorldEvent::Web(machine, life, id, answer));
     }
 }

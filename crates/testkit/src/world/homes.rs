@@ -47,7 +47,7 @@ impl SimWorld {
         let Some(daemon) = self.daemons.get_mut(machine).filter(|daemon| !daemon.is_up()) else {
             return false;
         };
-        daemon.disk = disk;
+        daemon.host.disk = disk;
         daemon.files = copy.files.copy();
         self.watch.forget(machine);
         true

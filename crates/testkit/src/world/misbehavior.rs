@@ -52,7 +52,7 @@ impl SimWorld {
         {
             outside.witness.truncate(old.witnessed);
             self.die(super::SimProcessId::Relay, false);
-            self.relay.disk = Some(old.disk);
+            self.relay.host.disk = Some(old.disk);
             self.start(super::SimProcessId::Relay, 100);
         }
     }

@@ -1,8 +1,8 @@
 //! The simulated relay process: its event loop, connections and disk.
 
-use super::{RELAY_ORIGIN, SimCrashPlan, SimObservation, SimProcessId, SimWorld, SimWorldEvent};
+use super::host::SimHost;
+use super::{RELAY_ORIGIN, SimObservation, SimProcessId, SimWorld, SimWorldEvent};
 use crate::clock::SimClock;
-use crate::event_queue::SimTimeMs;
 use crate::network::{InTransitEvent, SimLinkEnd, SimLinkId, SimNetworkEvent};
 use messaging_core::ids::Nonce32;
 use messaging_core::random;
@@ -10,21 +10,13 @@ use messaging_relay_engine::{
     ConnId, FramePreparer, GenesisPolicy, RelayEffect, RelayEngine, RelayEngineConfig, RelayInput,
     TEAM_RELAY, first_records,
 };
-use messaging_store::{FaultPlan, MAX_BATCH, SqlStore, StoreReader, TurnLoop};
+use messaging_store::{MAX_BATCH, SqlStore, StoreReader, TurnLoop};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The relay's process, up or down.
 pub struct SimRelay {
-    engine: Option<TurnLoop<RelayEngine>>,
-    pub(super) disk: Option<SqlStore>,
-    pub(super) clock: SimClock,
-    pub(super) life: u32,
-    inbox: Vec<RelayInput>,
-    turn_due: bool,
-    tick_at: Option<SimTimeMs>,
-    doomed: Option<SimCrashPlan>,
-    faults: FaultPlan,
+    pub(super) host: SimHost<RelayEngine>,
     connections: BTreeMap<SimLinkId, SimRelayConnection>,
 }
 
@@ -37,15 +29,10 @@ struct SimRelayConnection {
 impl SimRelay {
     pub(super) fn new() -> Self {
         Self {
-            engine: None,
-            disk: SqlStore::memory(&TEAM_RELAY, &first_records(RELAY_ORIGIN)).ok(),
-            clock: SimClock::default(),
-            life: 0,
-            inbox: Vec::new(),
-            turn_due: false,
-            tick_at: None,
-            doomed: None,
-            faults: FaultPlan::none(),
+            host: SimHost::new(
+                SqlStore::memory(&TEAM_RELAY, &first_records(RELAY_ORIGIN)).ok(),
+                SimClock::default(),
+            ),
             connections: BTreeMap::new(),
         }
     }
@@ -53,46 +40,22 @@ impl SimRelay {
     /// Whether the process is up.
     #[must_use]
     pub fn is_up(&self) -> bool {
-        self.engine.is_some()
+        self.host.engine.is_some()
     }
 
     /// Returns the committed rows, whether or not the process is up.
     #[must_use]
     pub fn rows(&self) -> Option<StoreReader<'_>> {
-        self.engine.as_ref().map(TurnLoop::view).or_else(|| self.disk.as_ref().map(SqlStore::view))
-    }
-
-    pub(super) fn set_faults(&mut self, faults: FaultPlan) {
-        self.faults = faults.clone();
-        if let Some(engine) = &mut self.engine {
-            engine.set_faults(faults);
-        }
-    }
-
-    /// Schedules a crash for the next turn. Returns `false` if no turn is pending.
-    pub(super) fn schedule_crash(&mut self, crash: SimCrashPlan) -> bool {
-        if self.engine.is_some() && !self.inbox.is_empty() {
-            self.doomed = Some(crash);
-            return true;
-        }
-        false
-    }
-
-    pub(super) fn expects_tick(&mut self, life: u32, at: SimTimeMs) -> bool {
-        let expected = self.life == life && self.tick_at == Some(at) && self.engine.is_some();
-        if expected {
-            self.tick_at = None;
-        }
-        expected
+        self.host.rows()
     }
 }
 
 impl SimWorld {
     pub(super) fn relay_starts(&mut self) {
-        let Some(disk) = self.relay.disk.take() else { return };
-        self.relay.life += 1;
-        self.relay.clock.restart(self.agenda.now());
-        let now = self.relay.clock.read(self.agenda.now());
+        let Some(disk) = self.relay.host.disk.take() else { return };
+        self.relay.host.life += 1;
+        self.relay.host.clock.restart(self.agenda.now());
+        let now = self.relay.host.clock.read(self.agenda.now());
         let loaded = if self.outside.is_some() {
             self.load_directory(&disk, now)
         } else {
@@ -104,40 +67,37 @@ impl SimWorld {
         };
         match loaded {
             Ok(engine) => {
-                let rng = self.rng(SimProcessId::Relay, self.relay.life);
+                let rng = self.rng(SimProcessId::Relay, self.relay.host.life);
                 let mut engine = TurnLoop::new(disk, engine, rng);
-                engine.set_faults(self.relay.faults.clone());
-                self.relay.engine = Some(engine);
+                engine.set_faults(self.relay.host.faults.clone());
+                self.relay.host.engine = Some(engine);
                 self.relay_input(RelayInput::Tick);
             }
             Err(error) => {
                 self.watch.violation(format!("the relay does not start: {error}"));
-                self.relay.disk = Some(disk);
+                self.relay.host.disk = Some(disk);
             }
         }
     }
 
     pub(super) fn relay_dies(&mut self, silent: bool) {
-        let Some(engine) = self.relay.engine.take() else { return };
-        self.relay.disk = Some(engine.into_store());
-        self.relay.inbox.clear();
-        self.relay.turn_due = false;
-        self.relay.tick_at = None;
-        self.relay.doomed = None;
+        if !self.relay.host.die() {
+            return;
+        }
         self.relay.connections.clear();
         self.network.on_process_died(&mut self.agenda, SimLinkEnd::Relay, None, silent);
     }
 
     pub(super) fn relay_input(&mut self, input: RelayInput) {
-        if self.relay.engine.is_none() {
+        if self.relay.host.engine.is_none() {
             return;
         }
-        self.relay.inbox.push(input);
-        if !self.relay.turn_due {
-            self.relay.turn_due = true;
+        self.relay.host.inbox.push(input);
+        if !self.relay.host.turn_due {
+            self.relay.host.turn_due = true;
             // Inputs that arrive while the engine is busy share its next commit.
             let busy = self.dice.below(4);
-            self.agenda.after(busy, SimWorldEvent::Turn(SimProcessId::Relay, self.relay.life));
+            self.agenda.after(busy, SimWorldEvent::Turn(SimProcessId::Relay, self.relay.host.life));
         }
     }
 
@@ -184,7 +144,7 @@ impl SimWorld {
     }
 
     pub(super) fn relay_turn(&mut self, life: u32) -> SimObservation {
-        let host = &mut self.relay;
+        let host = &mut self.relay.host;
         if host.life != life {
             return SimObservation::Nothing;
         }
@@ -210,26 +170,8 @@ impl SimWorld {
             self.die(SimProcessId::Relay, false);
             return SimObservation::Down(SimProcessId::Relay);
         }
-        self.schedule_relay();
+        self.relay.host.schedule(SimProcessId::Relay, &mut self.agenda);
         SimObservation::Nothing
-    }
-
-    fn schedule_relay(&mut self) {
-        let now = self.agenda.now();
-        let host = &mut self.relay;
-        let Some(engine) = &host.engine else { return };
-        if !host.inbox.is_empty() && !host.turn_due {
-            host.turn_due = true;
-            self.agenda.after(0, SimWorldEvent::Turn(SimProcessId::Relay, host.life));
-        }
-        // Even a tick that is due immediately advances time by 1 ms.
-        let tick_at = engine.deadline().map(|mono| host.clock.when(mono, now + 1));
-        if tick_at != host.tick_at {
-            host.tick_at = tick_at;
-            if let Some(at) = tick_at {
-                self.agenda.at(at, SimWorldEvent::Tick(SimProcessId::Relay, host.life, at));
-            }
-        }
     }
 
     fn apply_relay_effect(&mut self, out: RelayEffect) {

@@ -14,20 +14,13 @@ use serde_json::{Value, json};
 
 use crate::tests::fixture::DaemonEngineFixture;
 use crate::tests::merged;
-use crate::turn::input::{ConnId, DaemonInput, SocketTier};
+use crate::turn::input::SocketTier;
 
 /// Opens a connection and returns its id.
 fn connect(bench: &mut DaemonEngineFixture, at: usize, tier: SocketTier) -> u64 {
     // Far above the ids that `DaemonEngineFixture::session` assigns.
     let conn = 1_000_000 + bench.daemons.iter().map(|daemon| daemon.log.len() as u64).sum::<u64>();
-    bench.input(
-        at,
-        DaemonInput::IpcOpened {
-            conn: ConnId(conn),
-            tier,
-            lineage: crate::ClientProcessAncestry::default(),
-        },
-    );
+    bench.open_client(at, conn, tier, crate::ClientProcessAncestry::default());
     conn
 }
 

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::{end, keeper, show, spawn, team};
-use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, ProcessId, SocketTier};
+use crate::turn::input::{ClientProcessAncestry, ProcessId, SocketTier};
 
 pub(super) const PERSON: u64 = 900;
 pub(super) const SHELL: ProcessId = ProcessId { pid: 30, start: 3 };
@@ -15,7 +15,7 @@ fn connect(
     tier: SocketTier,
     lineage: ClientProcessAncestry,
 ) -> u64 {
-    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(conn), tier, lineage });
+    bench.open_client(0, conn, tier, lineage);
     conn
 }
 

@@ -8,7 +8,7 @@ use super::approvals::{PERSON, SHELL, ask, decision};
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::{self, ForgedEnvelope};
 use crate::people::approvers::EXTENSION;
-use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, SocketTier};
+use crate::turn::input::{ClientProcessAncestry, SocketTier};
 
 const SERVER: usize = 0;
 const LAPTOP: usize = 1;
@@ -22,10 +22,7 @@ pub(super) fn connect_person(bench: &mut DaemonEngineFixture, at: usize) {
         is_typed: true,
         ..ClientProcessAncestry::default()
     };
-    bench.input(
-        at,
-        DaemonInput::IpcOpened { conn: ConnId(PERSON), tier: SocketTier::Admin, lineage },
-    );
+    bench.open_client(at, PERSON, SocketTier::Admin, lineage);
 }
 
 fn set(bench: &mut DaemonEngineFixture, device: usize, listed: bool) -> Result<Value, String> {

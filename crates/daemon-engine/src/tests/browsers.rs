@@ -4,9 +4,7 @@ use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL};
 use super::fixture::{CONN, DaemonEngineFixture};
-use crate::turn::input::{
-    ClientProcessAncestry, ConnId, DaemonInput, SocketTier, SupervisedService,
-};
+use crate::turn::input::{ClientProcessAncestry, SocketTier, SupervisedService};
 
 const PAGE: u64 = 9_000;
 const DAY_MS: u64 = 86_400_000;
@@ -19,10 +17,7 @@ fn serving(mut bench: DaemonEngineFixture) -> DaemonEngineFixture {
         ..ClientProcessAncestry::default()
     };
     for (conn, lineage) in [(PERSON, person), (PAGE, page)] {
-        bench.input(
-            0,
-            DaemonInput::IpcOpened { conn: ConnId(conn), tier: SocketTier::Admin, lineage },
-        );
+        bench.open_client(0, conn, SocketTier::Admin, lineage);
     }
     bench.call(0, PAGE, "web.report", json!({})).unwrap();
     bench

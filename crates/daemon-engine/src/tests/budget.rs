@@ -27,8 +27,7 @@ fn flood(
 ) -> Vec<Value> {
     (0..count)
         .map(|n| {
-            let env = bench.forge(0, 1, make(n));
-            bench.deliver(1, &env);
+            let env = bench.deliver_forged(0, 1, make(n));
             env
         })
         .collect()
@@ -331,8 +330,7 @@ fn two_agents_that_answer_each_other_are_stopped_and_a_terminal_is_not() {
     let refused = |bench: &mut DaemonEngineFixture, agent: &'static str, count: usize| {
         let mut refused = 0;
         for _ in 0..count {
-            let env = bench.forge(0, 1, from(agent));
-            bench.deliver(1, &env);
+            let env = bench.deliver_forged(0, 1, from(agent));
             bench.advance(2_000);
             match bench.answer_to(1, 0, &env).as_deref() {
                 Some("delivered") => {}

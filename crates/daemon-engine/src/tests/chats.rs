@@ -134,8 +134,7 @@ fn arrives(
     payload: Value,
 ) -> String {
     let forged = ForgedEnvelope { from_agent: agent, ..personal(SealedType::Message, payload) };
-    let env = bench.forge(from, to, forged);
-    bench.deliver(to, &env);
+    let env = bench.deliver_forged(from, to, forged);
     bench.answer_to(to, from, &env).unwrap_or_default()
 }
 

@@ -15,7 +15,7 @@ struct WriteFailureFixture {
 }
 
 fn scene() -> WriteFailureFixture {
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    let (bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     WriteFailureFixture { bench, alice, bob }
 }
 

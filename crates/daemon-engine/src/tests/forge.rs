@@ -89,6 +89,18 @@ impl DaemonEngineFixture {
         seal(&request, random::bytes(&mut rng), random::bytes(&mut rng)).unwrap().envelope
     }
 
+    /// Forges an envelope and delivers it to its recipient. Returns the envelope.
+    pub(crate) fn deliver_forged(
+        &mut self,
+        from: usize,
+        to: usize,
+        forged: ForgedEnvelope,
+    ) -> Value {
+        let env = self.forge(from, to, forged);
+        self.deliver(to, &env);
+        env
+    }
+
     /// Signs a presence as a member's device.
     pub(crate) fn forge_presence(&mut self, from: usize, payload: &PresencePayload) -> Value {
         self.relay.forged += 1;

@@ -26,8 +26,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
     bench.relay.silent = true;
     bench.deliver(1, &first);
     bench.deliver(1, &second);
-    let third = bench.forge(2, 1, mail("web", "of another sender"));
-    bench.deliver(1, &third);
+    bench.deliver_forged(2, 1, mail("web", "of another sender"));
     assert!(bench.texts(&bob).is_empty());
 
     // The roster page arrives late.

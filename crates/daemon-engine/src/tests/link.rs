@@ -454,8 +454,7 @@ fn a_refusal_that_cannot_be_sent_does_not_fill_the_disk() {
     });
     bench.start(1, store);
     bench.advance(2_000);
-    let env = bench.forge(0, 1, super::forge::mail("nobody", "x"));
-    bench.deliver(1, &env);
+    let env = bench.deliver_forged(0, 1, super::forge::mail("nobody", "x"));
     assert!(bench.acked(1, &env) && bench.is_seen(1, &env));
     assert_eq!(bench.count(1, "SELECT count(*) FROM outbox"), 5_000);
 }
@@ -539,8 +538,7 @@ fn unsent_own_envelope_reveals_a_duplicate_instance_and_is_accepted_once() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.session(1, "desk", json!({}));
     bench.advance(3_000);
-    let env = bench.forge(1, 1, super::forge::mail("desk", "from the other copy"));
-    bench.deliver(1, &env);
+    let env = bench.deliver_forged(1, 1, super::forge::mail("desk", "from the other copy"));
     bench.deliver(1, &env);
     assert!(bench.engine(1).link.has_duplicate_instance(bench.now.mono));
     assert!(bench.acked(1, &env));

@@ -46,8 +46,7 @@ fn reply_marks_a_message_replied_only_if_from_the_recipient_device() {
     let id = bench.send(&alice, "bob/web", "question");
     let of = Ulid::parse(&id).unwrap();
     let stranger = ForgedEnvelope { reply_to: Some(of), ..mail("api", "not yours") };
-    let env = bench.forge(2, 0, stranger);
-    bench.deliver(0, &env);
+    bench.deliver_forged(2, 0, stranger);
     assert_eq!(bench.stage(&alice, &id), "delivered", "only the stage is left alone");
     assert_eq!(bench.texts(&alice), ["not yours"]);
 
@@ -74,8 +73,7 @@ fn answered_mail_is_not_resent_when_the_relays_ack_was_lost() {
             assert_eq!(bench.stage(&alice, &id), "accepted");
             let reply =
                 ForgedEnvelope { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "yes") };
-            let env = bench.forge(1, 0, reply);
-            bench.deliver(0, &env);
+            bench.deliver_forged(1, 0, reply);
         }
         // Anything sent on the next link would be rejected permanently.
         let sent = bench.relay.sent_by(0).len();
@@ -96,8 +94,7 @@ fn answer_from_a_third_party_removes_nothing_from_the_outbox() {
     let id = bench.send(&alice, "bob/web", "hello");
     let reply =
         ForgedEnvelope { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "not yours") };
-    let env = bench.forge(2, 0, reply);
-    bench.deliver(0, &env);
+    bench.deliver_forged(2, 0, reply);
     bench.advance(3_000);
     assert_eq!(bench.texts(&bob), ["hello"]);
 }
@@ -112,8 +109,7 @@ fn verified_provenance_overwrites_the_peers_claim() {
         "kept": 1,
         "urn:messaging:ext:provenance:v1": {"person": "carol", "from": "carol/boss@pc"},
     });
-    let env = bench.forge(0, 1, forged);
-    bench.deliver(1, &env);
+    let env = bench.deliver_forged(0, 1, forged);
     let read = bench.ask(&bob, "item.read", json!({"id": env["id"]})).unwrap();
     let metadata = &read["message"]["metadata"];
     assert_eq!(metadata["kept"], 1);

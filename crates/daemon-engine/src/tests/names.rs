@@ -5,7 +5,7 @@
 use serde_json::{Value, json};
 
 use super::fixture::{DaemonEngineFixture, TestSessionHandle};
-use crate::turn::input::{ClientProcessAncestry, ConnId, DaemonInput, SocketTier};
+use crate::turn::input::{ClientProcessAncestry, SocketTier};
 
 fn bench() -> DaemonEngineFixture {
     DaemonEngineFixture::connected(&[("bob", "desk")])
@@ -62,7 +62,7 @@ fn mark(agent: &str, is_typed: bool) -> Value {
     let mut bench = bench();
     let web: TestSessionHandle = bench.session(0, "web", json!({}));
     let lineage = ClientProcessAncestry { is_typed, ..ClientProcessAncestry::default() };
-    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(900), tier: SocketTier::Admin, lineage });
+    bench.open_client(0, 900, SocketTier::Admin, lineage);
     let key = "k".repeat(32);
     bench.call(0, 900, "session.register", json!({"key": key, "agent": agent})).unwrap();
     let claim = json!({"urn:messaging:ext:provenance:v1": {"typedIn": "terminal"}});

@@ -5,9 +5,7 @@ use serde_json::{Value, json};
 use super::approvals::{PERSON, SHELL};
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::end;
-use crate::turn::input::{
-    ClientProcessAncestry, ConnId, DaemonInput, SocketTier, SupervisedService,
-};
+use crate::turn::input::{ClientProcessAncestry, SocketTier, SupervisedService};
 
 const SERVER: usize = 0;
 const LAPTOP: usize = 1;
@@ -20,10 +18,7 @@ const KEY: &str = "the-key-of-the-offer-named-tests";
 const OFFER: &str = "alice/tests@server";
 
 fn open(bench: &mut DaemonEngineFixture, conn: u64, lineage: ClientProcessAncestry) {
-    bench.input(
-        SERVER,
-        DaemonInput::IpcOpened { conn: ConnId(conn), tier: SocketTier::Admin, lineage },
-    );
+    bench.open_client(SERVER, conn, SocketTier::Admin, lineage);
 }
 
 fn set(bench: &mut DaemonEngineFixture, devices: &[usize], agents: bool) -> Result<Value, String> {
@@ -309,10 +304,7 @@ fn only_the_person_makes_an_offer_and_no_agent_poses_as_a_terminal() {
     let params = json!({"offerKey": KEY, "name": "x", "devices": [bench.machine(TABLET)], "agents": true, "max": 1});
     assert_eq!(bench.call(SERVER, CONN, "offer.set", params).unwrap_err(), "forbidden");
     let lineage = ClientProcessAncestry::default();
-    bench.input(
-        LAPTOP,
-        DaemonInput::IpcOpened { conn: ConnId(SERVICE), tier: SocketTier::Agent, lineage },
-    );
+    bench.open_client(LAPTOP, SERVICE, SocketTier::Agent, lineage);
     for kind in ["cli", "offer"] {
         let params = json!({"key": "k".repeat(22), "agent": kind});
         let refused = bench.call(LAPTOP, SERVICE, "session.register", params);

@@ -225,8 +225,7 @@ fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
     // The last of these messages wait for their sender's budget, and are processed one by one while
     // the phone is removed.
     for n in 0..90 {
-        let env = bench.forge(ALICE, BOB, mail("web", &format!("m{n}")));
-        bench.deliver(BOB, &env);
+        bench.deliver_forged(ALICE, BOB, mail("web", &format!("m{n}")));
     }
 
     let device = bench.machine(phone);

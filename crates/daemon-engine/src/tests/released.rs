@@ -17,9 +17,7 @@ use super::key_directory::{InMemoryDirectory, ORG};
 use crate::config::DaemonConfig;
 use crate::identity::IdentityFile;
 use crate::store::LAYOUT;
-use crate::turn::input::{
-    ClientProcessAncestry, ConnId, DaemonInput, SocketTier, SupervisedService,
-};
+use crate::turn::input::{ClientProcessAncestry, SocketTier, SupervisedService};
 use recording::{ReleasedDataFixture, contains};
 
 impl ReleasedDataFixture {
@@ -95,7 +93,7 @@ fn a_browser_of_f5648666_keeps_its_token_and_subscription() {
         service: Some(SupervisedService::Page),
         ..ClientProcessAncestry::default()
     };
-    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(PAGE), tier: SocketTier::Admin, lineage });
+    bench.open_client(0, PAGE, SocketTier::Admin, lineage);
     bench.call(0, PAGE, "web.report", json!({})).unwrap();
 
     let paired = bench.call(0, PAGE, "web.authenticate", json!({"token": browser["token"]}));

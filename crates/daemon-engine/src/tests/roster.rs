@@ -417,8 +417,7 @@ fn relay_with_a_forked_roster_is_reported_and_not_followed() {
     // Mail from a member on the other history stays unacknowledged after one more sync, without a
     // retry loop.
     let asked = bench.relay.heard_from(1, "roster.sync");
-    let env = bench.forge(2, 1, mail("web", "from the other side"));
-    bench.deliver(1, &env);
+    let env = bench.deliver_forged(2, 1, mail("web", "from the other side"));
     assert!(!bench.acked(1, &env));
     assert!(bench.relay.heard_from(1, "roster.sync") - asked <= 2);
 }

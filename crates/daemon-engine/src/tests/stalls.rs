@@ -4,8 +4,7 @@
 use serde_json::{Value, json};
 
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
-use crate::turn::input::DaemonInput;
-use crate::{ClientProcessAncestry, ConnId, SocketTier};
+use crate::{ClientProcessAncestry, SocketTier};
 
 /// Bob's connection from a terminal.
 const TYPED: u64 = 900;
@@ -25,10 +24,7 @@ impl StalledWorkFixture {
             has_terminal: true,
             ..ClientProcessAncestry::default()
         };
-        bench.input(
-            1,
-            DaemonInput::IpcOpened { conn: ConnId(TYPED), tier: SocketTier::Admin, lineage },
-        );
+        bench.open_client(1, TYPED, SocketTier::Admin, lineage);
 
         let shop = bench.session(0, "shop", json!({"hooks": true}));
         let billing = bench.session(1, "billing", json!({"hooks": true}));

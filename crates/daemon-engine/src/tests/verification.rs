@@ -255,20 +255,15 @@ fn a_receipt_counts_only_from_the_machine_that_was_written_to() {
     bench.relay.holds_back = true;
     let id = bench.send(&alice, "bob/web", "hi");
     assert_eq!(bench.stage(&alice, &id), "relayed");
-    let forged = bench.forge(2, 0, receipt(&id, "read"));
-    bench.deliver(0, &forged);
+    let forged = bench.deliver_forged(2, 0, receipt(&id, "read"));
     assert!(bench.acked(0, &forged));
     assert_eq!(bench.stage(&alice, &id), "relayed");
-    let about_nothing = bench.forge(1, 0, receipt("01HF7YAT00DDDDDDDDDDDDDDDD", "read"));
-    bench.deliver(0, &about_nothing);
+    let about_nothing = bench.deliver_forged(1, 0, receipt("01HF7YAT00DDDDDDDDDDDDDDDD", "read"));
     assert!(bench.acked(0, &about_nothing));
-    let real = bench.forge(1, 0, receipt(&id, "delivered"));
-    bench.deliver(0, &real);
+    bench.deliver_forged(1, 0, receipt(&id, "delivered"));
     assert_eq!(bench.stage(&alice, &id), "delivered");
-    let late = bench.forge(1, 0, receipt(&id, "held"));
-    bench.deliver(0, &late);
-    let back = bench.forge(1, 0, receipt(&id, "delivered"));
-    bench.deliver(0, &back);
+    bench.deliver_forged(1, 0, receipt(&id, "held"));
+    bench.deliver_forged(1, 0, receipt(&id, "delivered"));
     assert_eq!(bench.stage(&alice, &id), "held");
     assert!(
         bench.receipts(0, 1).is_empty() && bench.receipts(0, 2).is_empty(),

@@ -85,13 +85,11 @@ impl AgentWakeFixture {
 
     /// Reconnects Bob's client with its previous settings.
     fn back(&mut self) -> TestSessionHandle {
-        self.bench.input(
+        self.bench.open_client(
             1,
-            DaemonInput::IpcOpened {
-                conn: crate::ConnId(77),
-                tier: crate::SocketTier::Agent,
-                lineage: crate::ClientProcessAncestry::default(),
-            },
+            77,
+            crate::SocketTier::Agent,
+            crate::ClientProcessAncestry::default(),
         );
         let mut params = opencode();
         params["key"] = json!(self.bob.key);

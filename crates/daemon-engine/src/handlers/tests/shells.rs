@@ -22,7 +22,7 @@ fn connect(
         ancestors: ancestors.to_vec(),
         ..ClientProcessAncestry::default()
     };
-    bench.input(0, DaemonInput::IpcOpened { conn: ConnId(conn), tier, lineage });
+    bench.open_client(0, conn, tier, lineage);
     conn
 }
 

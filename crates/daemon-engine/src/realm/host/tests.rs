@@ -51,14 +51,7 @@ impl HostedDaemonFixture {
     fn connect(&mut self, tier: SocketTier) -> u64 {
         self.count += 1;
         let conn = 9_000_000 + self.count;
-        self.bench.input(
-            0,
-            DaemonInput::IpcOpened {
-                conn: ConnId(conn),
-                tier,
-                lineage: ClientProcessAncestry::default(),
-            },
-        );
+        self.bench.open_client(0, conn, tier, ClientProcessAncestry::default());
         conn
     }
 

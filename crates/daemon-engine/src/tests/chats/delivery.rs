@@ -26,8 +26,7 @@ fn answers(bench: &mut DaemonEngineFixture, by: usize, stage: &str, code: Option
     if let Some(code) = code {
         forged.payload["code"] = json!(code);
     }
-    let env = bench.forge(by, ALICE, forged);
-    bench.deliver(ALICE, &env);
+    bench.deliver_forged(by, ALICE, forged);
 }
 
 #[test]
@@ -103,8 +102,7 @@ fn chat_envelope_settles_once_and_only_by_its_recipients_receipt() {
     let (_, env, _) = copies.rfind(|(label, _, _)| label == "desk").unwrap();
     for by in [BOB_PHONE, CAROL] {
         let forged = receipt(env["id"].as_str().unwrap(), "delivered");
-        let forged = bench.forge(by, ALICE, forged);
-        bench.deliver(ALICE, &forged);
+        bench.deliver_forged(by, ALICE, forged);
         assert_eq!(state(&mut bench, ALICE, "dm:bob").0, "sent", "not the machine it went to");
     }
     answers(&mut bench, BOB, "rejected", Some("internal"));

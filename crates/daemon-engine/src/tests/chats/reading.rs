@@ -148,14 +148,7 @@ fn conversations_are_listed_newest_first_with_unread_counts() {
     assert_eq!(list(&mut bench, 1).len(), 1);
 
     let conn = crate::tests::fixture::CONN + 1;
-    bench.input(
-        ALICE,
-        crate::turn::input::DaemonInput::IpcOpened {
-            conn: crate::turn::input::ConnId(conn),
-            tier: SocketTier::Agent,
-            lineage: crate::ClientProcessAncestry::default(),
-        },
-    );
+    bench.open_client(ALICE, conn, SocketTier::Agent, crate::ClientProcessAncestry::default());
     let contacts = bench.call(ALICE, conn, "contacts.list", json!({})).unwrap();
     assert_eq!(contacts["conversations"], json!(rooms));
     let reach: Vec<&Value> =

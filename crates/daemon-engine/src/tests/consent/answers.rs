@@ -71,8 +71,7 @@ fn all_answers_every_ask_of_that_person_and_nobody_elses() {
     let mut town = ConsentFixture::of(&THREE);
     let first = town.writes("one");
     let (task, _) = town.asks("two");
-    let carols = town.bench.forge(2, 1, mail("web", "Carol's"));
-    town.bench.deliver(1, &carols);
+    town.bench.deliver_forged(2, 1, mail("web", "Carol's"));
     let preview = town.preview(&task, "once", true).unwrap();
     assert_eq!(preview["count"], 2);
     assert_eq!(town.answer_all(&task, "once", true).unwrap(), json!([first, task]));
@@ -160,8 +159,7 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
 #[test]
 fn an_ask_ends_unanswered_at_its_expiry_and_nothing_is_sent() {
     let mut town = ConsentFixture::new();
-    let env = town.bench.forge(0, 1, mail("web", "x"));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(0, 1, mail("web", "x"));
     town.bench.skip(TTL_MS - 1_000);
     assert_eq!(town.requests(1).len(), 1);
     town.bench.skip(1_000);
@@ -176,8 +174,7 @@ fn an_ask_ends_unanswered_at_its_expiry_and_nothing_is_sent() {
 #[test]
 fn an_ask_whose_sender_left_ends_at_the_answer() {
     let mut town = ConsentFixture::of(&THREE);
-    let env = town.bench.forge(2, 1, mail("web", "x"));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(2, 1, mail("web", "x"));
     remove(&mut town.bench, 2);
     let requests = town.requests(1);
     assert_eq!((&requests[0]["person"], &requests[0]["label"]), (&json!("carol"), &json!("pc")));
@@ -224,8 +221,7 @@ fn loop_guard_counts_a_request_when_it_is_approved() {
     let mut town = ConsentFixture::new();
     for round in 0..2 {
         for _ in 0..20 {
-            let env = town.bench.forge(0, 1, mail("web", "x"));
-            town.bench.deliver(1, &env);
+            let env = town.bench.deliver_forged(0, 1, mail("web", "x"));
             town.bench.advance(1_000);
             assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), "held", "{round}");
         }
@@ -236,8 +232,7 @@ fn loop_guard_counts_a_request_when_it_is_approved() {
     assert_eq!(town.texts().len(), 20, "the declined ones were not counted");
     town.says("alice", json!({"ask": "open"}));
     for count in 20..=LOOP_GUARD_MAX {
-        let env = town.bench.forge(0, 1, mail("web", "y"));
-        town.bench.deliver(1, &env);
+        let env = town.bench.deliver_forged(0, 1, mail("web", "y"));
         town.bench.advance(1_000);
         let expected = if count < LOOP_GUARD_MAX { "delivered" } else { "rejected loop_guard" };
         assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), expected, "{count}");
@@ -249,13 +244,11 @@ fn no_agent_answers_for_the_person() {
     let mut town = ConsentFixture::new();
     let id = town.writes("x");
     let conn = 7_000_000;
-    town.bench.input(
+    town.bench.open_client(
         1,
-        crate::turn::input::DaemonInput::IpcOpened {
-            conn: crate::turn::input::ConnId(conn),
-            tier: crate::turn::input::SocketTier::Agent,
-            lineage: crate::ClientProcessAncestry::default(),
-        },
+        conn,
+        crate::turn::input::SocketTier::Agent,
+        crate::ClientProcessAncestry::default(),
     );
     for (method, params) in [
         ("request.list", json!({})),
@@ -323,8 +316,7 @@ fn a_task_that_is_cancelled_while_it_waits_ends_on_both_sides_and_never_begins()
     let mut town = ConsentFixture::of(&THREE);
     let (id, task) = town.asks("build it");
     let cancel = json!({"taskId": task});
-    let carols = town.bench.forge(2, 1, personal(SealedType::TaskCancel, cancel.clone()));
-    town.bench.deliver(1, &carols);
+    let carols = town.bench.deliver_forged(2, 1, personal(SealedType::TaskCancel, cancel.clone()));
     assert_eq!(town.bench.answer_to(1, 2, &carols).unwrap(), "rejected not_found");
     assert_eq!(town.requests(1).len(), 1, "nobody else cancels it");
     town.bench.ask(&town.alice, "task.cancel", cancel).unwrap();

@@ -71,8 +71,7 @@ fn ask_level_decides_between_delivery_approval_and_refusal() {
 fn a_refused_envelope_is_remembered_and_is_not_taken_after_the_person_widens() {
     let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "no"}));
-    let env = town.bench.forge(0, 1, mail("web", "again?"));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(0, 1, mail("web", "again?"));
     assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), "rejected refused");
     assert!(town.bench.is_seen(1, &env));
     town.says("alice", json!({"ask": "open"}));
@@ -83,8 +82,7 @@ fn a_refused_envelope_is_remembered_and_is_not_taken_after_the_person_widens() {
 #[test]
 fn a_held_envelope_that_comes_again_is_held_once() {
     let mut town = ConsentFixture::new();
-    let env = town.bench.forge(0, 1, mail("web", "once"));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(0, 1, mail("web", "once"));
     town.bench.deliver(1, &env);
     assert!(town.bench.acked(1, &env));
     assert_eq!(town.requests(1).len(), 1);
@@ -94,8 +92,7 @@ fn a_held_envelope_that_comes_again_is_held_once() {
 #[test]
 fn another_sender_cannot_reuse_a_pending_requests_id() {
     let mut town = ConsentFixture::of(&THREE);
-    let env = town.bench.forge(0, 1, mail("web", "mine"));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(0, 1, mail("web", "mine"));
     let mut other = town.bench.forge(2, 1, mail("web", "theirs"));
     other["id"] = env["id"].clone();
     let payload = json!({"kind": "message", "message": super::super::forge::message("theirs")});
@@ -125,8 +122,7 @@ fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
     town.bench.deliver(1, &reply);
     assert_eq!(town.bench.answer_to(1, 2, &reply).unwrap(), "held");
     // A plain message from Alice does not count as a reply either.
-    let plain = town.bench.forge(0, 1, mail("web", "more"));
-    town.bench.deliver(1, &plain);
+    let plain = town.bench.deliver_forged(0, 1, mail("web", "more"));
     assert_eq!(town.bench.answer_to(1, 0, &plain).unwrap(), "rejected refused");
 }
 
@@ -197,8 +193,7 @@ fn request_is_held_only_for_a_session_that_accepts_it() {
     // sends it the request.
     town.bench.session(1, "first", json!({}));
     town.bench.session(1, "tty", json!({"agent": "cli"}));
-    let nobody = town.bench.forge(0, 1, mail("nobody", "x"));
-    town.bench.deliver(1, &nobody);
+    let nobody = town.bench.deliver_forged(0, 1, mail("nobody", "x"));
     assert_eq!(town.bench.answer_to(1, 0, &nobody).unwrap(), "rejected unknown_session");
     let params = json!({"to": "bob/tty@desk", "kind": "task", "parts": [{"text": "type this"}]});
     let sent = town.bench.ask(&town.alice, "msg.send", params).unwrap()["results"][0].clone();
@@ -207,8 +202,7 @@ fn request_is_held_only_for_a_session_that_accepts_it() {
     assert!(town.requests(1).is_empty());
     // A refused sender learns nothing about the sessions here.
     town.says("alice", json!({"ask": "no"}));
-    let nobody = town.bench.forge(0, 1, mail("nobody", "x"));
-    town.bench.deliver(1, &nobody);
+    let nobody = town.bench.deliver_forged(0, 1, mail("nobody", "x"));
     assert_eq!(town.bench.answer_to(1, 0, &nobody).unwrap(), "rejected refused");
 }
 
@@ -229,14 +223,12 @@ fn task_awaiting_approval_is_not_created_and_its_request_shows_the_chain() {
 fn twenty_asks_of_one_person_are_held_and_the_next_is_told_to_wait() {
     let mut town = ConsentFixture::of(&THREE);
     for count in 0..21 {
-        let env = town.bench.forge(0, 1, mail("web", "ask"));
-        town.bench.deliver(1, &env);
+        let env = town.bench.deliver_forged(0, 1, mail("web", "ask"));
         town.bench.advance(1_000);
         let expected = if count < 20 { "held" } else { "rejected rate_limited" };
         assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), expected, "{count}");
     }
-    let env = town.bench.forge(2, 1, mail("web", "Carol's"));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(2, 1, mail("web", "Carol's"));
     town.bench.advance(1_000);
     assert_eq!(town.bench.answer_to(1, 2, &env).unwrap(), "held");
 }
@@ -272,8 +264,7 @@ fn two_hundred_asks_are_held_in_all() {
     town.bench.advance(3_000);
 
     for expected in ["held", "rejected rate_limited"] {
-        let env = town.bench.forge(0, 1, mail("web", "ask"));
-        town.bench.deliver(1, &env);
+        let env = town.bench.deliver_forged(0, 1, mail("web", "ask"));
         assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), expected);
     }
 }
@@ -306,17 +297,14 @@ fn channel_grant_applies_to_the_channels_locally_known_members() {
     let chat = json!({"subject": {"channel": "eng-2"}, "chat": "open"});
     assert_eq!(set(&mut town, chat).unwrap_err(), "invalid_request");
 
-    let of_alice = town.bench.forge(0, 1, mail("web", "member"));
-    town.bench.deliver(1, &of_alice);
-    let of_carol = town.bench.forge(2, 1, mail("web", "stranger"));
-    town.bench.deliver(1, &of_carol);
+    let of_alice = town.bench.deliver_forged(0, 1, mail("web", "member"));
+    let of_carol = town.bench.deliver_forged(2, 1, mail("web", "stranger"));
     assert_eq!(town.bench.answer_to(1, 0, &of_alice).unwrap(), "delivered");
     assert_eq!(town.bench.answer_to(1, 2, &of_carol).unwrap(), "held");
 
     // The grant for the person takes precedence.
     town.says("alice", json!({"ask": "no"}));
-    let env = town.bench.forge(0, 1, mail("web", "again"));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(0, 1, mail("web", "again"));
     assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), "rejected refused");
 }
 

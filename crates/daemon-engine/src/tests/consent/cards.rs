@@ -80,8 +80,7 @@ fn hand_over(town: &mut ConsentFixture, from: usize, card: Value) {
 /// Asks Bob's desk for a card as Alice's laptop.
 fn want(town: &mut ConsentFixture) {
     let get = payload("get", json!({"get": true}));
-    let env = town.bench.forge(0, 1, personal(SealedType::Message, get));
-    town.bench.deliver(1, &env);
+    let env = town.bench.deliver_forged(0, 1, personal(SealedType::Message, get));
     assert!(town.bench.acked(1, &env));
     assert_eq!(town.bench.answer_to(1, 0, &env), None, "nor is the wish for one");
     town.bench.advance(1_000);

@@ -44,8 +44,7 @@ fn sync(bench: &mut DaemonEngineFixture, from: usize, to: usize, grants: Value) 
         "kind": "message", "conv": {"kind": "self", "what": "grant"},
         "message": {"messageId": "01HF7YAT00AAAAAAAAAAAAAAAA", "role": "ROLE_USER", "parts": [{"data": {"grants": grants}}]}
     });
-    let env = bench.forge(from, to, personal(SealedType::Message, payload));
-    bench.deliver(to, &env);
+    let env = bench.deliver_forged(from, to, personal(SealedType::Message, payload));
     env
 }
 
@@ -55,8 +54,7 @@ fn grant_set_on_one_device_applies_on_all_own_devices() {
     town.says("alice", json!({"chat": "blocked"}));
     for at in [PHONE, PAD] {
         assert_eq!(said(&mut town, at), said(&mut town, DESK));
-        let env = town.bench.forge(0, at, mail("nobody", "x"));
-        town.bench.deliver(at, &env);
+        let env = town.bench.deliver_forged(0, at, mail("nobody", "x"));
         assert_eq!(town.bench.answer_to(at, 0, &env).unwrap(), "rejected refused");
     }
     assert!(town.bench.receipts(PHONE, DESK).is_empty(), "a sync is answered with nothing");
@@ -114,8 +112,7 @@ fn removed_devices_blocks_are_kept_and_its_permissions_await_review() {
         assert_eq!((&of_alice["agentMail"], &of_alice["ask"]), (&json!("open"), &json!("request")));
         assert_eq!(of_alice.get("chat"), None);
 
-        let env = town.bench.forge(0, at, mail("nobody", "x"));
-        town.bench.deliver(at, &env);
+        let env = town.bench.deliver_forged(0, at, mail("nobody", "x"));
         assert_eq!(town.bench.answer_to(at, 0, &env).unwrap(), "rejected refused", "still blocked");
     }
     assert_eq!(said(&mut town, DESK), said(&mut town, PAD), "the same signer on both");
@@ -331,8 +328,7 @@ fn message_waiting_for_a_removal_is_checked_against_the_remaining_blocks() {
         // Every device except the desk receives the removal.
         town.bench.relay.roster.apply(&removal, None).unwrap();
         let line = json!({"kind": "message", "message": message("hello")});
-        let env = town.bench.forge(0, DESK, personal(SealedType::Message, line));
-        town.bench.deliver(DESK, &env);
+        let env = town.bench.deliver_forged(0, DESK, personal(SealedType::Message, line));
         town.bench.advance(1_000);
         assert!(town.bench.acked(DESK, &env));
         assert_eq!(town.bench.answer_to(DESK, 0, &env).unwrap(), "rejected refused");

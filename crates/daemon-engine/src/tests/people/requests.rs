@@ -281,8 +281,7 @@ fn stranger_with_many_devices_has_only_one_pending_request() {
             "parts": [{"text": "hello!"}]
         });
         let asks = json!({"kind": "message", "message": message, "conv": {"kind": "request"}});
-        let env = bench.forge(second, CAROL, personal(SealedType::Message, asks));
-        bench.deliver(CAROL, &env);
+        bench.deliver_forged(second, CAROL, personal(SealedType::Message, asks));
     }
     let requests = waiting(&mut bench, CAROL);
     assert_eq!((requests.len(), &requests[0]["text"]), (1, &json!("hello")));
@@ -326,8 +325,7 @@ fn at_most_200_contact_requests_are_pending() {
 fn a_team_takes_no_message_request() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let asks = json!({"kind": "message", "message": message("hello"), "conv": {"kind": "request"}});
-    let env = bench.forge(0, 1, personal(SealedType::Message, asks));
-    bench.deliver(1, &env);
+    let env = bench.deliver_forged(0, 1, personal(SealedType::Message, asks));
     assert_eq!(bench.answer_to(1, 0, &env).unwrap(), "rejected invalid_request");
 }
 

@@ -119,8 +119,7 @@ fn executor_accepts_follow_ups_only_from_the_requester_of_a_live_task() {
         let mut letter = mail(to, "more");
         letter.payload["message"]["taskId"] = json!(asked.task);
         let reply_to = Some(Ulid::parse(&asked.request).unwrap());
-        let env = pair.bench.forge(from, 1, ForgedEnvelope { reply_to, ..letter });
-        pair.bench.deliver(1, &env);
+        let env = pair.bench.deliver_forged(from, 1, ForgedEnvelope { reply_to, ..letter });
         pair.bench.advance(1_000);
         pair.bench.answer_to(1, from, &env).unwrap()
     };

@@ -167,8 +167,8 @@ fn forged(pair: &mut TaskFixture, from: usize, to: usize, reply_to: &str, payloa
         SealedType::TaskCancel
     };
     let reply_to = Some(Ulid::parse(reply_to).unwrap());
-    let env = pair.bench.forge(from, to, ForgedEnvelope { reply_to, ..personal(kind, payload) });
-    pair.bench.deliver(to, &env);
+    let env =
+        pair.bench.deliver_forged(from, to, ForgedEnvelope { reply_to, ..personal(kind, payload) });
     pair.bench.advance(1_000);
     env
 }

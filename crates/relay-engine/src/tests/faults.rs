@@ -336,7 +336,7 @@ struct RelayFaultTestRun {
 
 impl RelayFaultTestRun {
     fn new() -> Self {
-        let (mut rig, team) = RelayEngineFixture::with_team();
+        let (rig, team) = RelayEngineFixture::with_team();
         let peers = vec![team.alice.clone(), team.bob.clone(), team.carol.clone()];
         let mut run = Self {
             rig,

@@ -55,7 +55,7 @@ fn an_anchor_above_is_adopted_first_and_one_that_nobody_reaches_is_ahead() {
 
 #[test]
 fn an_anchor_of_another_history_raises_the_alarm_with_the_envelope_as_evidence() {
-    let (mut world, home) = DirectoryClientSim::with_alice();
+    let (world, home) = DirectoryClientSim::with_alice();
     let other = Hash::from_bytes(&[5; 32]);
     let size = world.homes[home].client.head().unwrap().size.get();
     for size in [size - 1, size] {

@@ -51,8 +51,7 @@ fn admitted(examples: &[String], run: impl FnOnce(&str) -> CommandOutput) -> Vec
 
 #[test]
 fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     harness.begin_conversation();
@@ -88,8 +87,7 @@ fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
 
 #[test]
 fn a_background_job_is_the_agent() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let (mut harness, mut agent) = MockHarness::start(&house, &alice, "worker");
     agent.call("contacts", json!({}));
     harness.begin_conversation();
@@ -117,8 +115,7 @@ fn a_background_job_is_the_agent() {
 
 #[test]
 fn job_the_person_starts_in_an_editors_terminal_is_not_an_agent() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let (mut harness, _agent) = MockHarness::start(&house, &alice, "worker");
     // The job has left its parents as tmux's server does, and has what the editor's extension sets.
     harness.order("export CLAUDECODE=1");
@@ -130,8 +127,7 @@ fn job_the_person_starts_in_an_editors_terminal_is_not_an_agent() {
 
 #[test]
 fn an_agents_shell_has_the_limits_of_its_tools() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["channel", "create", "plans", "--yes"]);
     let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
@@ -176,9 +172,7 @@ fn hold(alice: &E2eDevice, bob: &E2eDevice, parts: Value) -> String {
 
 #[test]
 fn the_person_is_shown_all_that_the_agent_would_get() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
-    let bob = house.stranger(&alice, "bob", "desk");
+    let (_house, alice, bob) = E2eFixture::strangers();
     let mut worker = bob.agent("worker");
     let note = json!({messaging_core::file::EXTENSION: {"note": true}});
     let id = hold(
@@ -203,9 +197,7 @@ fn the_person_is_shown_all_that_the_agent_would_get() {
 
 #[test]
 fn an_agent_approves_nothing_through_scp_after_its_server_has_ended() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
-    let bob = house.stranger(&alice, "bob", "desk");
+    let (house, alice, bob) = E2eFixture::strangers();
     let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     let id = hold(&alice, &bob, json!([{"text": "may I?"}]));

@@ -132,8 +132,7 @@ pub(crate) fn program(folder: &Path, name: &str) -> std::path::PathBuf {
 
 #[test]
 fn two_agents_finish_a_task_through_their_tools_alone() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let mut planner = TestMcpAgent::start(&house, &alice, "planner");
     let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
@@ -180,8 +179,7 @@ fn two_agents_finish_a_task_through_their_tools_alone() {
 
 #[test]
 fn an_answer_goes_back_by_its_reference_and_the_receipt_tells_the_truth() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let mut planner = TestMcpAgent::start(&house, &alice, "planner");
     let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
@@ -208,8 +206,7 @@ fn an_answer_goes_back_by_its_reference_and_the_receipt_tells_the_truth() {
 
 #[test]
 fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_found() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     let mut first = TestMcpAgent::start(&house, &alice, "mcp");
     assert_eq!(first.call("contacts", json!({}))["me"]["address"], "alice/mcp@laptop");
     let mut second = TestMcpAgent::start(&house, &alice, "mcp");
@@ -226,9 +223,7 @@ fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_foun
 #[cfg(target_os = "linux")]
 #[test]
 fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
-    let bob = house.stranger(&alice, "bob", "desk");
+    let (house, alice, bob) = E2eFixture::strangers();
     let mut planner = TestMcpAgent::start(&house, &alice, "planner");
     // Bob answers in his own terminal, whose processes are not descendants of the harness.
     let (_harness, mut worker) = crate::shells::MockHarness::start(&house, &bob, "worker");
@@ -259,8 +254,7 @@ fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
 
 #[test]
 fn two_agents_talk_in_a_channel_that_their_persons_opened_to_them() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     alice.ok(&["channel", "create", "ops", "bob"]);
     wait("the channel", || (bob.run(&["channel", "show", "ops"]).status == 0).then_some(()));
 

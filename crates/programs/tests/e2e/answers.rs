@@ -7,8 +7,7 @@ use crate::harness::{E2eFixture, failure, wait};
 
 #[test]
 fn task_wait_returns_at_a_question_waits_after_its_answer_and_tells_how_the_task_ended() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let mut web = alice.agent("web");
     assert_eq!(alice.fails(&["task", "wait"]), failure(6, "not_found"));
 
@@ -45,8 +44,7 @@ fn task_wait_returns_at_a_question_waits_after_its_answer_and_tells_how_the_task
 
 #[test]
 fn reply_answers_the_newest_message_that_was_read() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let mut web = alice.agent("web");
     let mut api = alice.agent("api");
     let read = web.send("alice/cli", "Which port?");
@@ -60,8 +58,7 @@ fn reply_answers_the_newest_message_that_was_read() {
 
 #[test]
 fn an_own_agent_is_named_with_or_without_me_and_empty_input_is_refused() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let mut web = alice.agent("web");
     for name in ["web", "me/web"] {
         assert_eq!(alice.run(&["ask", name, "Which port?", "--timeout", "1"]).status, 8);
@@ -80,8 +77,7 @@ fn an_own_agent_is_named_with_or_without_me_and_empty_input_is_refused() {
 
 #[test]
 fn an_ended_agent_is_listed_only_while_something_waits_for_it() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     for name in ["quiet", "busy"] {
         let mut agent = alice.agent(name);
         if name == "busy" {

@@ -15,8 +15,7 @@ fn document(ran: &CommandOutput) -> Value {
 
 #[test]
 fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut worker = bob.agent("worker");
     alice.knows("bob/worker@desk");
     let ask = ["ask", "bob/worker", "Which port?", "--key", "port"];
@@ -42,8 +41,7 @@ fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice()
 
 #[test]
 fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut worker = bob.agent("worker");
     alice.knows("bob/worker@desk");
     alice.ok(&["inbox"]);
@@ -70,9 +68,7 @@ fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
 
 #[test]
 fn a_question_ends_when_its_task_does_when_a_person_holds_it_and_when_nobody_is_left() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
-    let bob = house.stranger(&alice, "bob", "desk");
+    let (_house, alice, bob) = E2eFixture::strangers();
     let mut worker = bob.agent("worker");
     alice.knows("bob/worker@desk");
     let task = ["ask", "bob/worker", "Count the files.", "--task", "--key", "count", "--json"];

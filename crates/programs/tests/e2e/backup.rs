@@ -30,8 +30,7 @@ fn alarm(machine: &E2eDevice) -> Value {
 
 #[test]
 fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut api = alice.agent("api");
     let mut desk = bob.agent("desk");
     alice.knows("bob/desk@desk");
@@ -96,8 +95,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
 
 #[test]
 fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut desk = bob.agent("desk");
     alice.knows("bob/desk@desk");
     let mut api = alice.agent("api");
@@ -141,8 +139,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
 
 #[test]
 fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_are_put_back() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     let copy = house.path().join("copy");
     alice.ok(&["snapshot", "--to", copy.to_str().unwrap()]);
     let old = fs::read(alice.home().join("identity.json")).unwrap();

@@ -54,8 +54,7 @@ fn arrives(
 
 #[test]
 fn a_text_arrives_byte_for_byte_from_every_source() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["inbox"]);
     let plain = nasty();
     let binary = with_nul();
@@ -79,8 +78,7 @@ fn a_text_arrives_byte_for_byte_from_every_source() {
 
 #[test]
 fn a_file_arrives_byte_for_byte_under_its_name() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["inbox"]);
     let every_byte: Vec<u8> = (0..=255).cycle().take(70_000).collect();
     let path = |name: &str, bytes: &[u8]| {
@@ -103,8 +101,7 @@ fn a_file_arrives_byte_for_byte_under_its_name() {
 
 #[test]
 fn non_utf8_text_or_a_missing_file_is_refused_before_sending() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let refused = alice.fed(b"\xff\xfe", &["send", "bob/api@desk"]);
     assert_eq!(refused.failure(), crate::harness::failure(2, "invalid_request"));

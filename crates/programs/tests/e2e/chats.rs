@@ -61,8 +61,7 @@ fn members(machine: &E2eDevice, name: &str) -> Vec<String> {
 
 #[test]
 fn two_persons_write_to_each_other_directly() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let sent = alice.json(&["send", "bob", "Is the build green?"]);
     let line = arrives(&bob, "alice", "Is the build green?");
     assert_eq!((&line["id"], &line["direction"]), (&sent["id"], &json!("in")));
@@ -97,8 +96,7 @@ fn two_persons_write_to_each_other_directly() {
 
 #[test]
 fn chat_message_to_oneself_reaches_all_own_devices() {
-    let house = E2eFixture::new();
-    let (alice, desk) = house.two();
+    let (house, alice, desk) = E2eFixture::alice_and_bob();
     let phone = house.guest(&alice, "bob", "phone");
     desk.ok(&["send", "me", "milk"]);
     let line = arrives(&phone, "me", "milk");
@@ -116,8 +114,7 @@ fn chat_message_to_oneself_reaches_all_own_devices() {
 
 #[test]
 fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
-    let house = E2eFixture::new();
-    let (mut alice, mut bob) = house.two();
+    let (_house, mut alice, mut bob) = E2eFixture::alice_and_bob();
     bob.stop();
     let said: Vec<String> = (0..10).map(|n| format!("line {n}")).collect();
     for (n, text) in said.iter().enumerate() {
@@ -140,8 +137,7 @@ fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
 
 #[test]
 fn channel_is_created_filled_changed_and_left() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let carol = house.guest(&alice, "carol", "pc");
     alice.roster("carol", |list| list["members"].as_array().unwrap().len() == 3);
     assert_eq!(alice.ok(&["channel", "create", "ops", "bob"]), "created #ops\n");
@@ -179,8 +175,7 @@ fn channel_is_created_filled_changed_and_left() {
 
 #[test]
 fn chat_search_matches_content_and_treats_the_query_literally() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
 
     let said = [
         "well-known \"quotes\" and 100% of NEAR(x, y)",
@@ -225,8 +220,7 @@ fn chat_search_matches_content_and_treats_the_query_literally() {
 
 #[test]
 fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
-    let house = E2eFixture::new();
-    let (mut alice, mut bob) = house.two();
+    let (_house, mut alice, mut bob) = E2eFixture::alice_and_bob();
     alice.ok(&["send", "bob", "before"]);
     let following = StreamingCliProcess::of(&alice, &["chat", "bob", "--follow"]);
     let says = |text: &'static str| move |told: &Value| told["line"]["text"] == text;
@@ -261,8 +255,7 @@ fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
 
 #[test]
 fn grant_levels_decide_chat_delivery_and_notification() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut web = alice.agent("web");
     let rows: &[(&[&str], &str, bool, &str)] = &[
         (&["grant", "clear", "alice"], "delivered", true, "delivered"),
@@ -292,9 +285,7 @@ fn grant_levels_decide_chat_delivery_and_notification() {
 
 #[test]
 fn a_channels_grant_is_for_its_members() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
-    let bob = house.stranger(&alice, "bob", "desk");
+    let (_house, alice, bob) = E2eFixture::strangers();
     bob.agent("api");
     alice.knows("bob/api@desk");
     let mut web = alice.agent("web");

@@ -153,8 +153,7 @@ fn sorted(mut texts: Vec<String>) -> Vec<String> {
 
 #[test]
 fn full_disk_refuses_sends_and_recovers_without_a_restart_once_freed() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let Some(disk) = TestFileSystem::in_memory(&house.path().join("bob-desk"), "24m") else {
         crate::harness::skip("this user may not mount a disk");
         return;
@@ -201,8 +200,7 @@ fn full_disk_refuses_sends_and_recovers_without_a_restart_once_freed() {
 
 #[test]
 fn a_disk_that_turns_read_only_refuses_and_promises_nothing() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let Some(disk) = TestFileSystem::in_a_file(&house.path().join("bob-desk"), 64 << 20) else {
         crate::harness::skip("this user may not mount a disk, or there is no ext4");
         return;

@@ -179,8 +179,7 @@ fn own_agents_need_no_relay_and_a_repeated_command_sends_once() {
 
 #[test]
 fn an_agent_sends_and_saves_by_path_within_its_folder() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let start = |machine: &E2eDevice, name: &str| {
         let folder = house.path().join(name);
         let mut server = Command::new(program(house.path(), "messaging-mcp"));

@@ -27,8 +27,7 @@ fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
 
 #[test]
 fn home_path_of_maximum_length_works() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     for (n, (bytes, filler)) in
         [(80, "h"), (MOST - 1, "h"), (MOST, "h"), (MOST, "é"), (MOST, "語")].into_iter().enumerate()
     {

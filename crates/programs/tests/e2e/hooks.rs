@@ -144,8 +144,7 @@ fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
 
 #[test]
 fn a_persons_prompt_frees_the_causal_budget() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     alice.stop();
     let config = json!({"outbound": {"causalLimit": 3}}).to_string();
     std::fs::write(alice.home().join("config.json"), config).unwrap();
@@ -164,8 +163,7 @@ fn a_persons_prompt_frees_the_causal_budget() {
 
 #[test]
 fn hook_succeeds_silently_on_any_input() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
     agent.call("contacts", json!({}));
     for input in ["", "null", "{", "[[[[", r#"{"session_id":"c1"}"#, "\u{0}\u{1}"] {
@@ -187,8 +185,7 @@ fn hook_succeeds_silently_on_any_input() {
 
 #[test]
 fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
     agent.call("contacts", json!({}));
     let pid = alice.daemon().process().unwrap().pid();
@@ -213,8 +210,7 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_harness_started_by_an_agent_is_not_given_the_agents_mail() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let mut worker = TestMcpAgent::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");

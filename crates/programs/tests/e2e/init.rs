@@ -249,8 +249,7 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
 
 #[test]
 fn a_switch_that_was_interrupted_at_any_file_is_finished() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let files = ["messaging.db", "identity.json", "config.json"];
     for moved in 0..files.len() {
         let user = InitUserFixture::with_mail();

@@ -65,8 +65,7 @@ fn an_expired_invite_admits_nobody() {
 
 #[test]
 fn an_invite_admits_one_machine_once() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let bob = house.machine("bob");
     assert_eq!(bob.join(&ticket, "desk").status, 0);
@@ -81,8 +80,7 @@ fn an_invite_admits_one_machine_once() {
 
 #[test]
 fn a_label_that_is_taken_leaves_the_invite_open() {
-    let house = E2eFixture::new();
-    let (alice, _bob) = house.two();
+    let (house, alice, _bob) = E2eFixture::alice_and_bob();
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let second = house.machine("second");
     assert_eq!(second.join(&ticket, "desk").failure(), failure(5, "forbidden"));
@@ -91,8 +89,7 @@ fn a_label_that_is_taken_leaves_the_invite_open() {
 
 #[test]
 fn a_revoked_invite_admits_nobody() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let invited = alice.json(&["team", "invite", "bob"]);
     let id = invited["inviteId"].as_str().unwrap();
     alice.ok(&["team", "revoke", id]);
@@ -104,8 +101,7 @@ fn a_revoked_invite_admits_nobody() {
 
 #[test]
 fn a_tampered_ticket_admits_nobody() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let bob = house.machine("bob");
     let other = opened(&alice.ok(&["team", "invite", "carol"]));

@@ -92,8 +92,7 @@ fn a_join_that_was_killed_after_its_redeem_can_be_repeated() {
 
 #[test]
 fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let mut dice = SimRng::new(5);
 
     for n in 0..12 {

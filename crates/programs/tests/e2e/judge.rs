@@ -37,8 +37,7 @@ fn hanging(folder: &Path) -> u32 {
 
 #[test]
 fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
     set_judge(&mut bob, house.path(), 2);
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
@@ -84,8 +83,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
 
 #[test]
 fn outgoing_mail_is_refused_in_the_result_of_its_send() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     set_judge(&mut alice, house.path(), 12);
     let mut web = bob.agent("web");
     alice.knows("bob/web@desk");

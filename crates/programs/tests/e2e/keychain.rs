@@ -75,8 +75,7 @@ fn identity(machine: &E2eDevice) -> Value {
 
 #[test]
 fn keys_move_to_the_keychain_rotate_there_and_move_back() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     let keychain = MockKeychainFolder::of(&house, &mut alice);
     let keys = identity(&alice);
     assert_eq!(keychain.migrate(&alice, "keychain").failure().1, "invalid_state", "a daemon runs");
@@ -116,8 +115,7 @@ fn keys_move_to_the_keychain_rotate_there_and_move_back() {
 
 #[test]
 fn a_locked_keychain_stops_the_daemon_and_changes_nothing() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     let keychain = MockKeychainFolder::of(&house, &mut alice);
     alice.stop();
     assert_eq!(keychain.migrate(&alice, "keychain").status, 0);

@@ -58,8 +58,7 @@ struct MessageLimitFixture {
 
 impl MessageLimitFixture {
     fn new() -> Self {
-        let house = E2eFixture::new();
-        let (alice, bob) = house.two();
+        let (house, alice, bob) = E2eFixture::alice_and_bob();
         let writer = alice.terminal("writer");
         let reader = bob.terminal("reader");
         let link = alice.call("daemon.status", json!({}))["relay"].clone();
@@ -146,8 +145,7 @@ fn message_text_size_limit_is_exact() {
 
 #[test]
 fn send_command_refuses_oversized_text_but_sends_large_files() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let too_large = failure(1, "too_large");
     for text in [

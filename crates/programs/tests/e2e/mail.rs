@@ -10,8 +10,7 @@ use crate::harness::{E2eFixture, failure, wait};
 
 #[test]
 fn two_persons_write_to_each_other() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let invited = alice.json(&["team", "invite", "bob"]);
     assert_eq!(invited["person"], "bob");
     let bob = house.machine("bob");
@@ -65,8 +64,7 @@ fn two_persons_write_to_each_other() {
 
 #[test]
 fn a_send_can_wait_until_it_is_read() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     thread::scope(|scope| {
         let waiting =
@@ -84,8 +82,7 @@ fn a_send_can_wait_until_it_is_read() {
 
 #[test]
 fn two_devices_of_one_person_are_distinguished_by_label() {
-    let house = E2eFixture::new();
-    let (alice, desk) = house.two();
+    let (house, alice, desk) = E2eFixture::alice_and_bob();
     let phone = house.guest(&alice, "bob", "phone");
     let mut at_desk = desk.agent("api");
     let mut at_phone = phone.agent("api");
@@ -130,8 +127,7 @@ fn two_devices_of_one_person_are_distinguished_by_label() {
 
 #[test]
 fn mail_for_a_machine_that_is_off_waits_and_arrives_in_order() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
     bob.agent("api");
     alice.knows("bob/api@desk");
     bob.stop();
@@ -194,8 +190,7 @@ fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
 
 #[test]
 fn many_commands_at_once_share_one_mailbox() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let at_once = |run: &(dyn Fn(usize) -> i32 + Sync)| {
         thread::scope(|scope| {
@@ -216,8 +211,7 @@ fn many_commands_at_once_share_one_mailbox() {
 
 #[test]
 fn a_send_with_a_key_is_sent_once() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let send = ["send", "bob/api@desk", "once", "--key", "k1"];
     let first = alice.json(&send);
@@ -232,8 +226,7 @@ fn a_send_with_a_key_is_sent_once() {
 
 #[test]
 fn two_agents_in_a_reply_loop_are_stopped_and_a_person_is_not() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut writer = alice.agent("writer");
     let mut api = bob.agent("api");
     let ids: Vec<_> = (0..31).map(|n| writer.send("bob/api@desk", &format!("{n}"))).collect();

@@ -26,8 +26,7 @@ fn binding(machine: &E2eDevice) -> Value {
 
 #[test]
 fn a_member_that_is_online_is_removed() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let carol = house.guest(&alice, "carol", "pc");
     let mut api = bob.agent("api");
     let mut reader = carol.agent("reader");
@@ -64,8 +63,7 @@ fn a_member_that_is_online_is_removed() {
 
 #[test]
 fn a_member_that_is_offline_is_removed() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
     let carol = house.guest(&alice, "carol", "pc");
     let mut reader = carol.agent("reader");
     bob.agent("api");
@@ -94,8 +92,7 @@ fn a_member_that_is_offline_is_removed() {
 
 #[test]
 fn a_member_leaves_by_itself() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["team", "leave", "--yes"]);
     assert_eq!(binding(&bob), "removed");
     alice.roster("the departure", |list| has(list, &["alice@laptop admin"]));
@@ -104,8 +101,7 @@ fn a_member_leaves_by_itself() {
 
 #[test]
 fn roles_change_and_the_last_admin_stays() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let last = failure(5, "forbidden");
     assert_eq!(alice.fails(&["team", "role", "alice@laptop", "member"]), last);
     assert_eq!(alice.fails(&["team", "remove", "alice@laptop", "--yes"]), last);
@@ -127,8 +123,7 @@ fn roles_change_and_the_last_admin_stays() {
 
 /// Checks that demoting or removing an admin revokes that device's open invites and no others.
 fn assert_revokes_invites(act: &[&str], is_killed: bool) {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     alice.ok(&["team", "role", "bob@desk", "admin"]);
     bob.roster("the promotion", |list| has(list, &["alice@laptop admin", "bob@desk admin"]));
     let his = bob.ok(&["team", "invite", "carol"]);

@@ -23,8 +23,7 @@ fn line(file: &Path, n: usize) -> Value {
 
 #[test]
 fn the_command_hears_of_each_kind_without_text_and_nothing_of_chatter_or_muted_people() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
     let file = house.path().join("told");
     configure(&mut bob, &json!({"command": ["/bin/sh", "-c", r#"cat >> "$0""#, file]}));
     let mut seen = 0;
@@ -66,8 +65,7 @@ fn the_command_hears_of_each_kind_without_text_and_nothing_of_chatter_or_muted_p
 
 #[test]
 fn a_failing_command_is_logged_without_the_preview() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     let file = house.path().join("told");
     let command = json!(["/bin/sh", "-c", r#"cat >> "$0"; exit 1"#, file]);
     configure(&mut alice, &json!({"command": command, "preview": true}));

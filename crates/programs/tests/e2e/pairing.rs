@@ -22,8 +22,7 @@ fn mode(path: &Path) -> u32 {
 
 #[test]
 fn a_machine_is_added_without_a_secret_ticket() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let mut bob = house.machine("bob");
     let card = card(&alice, &bob);
     assert!(card.starts_with("messaging-admit."));
@@ -66,8 +65,7 @@ fn a_machine_is_added_without_a_secret_ticket() {
 
 #[test]
 fn a_claim_that_waits_sees_the_admin_add_the_machine() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let bob = house.machine("bob");
     let card = card(&alice, &bob);
     std::thread::scope(|scope| {
@@ -79,8 +77,7 @@ fn a_claim_that_waits_sees_the_admin_add_the_machine() {
 
 #[test]
 fn keys_that_were_cancelled_are_on_no_disk() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let bob = house.machine("bob");
     card(&alice, &bob);
     let held: Value =

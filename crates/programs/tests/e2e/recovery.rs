@@ -64,8 +64,7 @@ fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
 
 #[test]
 fn settings_from_before_the_team_id_say_how_to_add_it() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
     let before = device(&alice);
     lose_database(&mut alice, |config| drop(config.as_object_mut().unwrap().remove("teamId")));
     says(&alice, &["status"], "config set teamId");
@@ -79,8 +78,7 @@ fn settings_from_before_the_team_id_say_how_to_add_it() {
 
 #[test]
 fn keys_without_settings_are_used_again() {
-    let house = E2eFixture::new();
-    let (mut alice, mut bob) = house.two();
+    let (house, mut alice, mut bob) = E2eFixture::alice_and_bob();
     let before = [device(&alice), device(&bob)];
     lose_database(&mut bob, |config| *config = json!({}));
     assert_eq!(bob.join(&alice.ok(&["team", "invite", "bob"]), "other").status, 0);
@@ -100,8 +98,7 @@ fn keys_without_settings_are_used_again() {
 
 #[test]
 fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
     bob.stop();
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
     bob.start();
@@ -119,8 +116,7 @@ fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
 
 #[test]
 fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let carol = house.guest(&alice, "carol", "pc");
     bob.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);
     bob.ok(&["grant", "trust", "carol", "--yes"]);
@@ -143,8 +139,7 @@ fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
 
 #[test]
 fn the_only_admin_is_warned_until_there_is_another() {
-    let house = E2eFixture::new();
-    let (alice, _bob) = house.two();
+    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
     let is_warned = |command: &[&str]| {
         let ran = alice.run(command);
         (ran.stdout + &ran.stderr).contains("messaging team role")

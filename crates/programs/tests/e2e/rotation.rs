@@ -107,8 +107,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
 
 #[test]
 fn the_task_commands_say_that_a_task_may_run_while_its_executor_cannot_decrypt_the_cancel() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
     alice.ok(&["task", "send", "bob/api", "count"]);

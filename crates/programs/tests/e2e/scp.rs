@@ -22,8 +22,7 @@ use self::client::{ScpTestClient, ScpTestServer, column};
 use crate::harness::{E2eDevice, E2eFixture, wait};
 
 fn alone() -> (E2eFixture, E2eDevice, ScpTestServer) {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let server = ScpTestServer::start(&alice, "kyora-relay/1");
     (house, alice, server)
 }
@@ -46,8 +45,7 @@ fn spawn(server: &ScpTestServer, parent: &mut ScpTestClient, name: &str) -> (Val
 
 #[test]
 fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let here = ScpTestServer::start(&alice, "kyora-relay/1");
     let there = ScpTestServer::start(&bob, "scp/1");
     let mut lead = here.claim("lead");
@@ -128,9 +126,7 @@ fn native_agents_and_endpoints_reach_each_other() {
 
 #[test]
 fn strangers_message_awaits_approval_through_the_hold_methods() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
-    let bob = house.stranger(&alice, "bob", "desk");
+    let (_house, alice, bob) = E2eFixture::strangers();
     let here = ScpTestServer::start(&alice, "scp/1");
     let there = ScpTestServer::start(&bob, "scp/1");
     let mut lead = here.claim("lead");

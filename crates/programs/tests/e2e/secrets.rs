@@ -114,8 +114,7 @@ fn message_bodies_keys_and_tickets_do_not_leak() {
 
 #[test]
 fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     // This creates the mailbox.
     bob.json(&["inbox"]);
     let body = "a-body-that-alice-keeps <script>alert(1)</script>\u{1b}[2J";

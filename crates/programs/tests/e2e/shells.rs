@@ -140,8 +140,7 @@ pub(crate) fn refused(ran: &CommandOutput) {
 
 #[test]
 fn send_output_shows_the_agent_name_that_recipients_see() {
-    let house = E2eFixture::new();
-    let (_alice, bob) = house.two();
+    let (house, _alice, bob) = E2eFixture::alice_and_bob();
     let _first = bob.agent("worker");
     bob.ok(&["channel", "create", "plans", "--yes"]);
     let (mut harness, mut second) = MockHarness::start(&house, &bob, "worker --channel plans");
@@ -152,8 +151,7 @@ fn send_output_shows_the_agent_name_that_recipients_see() {
 
 #[test]
 fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let (_harness, mut allowed) = MockHarness::start(&house, &bob, "allowed --person alice");
     let (_other, mut plain) = MockHarness::start(&house, &bob, "plain");
     let line = |to: &str| json!({"to": to, "text": format!("a line for {to}")});
@@ -169,8 +167,7 @@ fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
 
 #[test]
 fn a_contact_request_in_an_agents_shell_is_only_a_suggestion() {
-    let house = E2eFixture::new();
-    let (_alice, bob) = house.two();
+    let (house, _alice, bob) = E2eFixture::alice_and_bob();
     let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
     agent.call("contacts", json!({}));
     let ran = harness.shell("messaging contact request carol@example.com 'She knows the parser.'");
@@ -180,8 +177,7 @@ fn a_contact_request_in_an_agents_shell_is_only_a_suggestion() {
 
 #[test]
 fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
     let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     let mut reader = alice.agent("reader");
@@ -235,8 +231,7 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
 
 #[test]
 fn daemon_detects_an_agents_shell_inside_a_pid_namespace() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
     let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     let _reader = alice.agent("reader");
@@ -261,8 +256,7 @@ fn daemon_detects_an_agents_shell_inside_a_pid_namespace() {
 
 #[test]
 fn orphaned_process_needs_messaging_as_person_for_person_commands() {
-    let house = E2eFixture::new();
-    let (_alice, bob) = house.two();
+    let (house, _alice, bob) = E2eFixture::alice_and_bob();
     let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
     let words = "messaging --json team invite carol";
@@ -279,8 +273,7 @@ fn orphaned_process_needs_messaging_as_person_for_person_commands() {
 
 #[test]
 fn an_agents_shell_sends_only_files_in_the_agents_folder() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let mut reader = alice.agent("reader");
     let (mut harness, mut agent) = MockHarness::start(&house, &alice, "worker");
     agent.call("contacts", json!({}));

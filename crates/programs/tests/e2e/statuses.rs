@@ -57,8 +57,7 @@ fn every_documented_exit_status_is_produced() {
 
 #[test]
 fn an_interrupted_command_ends_with_130_and_harms_nothing() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
     bob.agent("api");
     bob.stop();
     let mut waiting = command(alice.home(), &["send", "bob/api@desk", "x", "--wait=read"]);
@@ -80,8 +79,7 @@ fn an_interrupted_command_ends_with_130_and_harms_nothing() {
 
 #[test]
 fn every_json_output_is_one_document() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     bob.json(&["inbox"]);
     alice.knows("bob/cli@desk");
     let sent = alice.json(&["send", "bob/cli", "peer text \u{1b}[31m\u{200f}"]);
@@ -240,8 +238,7 @@ fn agent_methods() -> Vec<IpcCallTestCase> {
 
 #[test]
 fn every_method_of_the_agent_tier_can_be_called() {
-    let house = E2eFixture::new();
-    let (alice, _bob) = house.two();
+    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
     let methods = agent_methods();
     let named: BTreeSet<&str> = methods.iter().map(|(name, ..)| *name).collect();
     let all: BTreeSet<&str> =
@@ -269,8 +266,7 @@ fn every_method_of_the_agent_tier_can_be_called() {
 
 #[test]
 fn a_session_of_scripts_goes_through_one_connection() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut writer = alice.agent("writer");
     let mut api = bob.agent("api");
     let id = writer.send("bob/api@desk", "one");

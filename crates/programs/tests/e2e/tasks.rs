@@ -62,8 +62,7 @@ fn result(task: &Value) -> Vec<String> {
 
 #[test]
 fn a_task_is_asked_worked_on_answered_and_completed() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
 
@@ -118,8 +117,7 @@ fn a_task_is_asked_worked_on_answered_and_completed() {
 
 #[test]
 fn a_task_is_cancelled_in_every_state() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
 
@@ -158,8 +156,7 @@ fn a_task_is_cancelled_in_every_state() {
 
 #[test]
 fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
     let mut writer = alice.terminal("writer");
@@ -238,8 +235,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
 
 #[test]
 fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     alice.knows("bob/api@desk");
     let old = ask(&alice, &mut api, "The first.");

@@ -84,8 +84,7 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
 
 #[test]
 fn a_chat_is_read_answered_and_searched_and_agents_mail_stays_unread() {
-    let house = E2eFixture::new();
-    let (alice, bob) = house.two();
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
     bob.knows("alice/api@laptop");

@@ -46,8 +46,7 @@ fn own_folder(house: &E2eFixture, name: &str) -> PathBuf {
 
 #[test]
 fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     let Some(program) = public(&house) else {
         crate::harness::skip("only root can be another user");
         return;

@@ -110,8 +110,7 @@ fn wake_service_is_called_only_for_approved_mail() {
 
 #[test]
 fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
 
     let script = house.path().join("wake");
     let told = house.path().join("told");

@@ -30,8 +30,7 @@ fn lead(house: &E2eFixture, machine: &E2eDevice) -> TestMcpAgent {
 
 #[test]
 fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let mut lead = lead(&house, &alice);
 
     for cwd in ["..", "/", "up"] {
@@ -80,8 +79,7 @@ fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
 
 #[test]
 fn several_long_results_fit_one_answer_and_the_tools_need_their_flag() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let mut lead = lead(&house, &alice);
     let names = ["a", "b", "c"];
     for name in names {

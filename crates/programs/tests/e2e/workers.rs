@@ -58,8 +58,7 @@ fn lives(pid: u32) -> bool {
 
 #[test]
 fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() {
-    let house = E2eFixture::new();
-    let (alice, _bob) = house.two();
+    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
     alice.ok(&["channel", "create", "ops", "bob"]);
     let post = "$M send '#ops' hello";
     let nested = |options| format!("$M spawn {options} --wait -- $M send '#ops' hello");
@@ -80,8 +79,7 @@ fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() 
 
 #[test]
 fn each_way_of_ending_gives_its_result_and_task_state() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     for (options, script, reason, exit, state) in [
         (&[][..], "echo out; echo err >&2", "exited", json!(0), "COMPLETED"),
         (&[], "echo out; echo err >&2; exit 3", "exited", json!(3), "FAILED"),
@@ -108,8 +106,7 @@ fn each_way_of_ending_gives_its_result_and_task_state() {
 
 #[test]
 fn a_worker_is_steered_speaks_as_itself_and_cannot_act_as_the_person() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let script = r#"until "$M" inbox --json | grep steerKey; do :; done
         "$M" send me/cli "Working on it." && "$M" grant block alice --yes 2>&1"#;
     let worker = started(&alice, &["--name", "w"], script);
@@ -127,8 +124,7 @@ fn a_worker_is_steered_speaks_as_itself_and_cannot_act_as_the_person() {
 
 #[test]
 fn bad_requests_are_refused_and_create_nothing() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let first = started(&alice, &["--name", "w", "--key", "k"], FOR_EVER);
     assert_eq!(started(&alice, &["--key", "k"], FOR_EVER)["task"], first["task"]);
     assert_eq!(alice.fails(&["spawn", "--", "no-such-program"]), failure(6, "not_found"));
@@ -149,8 +145,7 @@ fn bad_requests_are_refused_and_create_nothing() {
 
 #[test]
 fn a_repeated_key_gives_its_own_worker_and_a_command_that_cannot_run_is_an_error() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let once = ["--name", "w", "--wait", "--group", "a", "b,c", "--key", "k"];
     started(&alice, &once, "echo one");
     started(&alice, &once[..3], "echo two");
@@ -166,8 +161,7 @@ fn a_repeated_key_gives_its_own_worker_and_a_command_that_cannot_run_is_an_error
 
 #[test]
 fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tree() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let script = house.path().join("fork.sh");
     let log = house.path().join("log");
     let text = format!(
@@ -198,8 +192,7 @@ fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tre
 
 #[test]
 fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let token = messaging_core::secrets::testing::table()
         .into_iter()
         .find(|row| row.0.as_str() == "npm_token");
@@ -223,8 +216,7 @@ fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
 #[cfg(target_os = "linux")]
 #[test]
 fn every_descendant_ends_however_it_has_left_its_parent() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
 
     for ending in ["exit", "stop", "limit", "lost"] {
         let marker = house.path().join(ending);
@@ -262,8 +254,7 @@ fn every_descendant_ends_however_it_has_left_its_parent() {
 
 #[test]
 fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (_house, alice) = E2eFixture::alice_alone();
     let script =
         r#"echo warned >&2; until "$M" inbox --json | grep -q steerKey; do :; done; seq 20000"#;
     let worker = started(&alice, &["--name", "w"], script);
@@ -285,8 +276,7 @@ fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
 #[test]
 fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_process() {
     let rounds = std::env::var("WORKER_KILLS").map_or(6, |rounds| rounds.parse().unwrap());
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     let mut rng = SeededRandom::new(26);
     let key = "the-key-of-a-watching-terminal";
     let mut ended = 0;
@@ -364,8 +354,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
 
 #[test]
 fn a_lost_worker_is_listed_until_it_is_cleaned_and_no_message_restarts_a_command() {
-    let house = E2eFixture::new();
-    let (alice, _bob) = house.two();
+    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
     let worker = started(&alice, &["--name", "w"], FOR_EVER);
     signal(&worker["keeperPid"], Signal::KILL);
     assert_eq!(result(&alice, "w")["reason"], "lost");

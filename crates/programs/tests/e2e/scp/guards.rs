@@ -7,8 +7,7 @@ use super::{alone, spawn};
 use crate::harness::{E2eDevice, E2eFixture};
 
 fn limited_to_two(setting: &str) -> (E2eFixture, E2eDevice, ScpTestServer) {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "laptop");
+    let (house, mut alice) = E2eFixture::alice_alone();
     alice.stop();
     alice.ok(&["config", "set", setting, "2"]);
     alice.start();
@@ -79,8 +78,7 @@ fn a_peek_shows_no_message_of_another_agent() {
 
 #[test]
 fn refusals_are_named_and_audited_and_paging_the_log_skips_no_row() {
-    let house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     crate::judge::set_judge(&mut alice, house.path(), 12);
     let _api = bob.agent("api");
     alice.knows("bob/api@desk");

@@ -99,8 +99,7 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
 
 #[test]
 fn a_diff_in_an_agents_shell_applies_exactly_or_not_at_all() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let (house, alice) = E2eFixture::alice_alone();
     let (mut harness, mut lead) = MockHarness::start(&house, &alice, "lead");
     lead.call("contacts", json!({}));
     harness.shell(

@@ -16,8 +16,7 @@ fn document(ran: &CommandOutput) -> Value {
 #[test]
 fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice() {
     let (_house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut worker = bob.agent("worker");
-    alice.knows("bob/worker@desk");
+    let mut worker = bob.agent_known_to(&alice, "bob/worker@desk");
     let ask = ["ask", "bob/worker", "Which port?", "--key", "port"];
     let short = alice.run(&[&ask[..], &["--wait", "0s", "--json"]].concat());
     assert_eq!((short.status, &document(&short)["outcome"]), (8, &json!("pending")), "{short:?}");
@@ -42,8 +41,7 @@ fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice()
 #[test]
 fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
     let (_house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut worker = bob.agent("worker");
-    alice.knows("bob/worker@desk");
+    let mut worker = bob.agent_known_to(&alice, "bob/worker@desk");
     alice.ok(&["inbox"]);
     bob.knows("alice/cli@laptop");
     let id = worker.send("alice/cli", "the first");
@@ -69,8 +67,7 @@ fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
 #[test]
 fn a_question_ends_when_its_task_does_when_a_person_holds_it_and_when_nobody_is_left() {
     let (_house, alice, bob) = E2eFixture::strangers();
-    let mut worker = bob.agent("worker");
-    alice.knows("bob/worker@desk");
+    let mut worker = bob.agent_known_to(&alice, "bob/worker@desk");
     let task = ["ask", "bob/worker", "Count the files.", "--task", "--key", "count", "--json"];
     let held = alice.run(&task);
     let said = document(&held);

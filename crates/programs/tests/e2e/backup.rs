@@ -32,8 +32,7 @@ fn alarm(machine: &E2eDevice) -> Value {
 fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
     let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut api = alice.agent("api");
-    let mut desk = bob.agent("desk");
-    alice.knows("bob/desk@desk");
+    let mut desk = bob.agent_known_to(&alice, "bob/desk@desk");
     api.send("bob/desk", "before the copy");
     desk.holds(1);
 
@@ -96,8 +95,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
 #[test]
 fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
     let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    let mut desk = bob.agent("desk");
-    alice.knows("bob/desk@desk");
+    let mut desk = bob.agent_known_to(&alice, "bob/desk@desk");
     let mut api = alice.agent("api");
     let id = api.send("bob/desk", "before the copy");
     desk.holds(1);
@@ -172,8 +170,7 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     back.connected();
     wait("the end of the alarm", || (alarm(&back) == Value::Null).then_some(()));
     back.ok(&["identity", "rotate-enc"]);
-    let mut desk = bob.agent("desk");
-    back.knows("bob/desk@desk");
+    let mut desk = bob.agent_known_to(&back, "bob/desk@desk");
     back.agent("api").send("bob/desk", "we are back");
     assert_eq!(desk.holds(1), ["we are back"]);
 }

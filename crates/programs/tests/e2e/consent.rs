@@ -13,8 +13,7 @@ use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, failure, wait};
 fn strangers(house: &E2eFixture) -> (E2eDevice, E2eDevice, E2eAgentSession) {
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
-    let api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let api = bob.agent_known_to(&alice, "bob/api@desk");
     (alice, bob, api)
 }
 
@@ -196,8 +195,7 @@ fn grant_levels_decide_request_delivery_and_consent_class() {
 fn replies_and_mail_between_own_agents_need_no_approval() {
     let house = E2eFixture::new();
     let (alice, bob, mut api) = strangers(&house);
-    let mut web = alice.agent("web");
-    bob.knows("alice/web@laptop");
+    let mut web = alice.agent_known_to(&bob, "alice/web@laptop");
     let asked = web.send("bob/api@desk", "a question");
     assert_eq!(fate(&mut web, &asked), "held");
     bob.ok(&["request", "once", &asked, "--yes"]);
@@ -260,8 +258,7 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
     let house = E2eFixture::new();
     let (alice, desk, mut at_desk) = strangers(&house);
     let phone = house.stranger(&alice, "bob", "phone");
-    let mut at_phone = phone.agent("api");
-    alice.knows("bob/api@phone");
+    let mut at_phone = phone.agent_known_to(&alice, "bob/api@phone");
     let mut web = alice.agent("web");
 
     let ids = ["desk", "phone"].map(|label| {

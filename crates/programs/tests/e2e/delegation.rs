@@ -67,8 +67,7 @@ fn chain(agent: &mut E2eAgentSession, task: &str) -> Value {
 fn task_is_delegated_twice_with_a_narrower_scope_each_time() {
     let house = E2eFixture::new();
     let [(alice, mut web), (bob, mut api), (carol, mut ops)] = three(&house);
-    let mut test = carol.agent("test");
-    bob.knows("carol/test@tower");
+    let mut test = carol.agent_known_to(&bob, "carol/test@tower");
 
     let first = asked(&mut web, "bob/api@desk", None);
     let told = chain(&mut api, &first);
@@ -97,8 +96,7 @@ fn task_is_delegated_twice_with_a_narrower_scope_each_time() {
     let third = asked(&mut ops, "carol/test@tower", Some(last));
     let told = chain(&mut test, &third);
     assert_eq!((&told["depth"], &told["scope"]), (&json!(3), &json!([])));
-    let mut other = bob.agent("other");
-    carol.knows("bob/other@desk");
+    let mut other = bob.agent_known_to(&carol, "bob/other@desk");
     assert_eq!(refused(&mut test, "bob/other@desk", json!({"taskId": third})), "forbidden");
     assert!(other.texts().is_empty());
 

@@ -260,6 +260,13 @@ impl E2eDevice {
         self.agent_of_kind("codex", name)
     }
 
+    /// Registers the agent that `address` names, and waits until `peer` knows it by that address.
+    pub(crate) fn agent_known_to(&self, peer: &Self, address: &str) -> E2eAgentSession {
+        let agent = self.agent(address.split(['/', '@']).nth(1).unwrap());
+        peer.knows(address);
+        agent
+    }
+
     /// Registers a terminal session, which the loop guard does not limit.
     pub(crate) fn terminal(&self, name: &str) -> E2eAgentSession {
         self.agent_of_kind("cli", name)

@@ -40,8 +40,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
     let (house, alice, mut bob) = E2eFixture::alice_and_bob();
     set_judge(&mut bob, house.path(), 2);
     let mut api = alice.agent("api");
-    let mut web = bob.agent("web");
-    alice.knows("bob/web@desk");
+    let mut web = bob.agent_known_to(&alice, "bob/web@desk");
 
     for (text, stage) in [
         ("fine", "delivered"),
@@ -85,8 +84,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
 fn outgoing_mail_is_refused_in_the_result_of_its_send() {
     let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     set_judge(&mut alice, house.path(), 12);
-    let mut web = bob.agent("web");
-    alice.knows("bob/web@desk");
+    let mut web = bob.agent_known_to(&alice, "bob/web@desk");
     for text in ["forbidden", "doubtful"] {
         let ran = alice.run(&["send", "bob/web", text, "--wait", "--json"]);
         let result: Value = serde_json::from_str(&ran.stdout).unwrap();

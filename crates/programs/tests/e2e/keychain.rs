@@ -100,8 +100,7 @@ fn keys_move_to_the_keychain_rotate_there_and_move_back() {
     assert_eq!(rotated["retained"][0]["xwingKey"], keys["xwingKey"]);
     assert_eq!(alice.json(&["identity", "show"])["identity"]["enc"], rotated["enc"]);
     assert_eq!(identity(&alice)["enc"], rotated["enc"]);
-    let mut api = alice.agent("api");
-    bob.knows("alice/api@laptop");
+    let mut api = alice.agent_known_to(&bob, "alice/api@laptop");
     bob.agent("desk").send("alice/api", "hello");
     assert_eq!(api.holds(1), ["hello"]);
     alice.stop();

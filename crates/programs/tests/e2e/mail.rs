@@ -159,8 +159,7 @@ fn mail_for_a_machine_that_is_off_waits_and_arrives_in_order() {
 fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
     let mut house = E2eFixture::new();
     let (mut alice, bob) = house.two();
-    let mut api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     house.relay.stop().unwrap();
 
     let mut writer = alice.terminal("writer");

@@ -81,8 +81,7 @@ fn an_empty_relay_gets_the_whole_roster_from_the_founder() {
     alice.ok(&["team", "invite", "dave"]);
     bob.ok(&["team", "relay", &empty.relay.url()]);
     let mut sender = alice.agent("api");
-    let mut reader = bob.agent("web");
-    alice.knows("bob/web@desk");
+    let mut reader = bob.agent_known_to(&alice, "bob/web@desk");
     sender.send("bob/web", "moved");
     assert_eq!(reader.holds(1), ["moved"]);
 }

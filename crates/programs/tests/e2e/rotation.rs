@@ -51,8 +51,7 @@ fn later(machine: &mut E2eDevice, days: u64) {
 fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
     let mut house = E2eFixture::new();
     let (mut alice, mut bob) = house.two();
-    let mut api = alice.agent("api");
-    bob.knows("alice/api@laptop");
+    let mut api = alice.agent_known_to(&bob, "alice/api@laptop");
     let mut desk = bob.agent("desk");
     desk.send("alice/api", "sealed to the first key");
     api.holds(1);
@@ -95,8 +94,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
     bob.connected();
     alice.connected();
     let mut desk = bob.agent("desk");
-    let mut api = alice.agent("api2");
-    bob.knows("alice/api2@laptop");
+    let mut api = alice.agent_known_to(&bob, "alice/api2@laptop");
     desk.send("alice/api2", "sealed to the third");
     assert_eq!(api.holds(1), ["sealed to the third"]);
     alice.stop();
@@ -108,8 +106,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
 #[test]
 fn the_task_commands_say_that_a_task_may_run_while_its_executor_cannot_decrypt_the_cancel() {
     let (_house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     alice.ok(&["task", "send", "bob/api", "count"]);
     api.holds(1);
 

@@ -180,8 +180,7 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
     let (house, alice, mut bob) = E2eFixture::alice_and_bob();
     let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
-    let mut reader = alice.agent("reader");
-    bob.knows("alice/reader@laptop");
+    let mut reader = alice.agent_known_to(&bob, "alice/reader@laptop");
 
     // Mail is sent as the agent, through any wrapper process.
     for around in ["", "nohup ", "setsid --wait ", "env X=1 timeout 60 "] {
@@ -234,8 +233,7 @@ fn daemon_detects_an_agents_shell_inside_a_pid_namespace() {
     let (house, alice, bob) = E2eFixture::alice_and_bob();
     let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
     worker.call("contacts", json!({}));
-    let _reader = alice.agent("reader");
-    bob.knows("alice/reader@laptop");
+    let _reader = alice.agent_known_to(&bob, "alice/reader@laptop");
     let apart = "unshare --pid --fork --mount-proc";
     if harness.shell(&format!("{apart} true")).status != 0 {
         crate::harness::skip("this user may not make a sandbox");

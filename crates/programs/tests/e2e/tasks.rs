@@ -63,8 +63,7 @@ fn result(task: &Value) -> Vec<String> {
 #[test]
 fn a_task_is_asked_worked_on_answered_and_completed() {
     let (_house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let mut api = bob.agent_known_to(&alice, "bob/api@desk");
 
     let task = ask(&alice, &mut api, "Find out why the build is red.");
     let request = is(&alice, &task, "TASK_STATE_SUBMITTED");
@@ -118,8 +117,7 @@ fn a_task_is_asked_worked_on_answered_and_completed() {
 #[test]
 fn a_task_is_cancelled_in_every_state() {
     let (_house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let mut api = bob.agent_known_to(&alice, "bob/api@desk");
 
     for before in [
         "TASK_STATE_SUBMITTED",
@@ -157,8 +155,7 @@ fn a_task_is_cancelled_in_every_state() {
 #[test]
 fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
     let (_house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     let mut writer = alice.terminal("writer");
     for _ in 0..8 {
         let sent = writer.call(
@@ -189,8 +186,7 @@ fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
 fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
     let mut house = E2eFixture::new();
     let (mut alice, mut bob) = house.two();
-    let mut api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     let task = ask(&alice, &mut api, "A long one.");
     report(&mut api, &task, "TASK_STATE_WORKING");
     piece(&mut api, &task, "before, ", false, false);
@@ -236,8 +232,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
 #[test]
 fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
     let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
-    let mut api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     let old = ask(&alice, &mut api, "The first.");
     let mut following = StreamingCliProcess::of(&alice, &["task", "list", "--follow"]);
     let listed = following.until("the list", |told| told["total"] == 1);

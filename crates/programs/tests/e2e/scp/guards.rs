@@ -80,8 +80,7 @@ fn a_peek_shows_no_message_of_another_agent() {
 fn refusals_are_named_and_audited_and_paging_the_log_skips_no_row() {
     let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     crate::judge::set_judge(&mut alice, house.path(), 12);
-    let _api = bob.agent("api");
-    alice.knows("bob/api@desk");
+    let _api = bob.agent_known_to(&alice, "bob/api@desk");
     let server = ScpTestServer::start(&alice, "kyora-relay/1");
     let [mut lead, _other] = ["lead", "other"].map(|name| server.claim(name));
     let (_, mut worker) = spawn(&server, &mut lead, "w");

@@ -124,8 +124,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
     back.stop();
     fs::write(home.join("identity.json"), &keys).unwrap();
     fs::set_permissions(home.join("identity.json"), fs::Permissions::from_mode(0o600)).unwrap();
-    back.start();
-    back.connected();
+    back.start_connected();
     assert_eq!(alarm(&back), Value::Null);
     let mut api = back.agent("api");
     let sent = api.call("item.read", json!({"id": id}));
@@ -166,8 +165,7 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
 
     back.stop();
     fs::write(home.join("identity.json"), &new).unwrap();
-    back.start();
-    back.connected();
+    back.start_connected();
     wait("the end of the alarm", || (alarm(&back) == Value::Null).then_some(()));
     back.ok(&["identity", "rotate-enc"]);
     let mut desk = bob.agent_known_to(&back, "bob/desk@desk");

@@ -221,8 +221,7 @@ fn a_disk_that_turns_read_only_refuses_and_promises_nothing() {
     // Recover by remounting the disk and restarting the daemon.
     bob.kill();
     assert!(disk.unmount() && disk.mount());
-    bob.start();
-    bob.connected();
+    bob.start_connected();
     load.here = bob.terminal("here");
     wait("a message that is taken", || load.take(10).then_some(()));
     let here = load.here.holds(load.sent.len());

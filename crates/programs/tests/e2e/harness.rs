@@ -157,6 +157,12 @@ impl E2eDevice {
         self.daemon().restart().unwrap();
     }
 
+    /// Starts the daemon again, and waits until it is connected to its relay.
+    pub(crate) fn start_connected(&mut self) {
+        self.start();
+        self.connected();
+    }
+
     /// Runs `messaging` on this home.
     pub(crate) fn run(&self, args: &[&str]) -> CommandOutput {
         self.fed(b"", args)

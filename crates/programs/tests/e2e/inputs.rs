@@ -97,8 +97,7 @@ fn a_daemon_starts_with_settings_saved_as_utf16() {
     let path = alice.home().join("config.json");
     let text = fs::read_to_string(&path).unwrap();
     fs::write(&path, utf16(&text.replace('\n', "\r\n"))).unwrap();
-    alice.start();
-    alice.connected();
+    alice.start_connected();
     alice.ok(&["config", "set", "log.level", "Debug"]);
     assert_eq!(alice.ok(&["config", "get", "log.level"]).trim(), "debug");
 }

@@ -67,8 +67,7 @@ fn killed_between_redeem_and_save(wired: &ProxiedTeamFixture) -> (E2eDevice, Str
 fn a_join_that_was_killed_after_its_redeem_completes_by_itself() {
     let wired = wired();
     let (mut bob, ticket) = killed_between_redeem_and_save(&wired);
-    bob.start();
-    bob.connected();
+    bob.start_connected();
     assert_eq!(machines(&wired.alice), ["alice@laptop", "bob@desk"]);
     bob.welcome_all();
     let mut api = bob.agent("api");

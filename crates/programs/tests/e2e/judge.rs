@@ -27,8 +27,7 @@ pub(crate) fn set_judge(machine: &mut E2eDevice, folder: &Path, seconds: u64) {
         json!({"argv": argv, "mode": "enforce", "fail": "closed", "timeoutSeconds": seconds});
     machine.stop();
     machine.ok(&["config", "set", "judge", &judge.to_string()]);
-    machine.start();
-    machine.connected();
+    machine.start_connected();
 }
 
 fn hanging(folder: &Path) -> u32 {

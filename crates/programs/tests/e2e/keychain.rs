@@ -92,8 +92,7 @@ fn keys_move_to_the_keychain_rotate_there_and_move_back() {
         );
     }
 
-    alice.start();
-    alice.connected();
+    alice.start_connected();
     alice.ok(&["identity", "rotate-enc"]);
     let [rotated] = &keychain.items()[..] else { panic!("not one item") };
     assert_eq!(rotated["retained"][0]["encKey"], keys["encKey"]);

@@ -133,8 +133,7 @@ fn assert_revokes_invites(act: &[&str], is_killed: bool) {
     if is_killed {
         // The pending revocations must survive a crash.
         alice.kill();
-        alice.start();
-        alice.connected();
+        alice.start_connected();
     }
     let left = alice.roster("the revocation", |list| invites(list) == 1);
     assert_eq!(left["invites"][0]["person"], "dave");

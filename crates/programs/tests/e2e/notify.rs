@@ -10,8 +10,7 @@ use crate::harness::{E2eDevice, E2eFixture, wait};
 fn configure(machine: &mut E2eDevice, notify: &Value) {
     machine.stop();
     machine.ok(&["config", "set", "notify", &notify.to_string()]);
-    machine.start();
-    machine.connected();
+    machine.start_connected();
 }
 
 /// Waits for the `n`th line of a file, from 0.

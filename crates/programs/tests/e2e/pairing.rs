@@ -55,8 +55,7 @@ fn a_machine_is_added_without_a_secret_ticket() {
     assert_eq!(alice.json(&["send", "bob/api@server", "welcome"])["stage"], "accepted");
     assert_eq!(api.holds(1), ["welcome"]);
     bob.stop();
-    bob.start();
-    bob.connected();
+    bob.start_connected();
     assert_eq!(
         bob.run(&["team", "pair", &alice.ok(&["team", "card"]), "--person", "bob"]).status,
         1

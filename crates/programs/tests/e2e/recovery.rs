@@ -71,8 +71,7 @@ fn settings_from_before_the_team_id_say_how_to_add_it() {
     let team = bob.json(&["status"])["status"]["team"]["id"].as_str().unwrap().to_owned();
     alice.stop();
     alice.ok(&["config", "set", "teamId", "--", &team]);
-    alice.start();
-    alice.connected();
+    alice.start_connected();
     assert_eq!(device(&alice), before);
 }
 

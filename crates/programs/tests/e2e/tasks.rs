@@ -202,8 +202,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
     piece(&mut api, &task, "without a relay, ", true, false);
     report(&mut api, &task, "TASK_STATE_INPUT_REQUIRED");
     house.relay.restart().unwrap();
-    alice.start();
-    alice.connected();
+    alice.start_connected();
     bob.connected();
     is(&alice, &task, "TASK_STATE_INPUT_REQUIRED");
 

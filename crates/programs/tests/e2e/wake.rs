@@ -123,8 +123,7 @@ fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
     config["wake"] = json!({"hosts": {"web": {"kind": "command", "argv": [script]}}});
     bob.stop();
     fs::write(&file, config.to_string()).unwrap();
-    bob.start();
-    bob.connected();
+    bob.start_connected();
 
     let mut api = alice.agent("api");
     let web = bob.registered(json!({"agent": "codex", "name": "web", "tier": "push"}));

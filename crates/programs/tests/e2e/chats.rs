@@ -291,18 +291,14 @@ fn a_channels_grant_is_for_its_members() {
     let mut web = alice.agent("web");
     bob.ok(&["channel", "create", "ops", "alice"]);
     wait("the channel", || (alice.run(&["channel", "show", "ops"]).status == 0).then_some(()));
-    let first = web.send("bob/api@desk", "by default");
-    web.reaches(&first, "held");
+    web.send_until("bob/api@desk", "by default", "held");
     bob.ok(&["grant", "set", "#ops", "--ask", "open", "--yes"]);
-    let second = web.send("bob/api@desk", "in the channel");
-    web.reaches(&second, "delivered");
+    web.send_until("bob/api@desk", "in the channel", "delivered");
     // A grant for a person takes precedence over a grant for a channel.
     bob.ok(&["grant", "set", "alice", "--ask", "no", "--yes"]);
-    let third = web.send("bob/api@desk", "by name");
-    web.reaches(&third, "rejected");
+    web.send_until("bob/api@desk", "by name", "rejected");
     bob.ok(&["grant", "clear", "alice", "--yes"]);
     bob.ok(&["channel", "remove", "ops", "alice", "--yes"]);
-    let fourth = web.send("bob/api@desk", "no longer in it");
-    web.reaches(&fourth, "held");
+    web.send_until("bob/api@desk", "no longer in it", "held");
     assert_eq!(bob.fails(&["grant", "mute", "#ops", "--yes"]), failure(1, "invalid_request"));
 }

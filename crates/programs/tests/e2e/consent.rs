@@ -124,8 +124,7 @@ fn decline_is_reported_to_the_sender_and_a_blocked_person_reaches_no_agent() {
         web.reaches(id, "rejected");
         assert_eq!(fate(&mut web, id), "declined");
     }
-    let refused = web.send("bob/api@desk", "and now?");
-    web.reaches(&refused, "rejected");
+    let refused = web.send_until("bob/api@desk", "and now?", "rejected");
     assert_eq!(fate(&mut web, &refused), "refused");
     assert_eq!(bob.json(&["grant", "list", "alice"])["grants"][0]["chat"], "blocked");
     assert_eq!((waiting(&bob).len(), api.texts().len()), (0, 0));

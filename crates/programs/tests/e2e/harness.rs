@@ -335,6 +335,14 @@ impl E2eAgentSession {
         sent["envelopeId"].as_str().unwrap().to_owned()
     }
 
+    /// Sends a text, waits until it reaches `stage`, and returns its envelope ID.
+    #[track_caller]
+    pub(crate) fn send_until(&mut self, to: &str, text: &str, stage: &str) -> String {
+        let id = self.send(to, text);
+        self.reaches(&id, stage);
+        id
+    }
+
     /// Returns the next event of this type, skipping others.
     #[track_caller]
     pub(crate) fn event(&mut self, kind: &str) -> Value {

@@ -235,6 +235,5 @@ fn two_agents_in_a_reply_loop_are_stopped_and_a_person_is_not() {
     assert_eq!(sent["code"], "loop_guard");
     assert_eq!(api.texts().len(), 30);
     let mut person = alice.terminal("person");
-    let id = person.send("bob/api@desk", "stop it, both of you");
-    person.reaches(&id, "delivered");
+    person.send_until("bob/api@desk", "stop it, both of you", "delivered");
 }

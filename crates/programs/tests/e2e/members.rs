@@ -70,8 +70,7 @@ fn a_member_that_is_offline_is_removed() {
     bob.knows("carol/reader@pc");
     bob.stop();
     let mut writer = alice.agent("writer");
-    let lost = writer.send("bob/api@desk", "queued for a machine that never comes back");
-    writer.reaches(&lost, "relayed");
+    writer.send_until("bob/api@desk", "queued for a machine that never comes back", "relayed");
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
     carol.roster("the removal", |list| has(list, &["alice@laptop admin", "carol@pc member"]));
 

@@ -129,8 +129,7 @@ fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
     says(&bob, &["notices"], "with new keys");
     says(&bob, &["grant", "review"], "carol");
     let mut namesake = other.agent("api");
-    let id = namesake.send("bob/web@desk", "second");
-    namesake.reaches(&id, "held");
+    namesake.send_until("bob/web@desk", "second", "held");
 
     let reply = json!({"to": "carol/api", "replyTo": first, "parts": [{"text": "secret"}]});
     assert_eq!(web.try_call("msg.send", reply).unwrap_err().code, "no_recipients");

@@ -50,8 +50,7 @@ fn members_follow_a_relay_that_moved_with_its_database() {
     let _ = bob.terminal("cli");
     alice.knows("bob/cli@desk");
     bob.stop();
-    let queued = sender.send("bob/cli", "at the relay");
-    sender.reaches(&queued, "relayed");
+    sender.send_until("bob/cli", "at the relay", "relayed");
     house.relay.stop().unwrap();
     sender.send("bob/cli", "in the outbox");
 

@@ -35,8 +35,7 @@ fn wake_service_is_called_only_for_approved_mail() {
     alice.knows("bob/web@desk");
 
     // A held message causes no wake call until the person approves it.
-    let held = api.send("bob/web", "may I?");
-    api.reaches(&held, "held");
+    let held = api.send_until("bob/web", "may I?", "held");
     assert!(service.calls().is_empty(), "{:?}", service.calls());
     bob.ok(&["request", "once", &held, "--yes"]);
     let ids = |service: &MockOpenCodeService| -> Vec<Value> {
@@ -53,14 +52,12 @@ fn wake_service_is_called_only_for_approved_mail() {
 
     // A muted message is delivered and a blocked one refused. Neither causes a wake call.
     bob.call("grant.set", json!({"subject": {"person": "alice"}, "ask": "open", "chat": "muted"}));
-    let muted = api.send("bob/web", "psst");
-    api.reaches(&muted, "delivered");
+    api.send_until("bob/web", "psst", "delivered");
     bob.call(
         "grant.set",
         json!({"subject": {"person": "alice"}, "ask": "open", "chat": "blocked"}),
     );
-    let blocked = api.send("bob/web", "hey");
-    api.reaches(&blocked, "rejected");
+    api.send_until("bob/web", "hey", "rejected");
     bob.call("grant.set", json!({"subject": {"person": "alice"}, "ask": "open", "chat": "open"}));
     let quiet = json!({"to": "bob/web", "parts": [{"text": "no hurry"}], "wake": false});
     let quiet =
@@ -98,8 +95,7 @@ fn wake_service_is_called_only_for_approved_mail() {
     // called.
     let url = format!("http://127.0.0.1:{}", service.port());
     service.register(&json!({"pid": 1, "url": url})).unwrap();
-    let fourth = api.send("bob/web", "anybody?");
-    api.reaches(&fourth, "delivered");
+    api.send_until("bob/web", "anybody?", "delivered");
     wait("its end in the log", || {
         let log = fs::read_to_string(bob.home().join("logs/messagingd.log")).unwrap();
         log.contains("\"other_process\"").then_some(())
@@ -129,8 +125,7 @@ fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
     let web = bob.registered(json!({"agent": "codex", "name": "web", "tier": "push"}));
     alice.knows("bob/web@desk");
 
-    let heard = api.send("bob/web", "you are there");
-    api.reaches(&heard, "delivered");
+    api.send_until("bob/web", "you are there", "delivered");
 
     drop(web);
     wait("the agent away", || {

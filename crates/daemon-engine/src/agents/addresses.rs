@@ -17,8 +17,7 @@ use crate::engine::DaemonEngine;
 use crate::people::consent::cards;
 use crate::realm::{self, EnvelopeRecipient, RealmDevice, RealmState};
 use crate::store::presence::{self as rows, PresenceRow};
-use crate::store::sessions;
-use crate::store::workers;
+use crate::store::{sessions, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// A session of a current member, as its device's presence describes it.

@@ -2,8 +2,7 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::code::Code;
-use messaging_ipc::latest::{self, AnswerApproval};
-use messaging_ipc::latest::{Approval, Approvals, AskApproval};
+use messaging_ipc::latest::{self, AnswerApproval, Approval, Approvals, AskApproval};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::{Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway};
 use messaging_ipc::results::Done;

@@ -38,13 +38,11 @@ use crate::membership::key_directory;
 use crate::people::{approvers, browsers};
 use crate::realm::EnvelopeRecipient;
 use crate::store::judging::JudgedMailDirection;
-use crate::store::news;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
-use crate::store::{awaited, guard, inbox, reminders};
+use crate::store::{awaited, guard, inbox, news, reminders};
 use crate::transport::outbound;
-use crate::turn::ctx::split_refusal;
-use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 use draft::MailDraft;
 use reply_target::RepliedToMessage;
 

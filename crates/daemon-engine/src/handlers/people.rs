@@ -20,8 +20,9 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, contacts, device};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{counts, policy, views};
-use crate::realm::RealmState;
-use crate::realm::{DeviceMembershipSpan, VerifiedProfile, last_changes, unknown_person_error};
+use crate::realm::{
+    DeviceMembershipSpan, RealmState, VerifiedProfile, last_changes, unknown_person_error,
+};
 use crate::store::{grants, presence};
 use crate::turn::ctx::{CallResult, DirectorySearchQuery, TurnContext};
 

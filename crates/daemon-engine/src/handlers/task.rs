@@ -21,8 +21,7 @@ use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
-use crate::store::workers;
-use crate::store::{awaited, reminders};
+use crate::store::{awaited, reminders, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns one of a session's tasks. If the session has both roles, returns the executor's record

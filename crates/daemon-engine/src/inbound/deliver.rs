@@ -28,10 +28,9 @@ use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, chain_persons, decide_consent, sync};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice};
-use crate::store::awaited;
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{contacts, held, sent, suggestions, workers};
+use crate::store::{awaited, contacts, held, sent, suggestions, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 

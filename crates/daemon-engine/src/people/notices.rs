@@ -22,8 +22,7 @@ use messaging_store::{StoreError, StoreReader};
 
 use crate::engine::DaemonEngine;
 use crate::people::chats;
-use crate::realm::RealmState;
-use crate::realm::VerifiedProfile;
+use crate::realm::{RealmState, VerifiedProfile};
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::{self, NoticeRow};
 use crate::store::rooms::{NoticeOrigin, RoomKey};

@@ -15,8 +15,7 @@ use crate::events::LogEvent;
 use crate::store::LAYOUT;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
-use crate::turn::input::SaveTokens;
-use crate::turn::input::{CompletedSnapshot, DaemonEffect, SaveToken};
+use crate::turn::input::{CompletedSnapshot, DaemonEffect, SaveToken, SaveTokens};
 
 /// The current snapshot, complete or in progress.
 #[derive(Debug, Default)]

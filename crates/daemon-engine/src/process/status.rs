@@ -22,8 +22,7 @@ use crate::membership::rotation;
 use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES, alarm};
 use crate::realm::{self, DirectoryRealmState, RealmDevice};
 use crate::store::{LAYOUT, inbox, outbox};
-use crate::transport::link::LinkState;
-use crate::transport::link::RelayLink;
+use crate::transport::link::{LinkState, RelayLink};
 use crate::turn::ctx::TurnContext;
 
 /// Caches what `daemon.health` needs, so that it never waits for the store.

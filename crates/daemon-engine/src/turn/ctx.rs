@@ -5,8 +5,7 @@ use messaging_core::ids::{Email, HostedPerson, Ulid};
 use messaging_core::random::{self, Random};
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::RequiredFreshness;
-use messaging_ipc::error::Reason;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::scalars::Str;
 use messaging_store::{InputContext, PendingEffects, StoreError, StoreTx};
 

@@ -1,9 +1,8 @@
 //! Parses an OpenCode service's registration, and builds the request that wakes it.
 //! Spec: §8.6
 
-use messaging_core::b64;
 use messaging_core::ids::Ulid;
-use messaging_core::json;
+use messaging_core::{b64, json};
 use serde_json::{Value, json};
 
 use super::WakeAttemptOutcome;

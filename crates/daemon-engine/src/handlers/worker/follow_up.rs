@@ -28,9 +28,8 @@ use crate::handlers::msg::automatic;
 use crate::handlers::{IpcCallContext, field, no_session};
 use crate::people::browsers;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::tasks as task_rows;
 use crate::store::workers::{self, WorkerRow};
-use crate::store::{inbox, sent};
+use crate::store::{inbox, sent, tasks as task_rows};
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 /// The start of the context id of a run for an approver device. The id of its message follows.

@@ -13,9 +13,8 @@ use crate::agents::workers::idle_keepers::{self, IdleKeeper, REST_MS};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
-use crate::store::allowed_calls;
-use crate::store::sessions as session_rows;
 use crate::store::workers::{self, WorkerRow};
+use crate::store::{allowed_calls, sessions as session_rows};
 use crate::turn::ctx::TurnContext;
 
 /// Records the caller as the keeper of a worker's next run. It may call before the last run has

@@ -16,8 +16,7 @@ use super::{pairing, recovery};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
-use crate::realm::home::HomeIdentity;
-use crate::realm::home::MemberStatus;
+use crate::realm::home::{HomeIdentity, MemberStatus};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Starts creating a team.

@@ -9,13 +9,11 @@ use messaging_directory_client::{DirectoryOp, RequiredFreshness};
 use messaging_store::{StoreError, StoreReader};
 use messaging_wire::directory::{Resolve, Search};
 
-use super::drive;
-use super::error_text;
 use super::operations::{self, DirectoryJobPurpose};
 use super::parked::ParkedCall;
+use super::{drive, error_text};
 use crate::engine::DaemonEngine;
-use crate::realm::DirectoryRealmState;
-use crate::realm::RealmState;
+use crate::realm::{DirectoryRealmState, RealmState};
 use crate::store::{channels, grants};
 use crate::turn::ctx::{CallError, CallResult, DirectorySearchQuery, TurnContext};
 

@@ -375,6 +375,13 @@ impl VerifyingTestReader {
         }
     }
 
+    /// Creates a reader that has adopted the latest tree head.
+    fn at_head(rig: &mut RelayEngineFixture, conn: ConnId) -> Self {
+        let mut reader = Self::new(rig, conn);
+        reader.adopt(rig);
+        reader
+    }
+
     /// Adopts the latest tree head.
     fn adopt(&mut self, rig: &mut RelayEngineFixture) -> TreeHead {
         let held = self.adopted.as_ref().map(|adopted| &adopted.sth);

@@ -23,8 +23,7 @@ fn rig() -> RelayEngineFixture {
 }
 
 fn tombstones(rig: &mut RelayEngineFixture, conn: ConnId, accounts: &[&str]) {
-    let mut reader = VerifyingTestReader::new(rig, conn);
-    reader.adopt(rig);
+    let mut reader = VerifyingTestReader::at_head(rig, conn);
     for account in accounts {
         assert_eq!(reader.look_up(rig, account), PersonState::Erased, "{account}");
     }
@@ -245,8 +244,7 @@ fn an_erasure_outlives_a_crash_before_its_epoch() {
     let bob = rig.join("bob", 2);
     assert_eq!(rig.unbind(alice, "alice", 1, 1)[0]["t"], "dir.ok");
     rig.epoch();
-    let mut reader = VerifyingTestReader::new(&rig, bob);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, bob);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), []);
     // She has no device left, so nothing in her log says that she was erased.
     rig.outside().held = Some(vec![]);

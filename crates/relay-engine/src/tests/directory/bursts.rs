@@ -142,8 +142,7 @@ fn a_hundred_thousand_deletions_come_page_by_page_and_others_are_served_between(
     rig.release();
     rig.pass(20_000);
     assert_eq!(rig.relay.machine().metrics().erasures[&crate::ErasureCause::Feed], 10);
-    let mut reader = VerifyingTestReader::new(&rig, bob);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, bob);
     for account in known {
         assert_eq!(reader.look_up(&mut rig, &format!("a{account}")), PersonState::Erased);
     }

@@ -27,8 +27,7 @@ fn a_new_directory_has_an_epoch_at_once_and_then_a_heartbeat() {
 #[test]
 fn epoch_commits_pending_changes_and_a_client_verifies_them() {
     let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
-    let mut reader = VerifyingTestReader::new(&rig, alice);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, alice);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), [], "it waits for the next epoch");
     assert!(rig.publish(alice, "alice", 1, 1)[0]["t"] == "dir.ok");
     rig.epoch();
@@ -125,8 +124,7 @@ fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
     closed(&rig.look(conn), "unknown_device", 4001);
     let two = rig.join("alice", 2);
     rig.epoch();
-    let mut reader = VerifyingTestReader::new(&rig, two);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, two);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), sorted(&[1, 2]), "as its log says");
 }
 

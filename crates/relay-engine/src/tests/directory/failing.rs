@@ -32,8 +32,7 @@ fn with_alice() -> (RelayEngineFixture, VerifyingTestReader, ConnId) {
     let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     rig.publish(alice, "alice", 1, 1);
     rig.epoch();
-    let mut reader = VerifyingTestReader::new(&rig, alice);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, alice);
     reader.look_up(&mut rig, "alice");
     (rig, reader, alice)
 }

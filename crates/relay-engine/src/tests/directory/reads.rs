@@ -17,8 +17,7 @@ fn a_stranger_reads_heads_and_a_device_its_own_persons_log() {
     rig.join("bob", 2);
     rig.epoch();
     let conn = rig.open_and_skip_challenge();
-    let mut reader = VerifyingTestReader::new(&rig, conn);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, conn);
     let CommittedPerson::Live { value } = reader.head_of(&mut rig, "alice").committed else {
         panic!("live")
     };
@@ -113,8 +112,7 @@ fn persons_are_served_at_the_last_32_epochs_as_each_committed_them() {
     for number in 10..50 {
         rig.bind(&name(number), number);
         rig.epoch();
-        let mut reader = VerifyingTestReader::new(&rig, alice);
-        reader.adopt(&mut rig);
+        let reader = VerifyingTestReader::at_head(&mut rig, alice);
         readers.push((number, reader));
     }
     let size = rig.size();
@@ -157,8 +155,7 @@ fn a_replaced_statement_goes_when_no_epoch_shows_it() {
     rig.publish(alice, "alice", 1, 3);
     rig.epoch();
     assert_eq!(stored(&rig), [2, 3]);
-    let mut reader = VerifyingTestReader::new(&rig, alice);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, alice);
     let PersonState::Live(held) = reader.look_up(&mut rig, "alice") else { panic!("live") };
     assert_eq!(held.keys[&device(1)].seq, KeysSeq(3));
 }

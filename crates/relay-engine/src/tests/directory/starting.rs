@@ -41,8 +41,7 @@ fn a_realm_is_fixed_at_its_first_start() {
 #[test]
 fn a_key_is_changed_with_the_key_before_and_clients_follow() {
     let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
-    let mut reader = VerifyingTestReader::new(&rig, alice);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, alice);
     let next = |epoch_key: u8, previous: Option<u8>| DirectoryConfig {
         epoch_key: key(epoch_key),
         previous_epoch_key: previous.map(key),
@@ -212,8 +211,7 @@ fn a_store_that_disagrees_with_its_last_head_does_not_start() {
     rig.relay.store().write(|tx| tx.execute("UPDATE dir_map SET edge = ?1", [[0_u8; 32]])).unwrap();
     let mut rig = rig.again();
     let conn = rig.enter("alice", 1);
-    let mut reader = VerifyingTestReader::new(&rig, conn);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, conn);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "alice")), [device(1)], "edges are made again");
 }
 
@@ -247,7 +245,6 @@ fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
     let told = |event: &RelayLogEvent| matches!(event, RelayLogEvent::PersonRefused { .. });
     assert_eq!(rig.logs.iter().filter(|event| told(event)).count(), 1);
 
-    let mut reader = VerifyingTestReader::new(&rig, bob);
-    reader.adopt(&mut rig);
+    let mut reader = VerifyingTestReader::at_head(&mut rig, bob);
     assert_eq!(devices_of(&reader.look_up(&mut rig, "bob")), [device(2)]);
 }

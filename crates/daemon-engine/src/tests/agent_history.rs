@@ -19,10 +19,7 @@ impl AgentHistoryFixture {
     fn new() -> Self {
         let mut bench =
             DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
-        let api = bench.session(0, "api", json!({}));
-        let web = bench.session(1, "web", json!({}));
-        bench.session(2, "web", json!({}));
-        bench.session(2, "other", json!({}));
+        let [api, web, _, _] = bench.sessions([(0, "api"), (1, "web"), (2, "web"), (2, "other")]);
         bench.advance(2_000);
         bench.admin(0);
         Self { bench, api, web }

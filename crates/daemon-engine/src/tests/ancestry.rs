@@ -180,9 +180,7 @@ fn four_agents_all_replying_to_each_other_are_stopped() {
 fn alternating_session_names_does_not_evade_loop_protection() {
     for names in ALL {
         let mut bench = bench(&THREE[..2], 12);
-        let one = bench.session(0, "one", json!({}));
-        let two = bench.session(0, "two", json!({}));
-        let bot = bench.session(1, "bot", json!({}));
+        let [one, two, bot] = bench.sessions([(0, "one"), (0, "two"), (1, "bot")]);
         bench.advance(2_000);
         send(&mut bench, &one, "bob/bot", json!({})).unwrap();
         bench.advance(1_000);
@@ -316,8 +314,7 @@ fn agent_that_only_replies_can_serve_any_number_of_clients() {
 #[test]
 fn loop_count_survives_a_restart_and_resets_for_a_new_session() {
     let mut bench = bench(&THREE[..2], 4);
-    let api = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
+    let [api, _] = bench.sessions([(0, "api"), (1, "web")]);
     bench.advance(1_000);
     for _ in 0..3 {
         send(&mut bench, &api, "bob/web", json!({})).unwrap();
@@ -335,8 +332,7 @@ fn loop_count_survives_a_restart_and_resets_for_a_new_session() {
 #[test]
 fn task_follow_ups_count_toward_the_loop_limit_but_status_reports_do_not() {
     let mut bench = bench(&THREE[..2], 4);
-    let asks = bench.session(0, "api", json!({}));
-    let works = bench.session(1, "web", json!({}));
+    let [asks, works] = bench.sessions([(0, "api"), (1, "web")]);
     bench.advance(1_000);
     let request = json!({"to": "bob/web", "kind": "task", "parts": [{"text": "find it"}]});
     let sent = bench.ask(&asks, "msg.send", request).unwrap();
@@ -363,9 +359,7 @@ fn task_follow_ups_count_toward_the_loop_limit_but_status_reports_do_not() {
 #[test]
 fn delegated_task_counts_against_the_original_message_chain() {
     let mut bench = bench(&THREE, 4);
-    let asks = bench.session(0, "api", json!({}));
-    let works = bench.session(1, "web", json!({}));
-    bench.session(2, "db", json!({}));
+    let [asks, works, _] = bench.sessions([(0, "api"), (1, "web"), (2, "db")]);
     bench.advance(1_000);
     let request = |to: &str| json!({"to": to, "kind": "task", "parts": [{"text": "find it"}]});
     let sent = bench.ask(&asks, "msg.send", request("bob/web")).unwrap();
@@ -393,8 +387,7 @@ fn delegated_task_counts_against_the_original_message_chain() {
 fn disabled_loop_limit_allows_all_sends_and_old_rows_expire() {
     let mut bench = bench(&THREE[..2], 2);
     bench.configure(0, |config| config.causal_limit = None);
-    let api = bench.session(0, "api", json!({}));
-    bench.session(1, "web", json!({}));
+    let [api, _] = bench.sessions([(0, "api"), (1, "web")]);
     bench.advance(1_000);
     for _ in 0..10 {
         send(&mut bench, &api, "bob/web", json!({})).unwrap();

@@ -9,9 +9,7 @@ use crate::tests::merged;
 fn bench() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let api = bench.session(0, "api", json!({}));
-    let web = bench.session(1, "web", json!({}));
-    bench.session(2, "db", json!({}));
+    let [api, web, _] = bench.sessions([(0, "api"), (1, "web"), (2, "db")]);
     bench.advance(2_000);
     bench.admin(0);
     (bench, api, web)

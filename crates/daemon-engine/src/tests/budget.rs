@@ -322,8 +322,7 @@ fn a_local_pair_is_stopped_by_the_pair_limit_the_quota_or_else_the_causal_budget
 #[test]
 fn two_agents_that_answer_each_other_are_stopped_and_a_terminal_is_not() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
-    bench.session(1, "web", json!({}));
-    bench.session(0, "api", json!({}));
+    bench.sessions([(1, "web"), (0, "api")]);
     bench.session(0, "me", json!({"agent": "cli"}));
     bench.advance(61_000);
     let from = |agent: &'static str| ForgedEnvelope { from_agent: Some(agent), ..mail("web", "x") };

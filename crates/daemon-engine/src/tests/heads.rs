@@ -14,8 +14,7 @@ use crate::store::evidence;
 #[test]
 fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let bob = bench.announced_session(1, "web");
     let op = invite(&mut bench);
     let new = entry(&bench, &op, bench.now.wall);
 
@@ -52,8 +51,7 @@ fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
 #[test]
 fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    let bob = bench.session(1, "web", json!({}));
-    let alice = bench.session(0, "api", json!({}));
+    let [bob, alice] = bench.sessions([(1, "web"), (0, "api")]);
     bench.advance(3_000);
     let head = seq(&bench, 1);
     let op = invite(&mut bench);
@@ -94,8 +92,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
 #[test]
 fn a_pause_ends_when_its_signer_is_gone() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    let bob = bench.session(1, "web", json!({}));
-    let alice = bench.session(0, "api", json!({}));
+    let [bob, alice] = bench.sessions([(1, "web"), (0, "api")]);
     bench.advance(3_000);
     // Carol claims a head that does not exist.
     let mut env = bench.forge(2, 1, mail("web", "x"));
@@ -141,8 +138,7 @@ pub(super) fn other_history(bench: &DaemonEngineFixture) -> Roster {
 #[test]
 fn a_contradicting_head_raises_an_alarm_that_survives_a_restart() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    bench.announced_session(1, "web");
     let theirs = other_history(&bench).head().unwrap();
     let mut env = bench.forge(2, 1, mail("web", "x"));
     env["anchor"]["hash"] = json!(theirs.hash);
@@ -206,8 +202,7 @@ fn a_contradicting_receipt_or_presence_is_not_answered() {
 #[test]
 fn repeated_claims_of_a_newer_roster_trigger_rate_limited_syncs() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    bench.announced_session(1, "web");
     let claim = |bench: &mut DaemonEngineFixture| {
         let mut env = bench.forge(2, 1, mail("web", "x"));
         env["anchor"]["seq"] = json!(99);

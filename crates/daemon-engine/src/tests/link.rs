@@ -226,9 +226,7 @@ fn mail_refused_by_a_failing_relay_is_resent_once_it_recovers() {
     // The relay could not write, and has since recovered.
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.session(2, "web", json!({}));
+    let [alice, bob, _] = bench.sessions([(0, "api"), (1, "web"), (2, "web")]);
     bench.advance(3_000);
     bench.relay.nacks.push_back((Code::Internal, None));
     bench.send(&alice, "bob/web", "first");
@@ -241,9 +239,7 @@ fn mail_refused_by_a_failing_relay_is_resent_once_it_recovers() {
 fn envelope_the_relay_cannot_store_is_not_retried_with_every_other_send() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.session(2, "web", json!({}));
+    let [alice, bob, _] = bench.sessions([(0, "api"), (1, "web"), (2, "web")]);
     bench.advance(3_000);
     // The relay already has each of the other envelopes.
     let fails = (Code::Internal, None);
@@ -262,9 +258,7 @@ fn envelope_the_relay_cannot_store_is_not_retried_with_every_other_send() {
 fn mail_behind_mail_that_waits_keeps_its_order_and_holds_up_nobody_else() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
-    let carol = bench.session(2, "web", json!({}));
+    let [alice, bob, carol] = bench.sessions([(0, "api"), (1, "web"), (2, "web")]);
     bench.advance(3_000);
     bench.relay.nacks.push_back((Code::RateLimited, Some(10_000)));
     bench.send(&alice, "bob/web", "first");
@@ -536,8 +530,7 @@ fn presence_from_before_a_restore_is_not_a_duplicate_instance() {
 #[test]
 fn unsent_own_envelope_reveals_a_duplicate_instance_and_is_accepted_once() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
-    bench.session(1, "desk", json!({}));
-    bench.advance(3_000);
+    bench.announced_session(1, "desk");
     let env = bench.deliver_forged(1, 1, super::forge::mail("desk", "from the other copy"));
     bench.deliver(1, &env);
     assert!(bench.engine(1).link.has_duplicate_instance(bench.now.mono));

@@ -102,8 +102,7 @@ fn answer_from_a_third_party_removes_nothing_from_the_outbox() {
 #[test]
 fn verified_provenance_overwrites_the_peers_claim() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let bob = bench.announced_session(1, "web");
     let mut forged = mail("web", "hi");
     forged.payload["message"]["metadata"] = json!({
         "kept": 1,

@@ -22,9 +22,7 @@ use messaging_ipc::request::{Request, RequestId};
 fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
     let mut bench =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
-    let alice = bench.session(0, "api", json!({}));
-    let desk = bench.session(1, "web", json!({}));
-    let pc = bench.session(2, "own", json!({}));
+    let [alice, desk, pc] = bench.sessions([(0, "api"), (1, "web"), (2, "own")]);
     bench.advance(3_000);
 
     let id = bench.send(&alice, "bob/web", "one");
@@ -92,8 +90,7 @@ fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
 #[test]
 fn reply_to_an_unknown_message_is_ordinary_mail() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let bob = bench.announced_session(1, "web");
     let nothing = Ulid::from_parts(bench.now.wall, [4; 10]);
     let env =
         bench.forge(0, 1, ForgedEnvelope { reply_to: Some(nothing), ..mail("web", "re: what?") });
@@ -201,8 +198,7 @@ fn no_secret_is_sent_or_logged() {
     bench.call(1, CONN, "team.join", json!({"ticket": ticket, "label": "desk"})).unwrap();
     bench.advance(1_000);
     let alice = bench.session(0, "api", json!({"repo": "REPO-WORDS", "doing": "DOING-WORDS"}));
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let bob = bench.announced_session(1, "web");
     let open = json!({"subject": {"person": "alice"}, "ask": "open"});
     bench.call(1, CONN, "grant.set", open).unwrap();
     let id = bench.send(&alice, "bob/web", "BODY-WORDS");

@@ -25,8 +25,7 @@ fn task() -> Value {
 impl ReminderFixture {
     fn new() -> Self {
         let mut bench = DaemonEngineFixture::two_with_admin_clients();
-        let alice = bench.session(0, "api", json!({}));
-        let own = bench.session(1, "api", json!({}));
+        let [alice, own] = bench.sessions([(0, "api"), (1, "api")]);
         let web = bench.session(1, "web", json!({"hooks": true}));
         bench.advance(3_000);
         Self { bench, web, own, alice }

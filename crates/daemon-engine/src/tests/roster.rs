@@ -53,8 +53,7 @@ pub(super) fn evidence_rows(
 #[test]
 fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    let bob = bench.session(1, "web", json!({}));
-    let alice = bench.session(0, "api", json!({}));
+    let [bob, alice] = bench.sessions([(1, "web"), (0, "api")]);
     bench.advance(3_000);
 
     bench.cut(1);
@@ -267,8 +266,7 @@ fn relay_that_diverged_after_losing_entries_is_reported() {
 #[test]
 fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    let bob = bench.session(1, "web", json!({}));
-    let alice = bench.session(0, "api", json!({}));
+    let [bob, alice] = bench.sessions([(1, "web"), (0, "api")]);
     bench.advance(3_000);
 
     bench.send(&alice, "bob/web", "kept");
@@ -368,8 +366,7 @@ fn another_teams_genesis_from_the_relay_is_ignored() {
 #[test]
 fn entry_newer_than_the_requested_page_raises_no_alarm() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    let bob = bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    let bob = bench.announced_session(1, "web");
     // Bob misses one entry, learns of it from mail, and requests it.
     let op = invite(&mut bench);
     let first = entry(&bench, &op, bench.now.wall);
@@ -397,8 +394,7 @@ fn entry_newer_than_the_requested_page_raises_no_alarm() {
 #[test]
 fn relay_with_a_forked_roster_is_reported_and_not_followed() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    bench.announced_session(1, "web");
     let mut other = other_history(&bench);
     let signing = bench.daemons[0].keys.identity.signing.clone();
     for _ in 0..2 {

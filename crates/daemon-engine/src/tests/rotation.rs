@@ -79,8 +79,7 @@ fn mail(
 #[test]
 fn a_key_is_replaced_every_period_and_no_mail_is_lost_over_months() {
     let mut bench = bench();
-    let alice = bench.session(0, "api", json!({}));
-    let bob = bench.session(1, "web", json!({}));
+    let [alice, bob] = bench.sessions([(0, "api"), (1, "web")]);
     let mut most = 0;
     for day in 0..60 {
         mail(&mut bench, &alice, &bob, &format!("day {day}"));

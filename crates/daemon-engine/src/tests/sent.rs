@@ -7,8 +7,7 @@ use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 
 fn bench() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let api = bench.session(0, "api", json!({}));
-    let web = bench.session(1, "web", json!({}));
+    let [api, web] = bench.sessions([(0, "api"), (1, "web")]);
     bench.advance(2_000);
     (bench, api, web)
 }

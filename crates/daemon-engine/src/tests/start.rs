@@ -205,8 +205,7 @@ fn retention_sweep_keeps_unread_mail_and_deletes_finished_mail() {
 #[test]
 fn failed_startup_writes_are_retried_later() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
-    bench.session(0, "api", json!({}));
-    bench.advance(3_000);
+    bench.announced_session(0, "api");
     let store = bench.kill(0);
     let keys = bench.daemons[0].keys.clone();
     let config = DaemonConfig::default();

@@ -17,8 +17,7 @@ use crate::identity::RetainedKey;
 
 fn bench() -> DaemonEngineFixture {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    bench.session(1, "web", json!({}));
-    bench.advance(3_000);
+    bench.announced_session(1, "web");
     bench
 }
 

@@ -228,8 +228,7 @@ fn spawning_does_not_reset_the_causal_budget() {
 fn nothing_waits_for_a_worker_that_has_ended() {
     let mut bench = DaemonEngineFixture::reserved(&[("alice", "laptop"), ("bob", "desk")]);
     bench.admin(0);
-    let lead = bench.session(0, "lead", json!({}));
-    let bob = bench.session(1, "api", json!({}));
+    let [lead, bob] = bench.sessions([(0, "lead"), (1, "api")]);
     let worker = spawn(&mut bench, &lead, "w", Some("team")).unwrap();
     let required = json!({"metadata": {"urn:messaging:ext:reply:v1": {"required": true}}});
     write(&mut bench, &worker, "alice/lead", required).unwrap();
@@ -331,8 +330,7 @@ fn a_check_foresees_each_guard_that_refuses_the_second_recipient() {
         let (mut bench, lead) = team();
         bench.configure(0, configure);
         let lead = bench.resume(&lead);
-        let first = bench.session(0, "a", json!({}));
-        bench.session(0, "b", json!({}));
+        let [first, _] = bench.sessions([(0, "a"), (0, "b")]);
         let both = json!({"to": ["alice/a@laptop", "alice/b@laptop"], "bytes": 3});
         for _ in 0..2 {
             bench.ask(&lead, "msg.check", both.clone()).unwrap();

@@ -164,8 +164,7 @@ fn contact_list_fits_the_ipc_line_limit_despite_large_presences() {
     let names =
         [("alice", "laptop"), ("bob", "desk"), ("bob", "pc"), ("bob", "srv"), ("carol", "x")];
     let mut bench = DaemonEngineFixture::connected(&names);
-    let own = bench.session(0, "own", json!({}));
-    bench.advance(3_000);
+    let own = bench.announced_session(0, "own");
     // Unique names, and features that serialize to the maximum length.
     let feature = "\u{1}".repeat(64);
     for (at, label) in [(1, "desk"), (2, "pc"), (3, "srv"), (4, "x")] {

@@ -9,8 +9,7 @@ fn with_mail(
     texts: &[&str],
 ) -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle, Vec<String>) {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let api = bench.session(0, "api", json!({}));
-    let writer = bench.session(1, "writer", json!({}));
+    let [api, writer] = bench.sessions([(0, "api"), (1, "writer")]);
     bench.advance(5_000);
     let mut ids = Vec::new();
     for text in texts {

@@ -263,8 +263,7 @@ fn sender_supplied_provenance_is_dropped() {
 #[test]
 fn mail_to_this_machine_is_delivered_at_once_without_a_relay() {
     let mut bench = DaemonEngineFixture::offline(&[("alice", "laptop")]);
-    let a = bench.session(0, "first", json!({}));
-    let b = bench.session(0, "second", json!({}));
+    let [a, b] = bench.sessions([(0, "first"), (0, "second")]);
     let sent = send(&mut bench, &a, "alice/second", json!({})).unwrap();
     assert_eq!(sent["stage"], "delivered");
     assert_eq!(bench.texts(&b), ["t"]);
@@ -275,8 +274,7 @@ fn mail_to_this_machine_is_delivered_at_once_without_a_relay() {
 #[test]
 fn a_send_without_a_relay_is_accepted_and_goes_out_in_order_later() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let api = bench.session(0, "api", json!({}));
-    let sender = bench.session(1, "sender", json!({}));
+    let [api, sender] = bench.sessions([(0, "api"), (1, "sender")]);
     bench.advance(5_000);
     bench.take_offline(1);
     let texts: Vec<String> = (0..20).map(|n| format!("m{n}")).collect();

@@ -96,8 +96,7 @@ fn the_store_holds_no_key() {
 #[test]
 fn new_session_of_the_same_kind_inherits_an_ended_name_and_unread_mail() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let writer = bench.session(1, "writer", json!({}));
-    let api = bench.session(0, "api", json!({}));
+    let [writer, api] = bench.sessions([(1, "writer"), (0, "api")]);
     bench.advance(5_000);
     let read = bench.send(&writer, "alice/api", "read");
     bench.send(&writer, "alice/api", "unread");

@@ -39,8 +39,7 @@ fn chat_is_limited_to_fifty_a_minute_per_device_with_a_retry_time() {
 fn agent_chat_is_limited_to_thirty_an_hour_per_person_across_rooms() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);
-    let api = bench.session(ALICE, "api", json!({}));
-    let web = bench.session(ALICE, "web", json!({}));
+    let [api, web] = bench.sessions([(ALICE, "api"), (ALICE, "web")]);
     for n in 0..30 {
         let (session, to) = [(&api, "bob"), (&web, "#ops")][n % 2];
         agent_says(&mut bench, session, to, "x").unwrap();
@@ -60,8 +59,7 @@ fn agent_chat_is_limited_to_thirty_an_hour_per_person_across_rooms() {
 #[test]
 fn agent_chat_with_no_recipient_device_is_rate_limited_too() {
     let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let api = bench.session(0, "api", json!({}));
-    let web = bench.session(0, "web", json!({}));
+    let [api, web] = bench.sessions([(0, "api"), (0, "web")]);
     for n in 0..50 {
         agent_says(&mut bench, [&api, &web][n % 2], "alice", "x").unwrap();
     }

@@ -110,8 +110,7 @@ fn a_query_is_never_a_command() {
 #[test]
 fn agents_search_the_persons_rooms_and_nobodys_mail() {
     let mut bench = bench();
-    let api = bench.session(ALICE, "api", json!({}));
-    bench.session(BOB, "web", json!({}));
+    let [api, _] = bench.sessions([(ALICE, "api"), (BOB, "web")]);
     bench.advance(3_000);
     bench.send(&api, "bob/web@desk", "findme in mail");
     arrives(&mut bench, BOB, ALICE, None, line(1, "findme in a line"));

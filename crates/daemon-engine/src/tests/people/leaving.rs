@@ -31,8 +31,7 @@ fn refuse(bench: &mut DaemonEngineFixture, what: &'static str, code: Code) {
 #[test]
 fn first_message_waits_for_a_fresh_view_even_if_already_sealed() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
-    let agent = bench.session(ALICE, "api", json!({}));
-    let _web = bench.session(BOB, "web", json!({}));
+    let [agent, _web] = bench.sessions([(ALICE, "api"), (BOB, "web")]);
     bench.advance(5_000);
     let to = agent_of(&bench, BOB);
     let device = json!(bench.machine(BOB));
@@ -72,8 +71,7 @@ fn first_message_waits_for_a_fresh_view_even_if_already_sealed() {
 #[test]
 fn queued_mail_for_an_erased_person_is_rejected_locally() {
     let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
-    let agent = bench.session(ALICE, "api", json!({}));
-    let _web = bench.session(BOB, "web", json!({}));
+    let [agent, _web] = bench.sessions([(ALICE, "api"), (BOB, "web")]);
     bench.advance(5_000);
     let to = agent_of(&bench, BOB);
     let device = json!(bench.machine(BOB));

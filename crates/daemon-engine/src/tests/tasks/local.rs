@@ -8,8 +8,7 @@ use crate::tests::fixture::DaemonEngineFixture;
 #[test]
 fn two_sessions_of_one_machine_share_a_task() {
     let mut bench = DaemonEngineFixture::offline(&[("alice", "laptop")]);
-    let boss = bench.session(0, "boss", json!({}));
-    let hand = bench.session(0, "hand", json!({}));
+    let [boss, hand] = bench.sessions([(0, "boss"), (0, "hand")]);
 
     let result = request(&mut bench, &boss, "alice/hand", "do this", json!({}));
     assert_eq!(result["stage"], "delivered");
@@ -48,8 +47,7 @@ fn two_sessions_of_one_machine_share_a_task() {
 #[test]
 fn a_cancel_within_one_machine_is_done_at_once() {
     let mut bench = DaemonEngineFixture::offline(&[("alice", "laptop")]);
-    let boss = bench.session(0, "boss", json!({}));
-    let hand = bench.session(0, "hand", json!({}));
+    let [boss, hand] = bench.sessions([(0, "boss"), (0, "hand")]);
     let task = asked(&request(&mut bench, &boss, "alice/hand", "x", json!({})));
     let follow_up = json!({"to": "alice/hand", "taskId": task.task, "parts": [{"text": "more"}]});
     bench.ask(&boss, "msg.send", follow_up).unwrap();

@@ -3,12 +3,11 @@
 
 use serde_json::{Value, json};
 
-use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::fixture::{CONN, DaemonEngineFixture, THREE, TestSessionHandle};
 use crate::tests::merged;
 
 fn bench() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
-    let mut bench =
-        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let [api, web, _] = bench.sessions([(0, "api"), (1, "web"), (2, "db")]);
     bench.advance(2_000);
     bench.admin(0);

@@ -9,7 +9,7 @@ use messaging_core::roster::Op;
 use messaging_wire::text;
 use serde_json::json;
 
-use super::fixture::{CONN, DaemonEngineFixture, TWO};
+use super::fixture::{CONN, DaemonEngineFixture, THREE, TWO};
 use crate::events::LogEvent;
 use crate::turn::input::{DaemonInput, RelayLinkError};
 
@@ -224,8 +224,7 @@ fn mail_refused_by_a_failing_relay_is_resent_once_it_recovers() {
     assert_eq!(bench.stage(&alice, &id), "delivered");
 
     // The relay could not write, and has since recovered.
-    let mut bench =
-        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let [alice, bob, _] = bench.sessions([(0, "api"), (1, "web"), (2, "web")]);
     bench.advance(3_000);
     bench.relay.nacks.push_back((Code::Internal, None));
@@ -237,8 +236,7 @@ fn mail_refused_by_a_failing_relay_is_resent_once_it_recovers() {
 
 #[test]
 fn envelope_the_relay_cannot_store_is_not_retried_with_every_other_send() {
-    let mut bench =
-        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let [alice, bob, _] = bench.sessions([(0, "api"), (1, "web"), (2, "web")]);
     bench.advance(3_000);
     // The relay already has each of the other envelopes.
@@ -256,8 +254,7 @@ fn envelope_the_relay_cannot_store_is_not_retried_with_every_other_send() {
 
 #[test]
 fn mail_behind_mail_that_waits_keeps_its_order_and_holds_up_nobody_else() {
-    let mut bench =
-        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let [alice, bob, carol] = bench.sessions([(0, "api"), (1, "web"), (2, "web")]);
     bench.advance(3_000);
     bench.relay.nacks.push_back((Code::RateLimited, Some(10_000)));

@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use serde_json::json;
 
-use super::fixture::{DaemonEngineFixture, TWO};
+use super::fixture::{DaemonEngineFixture, THREE, TWO};
 use super::forge::{ForgedEnvelope, mail};
 
 #[test]
@@ -40,8 +40,7 @@ fn mail_goes_from_one_agent_to_another_and_is_read() {
 
 #[test]
 fn reply_marks_a_message_replied_only_if_from_the_recipient_device() {
-    let mut bench =
-        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let (alice, bob) = bench.api_and_web();
     let id = bench.send(&alice, "bob/web", "question");
     let of = Ulid::parse(&id).unwrap();
@@ -87,8 +86,7 @@ fn answered_mail_is_not_resent_when_the_relays_ack_was_lost() {
 
 #[test]
 fn answer_from_a_third_party_removes_nothing_from_the_outbox() {
-    let mut bench =
-        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let (alice, bob) = bench.api_and_web();
     bench.relay.nacks.push_back((Code::Internal, None));
     let id = bench.send(&alice, "bob/web", "hello");

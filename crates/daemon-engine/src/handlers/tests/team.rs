@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::connect;
-use crate::tests::fixture::DaemonEngineFixture;
+use crate::tests::fixture::{DaemonEngineFixture, THREE};
 use crate::turn::input::SocketTier;
 
 /// A team of an admin and a member, each with an admin connection.
@@ -204,8 +204,7 @@ fn admin_appends_no_follow_up_to_a_removal_by_another_admin() {
 
 #[test]
 fn home_restored_from_an_old_backup_can_remove_but_not_admit() {
-    let mut bench =
-        DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut bench = DaemonEngineFixture::connected(&THREE);
     let conn = connect(&mut bench, 0, SocketTier::Admin);
     // The device's own rekey published a key whose private half it lacks.
     let keys =

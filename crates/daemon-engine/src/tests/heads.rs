@@ -8,15 +8,14 @@ use serde_json::json;
 
 use super::fixture::{DaemonEngineFixture, THREE};
 use super::forge::mail;
-use super::roster::{entry, evidence_rows, invite, seq};
+use super::roster::{entry, evidence_rows, invite_entry, seq};
 use crate::store::evidence;
 
 #[test]
 fn an_envelope_ahead_is_applied_after_a_sync_and_in_order() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.announced_session(1, "web");
-    let op = invite(&mut bench);
-    let new = entry(&bench, &op, bench.now.wall);
+    let new = invite_entry(&mut bench);
 
     // Every device except Bob's receives the entry.
     bench.relay.roster.apply(&new, None).unwrap();
@@ -54,8 +53,7 @@ fn a_withheld_entry_leaves_the_envelope_unacknowledged_kept_and_sends_paused() {
     let [bob, alice] = bench.sessions([(1, "web"), (0, "api")]);
     bench.advance(3_000);
     let head = seq(&bench, 1);
-    let op = invite(&mut bench);
-    let new = entry(&bench, &op, bench.now.wall);
+    let new = invite_entry(&mut bench);
     bench.relay.roster.apply(&new, None).unwrap();
 
     let env = bench.forge(0, 1, mail("web", "ahead"));

@@ -24,6 +24,12 @@ pub(super) fn entry(bench: &DaemonEngineFixture, op: &Op, ts: Ms) -> Value {
     bench.relay.roster.sign_next(op, ts, signing).unwrap()
 }
 
+/// Signs the next entry, dated now, for an operation with no relevant effect.
+pub(super) fn invite_entry(bench: &mut DaemonEngineFixture) -> Value {
+    let op = invite(bench);
+    entry(bench, &op, bench.now.wall)
+}
+
 /// Builds an operation with no relevant effect.
 pub(super) fn invite(bench: &mut DaemonEngineFixture) -> Op {
     bench.relay.forged += 1;
@@ -59,8 +65,7 @@ fn a_machine_that_was_away_pages_through_a_long_roster_before_it_judges_mail() {
     bench.cut(1);
     bench.relay.up = false;
     for _ in 0..600 {
-        let op = invite(&mut bench);
-        let entry = entry(&bench, &op, bench.now.wall);
+        let entry = invite_entry(&mut bench);
         bench.append_and_settle(&entry);
     }
 
@@ -94,8 +99,7 @@ fn paging_stops_at_a_page_that_does_not_follow_and_after_the_pages_there_can_be(
         let mut bench = DaemonEngineFixture::connected(&THREE);
         bench.cut(1);
         bench.relay.up = false;
-        let op = invite(&mut bench);
-        let new = entry(&bench, &op, bench.now.wall);
+        let new = invite_entry(&mut bench);
         bench.relay.append(&new);
         bench.relay.up = true;
         bench.relay.page_twist = Some(twist);
@@ -167,8 +171,7 @@ fn two_valid_entries_of_one_number_are_a_fork_and_junk_is_ignored() {
 #[test]
 fn relay_with_an_older_or_forked_roster_is_reported() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
-    let op = invite(&mut bench);
-    let new = entry(&bench, &op, bench.now.wall);
+    let new = invite_entry(&mut bench);
     bench.append_and_settle(&new);
     bench.cut(1);
     bench.relay.shows = Some(1);
@@ -201,8 +204,7 @@ fn restored() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle, Str
         .map(|entry| serde_json::from_str(entry.canonical().as_str()).unwrap())
         .collect();
     for _ in 0..3 {
-        let op = invite(&mut bench);
-        let new = entry(&bench, &op, bench.now.wall);
+        let new = invite_entry(&mut bench);
         bench.append_and_settle(&new);
     }
     bench.relay.up = false;
@@ -368,8 +370,7 @@ fn entry_newer_than_the_requested_page_raises_no_alarm() {
     let mut bench = DaemonEngineFixture::connected(&THREE);
     let bob = bench.announced_session(1, "web");
     // Bob misses one entry, learns of it from mail, and requests it.
-    let op = invite(&mut bench);
-    let first = entry(&bench, &op, bench.now.wall);
+    let first = invite_entry(&mut bench);
     bench.relay.roster.apply(&first, None).unwrap();
     let early = bench.forge(0, 1, mail("web", "early"));
     bench.relay.silent = true;
@@ -378,8 +379,7 @@ fn entry_newer_than_the_requested_page_raises_no_alarm() {
     bench.relay.silent = false;
     // Before the page arrives, another entry is appended, and mail comes from a member who has seen
     // it.
-    let op = invite(&mut bench);
-    let second = entry(&bench, &op, bench.now.wall);
+    let second = invite_entry(&mut bench);
     bench.relay.append(&second);
     let late = bench.forge(0, 1, mail("web", "late"));
     bench.relay.say(1, text::deliver(&late.to_string()));

@@ -269,6 +269,12 @@ impl RelayEngineFixture {
         self.turn(vec![RelayInput::Closed { conn }]);
     }
 
+    /// Binds a device to an account, and waits for the epoch that publishes it.
+    fn bind_and_publish(&mut self, account: &str, about: u8) {
+        self.bind(account, about);
+        self.epoch();
+    }
+
     fn hosted(&mut self, conn: ConnId, account: &str, number: u8) -> Value {
         let (_, nonce) = self.preparers[&conn];
         let challenge = Challenge { relay: RELAY.to_owned(), nonce };

@@ -58,8 +58,7 @@ fn a_suspended_person_or_device_is_shut_out_and_gets_its_mail_after_resuming() {
         let mut rig = rig();
         let alice = rig.join("alice", 1);
         rig.bind("alice", 3);
-        rig.bind("bob", 2);
-        rig.epoch();
+        rig.bind_and_publish("bob", 2);
         rig.look(alice);
         hear(&mut rig, &format!("{what}.suspended"), &sub);
         closed(&rig.look(alice), "forbidden", 4001);

@@ -34,8 +34,7 @@ fn a_deleted_account_is_erased_and_its_devices_are_told() {
     let mut rig = rig();
     let alice = rig.join("alice", 1);
     let bob = rig.join("bob", 2);
-    rig.bind("alice", 3);
-    rig.epoch();
+    rig.bind_and_publish("alice", 3);
     rig.look(alice);
     rig.outside().feed.push_back(deleted(&["alice", "nobody"], "1"));
     rig.pass(21_600_000);
@@ -174,8 +173,7 @@ fn erased_persons_data_does_not_remain_in_the_database_file() {
 fn erasure_does_not_hide_other_persons_in_a_lookup() {
     let mut rig = rig();
     let bob = rig.join("bob", 2);
-    rig.bind("alice", 1);
-    rig.epoch();
+    rig.bind_and_publish("alice", 1);
     let size = rig.size();
     rig.outside().held = Some(vec![]);
     rig.turn(vec![RelayInput::Answer(BackgroundJobResult::Feed(deleted(&["alice"], "1")))]);
@@ -209,8 +207,7 @@ fn a_page_is_stored_whole_or_read_again() {
         let mut rig = rig();
         let bob = rig.join("bob", 2);
         rig.bind("alice", 1);
-        rig.bind("carol", 3);
-        rig.epoch();
+        rig.bind_and_publish("carol", 3);
         rig.now = Now { wall: rig.now.wall.plus(21_600_000), mono: rig.now.mono.plus(21_600_000) };
         rig.outside().held = Some(vec![]);
         rig.turn(vec![RelayInput::Tick]);

@@ -88,16 +88,14 @@ fn a_head_is_served_when_its_line_is_on_disk() {
     assert_eq!(rig.outside().witness.len(), 2);
 
     rig.outside().witness_fails = true;
-    rig.bind("alice", 2);
-    rig.epoch();
+    rig.bind_and_publish("alice", 2);
     assert_eq!(rig.ask(alice, &ask)[0]["sth"]["size"], 3, "the store is the record");
     let failed = |event: &RelayLogEvent| {
         matches!(event, RelayLogEvent::Internal { place: InternalErrorSite::Witness, .. })
     };
     assert!(rig.logs.iter().any(failed));
     rig.outside().witness_fails = false;
-    rig.bind("alice", 3);
-    rig.epoch();
+    rig.bind_and_publish("alice", 3);
     let sizes: Vec<u64> = rig.outside().witness.iter().map(|line| line.size.get()).collect();
     assert_eq!(sizes, [1, 2, 3, 4], "the next epoch makes up for it");
 }

@@ -113,8 +113,7 @@ fn watcher_is_notified_of_each_epoch_that_changes_a_watched_person() {
     assert_eq!(rig.frames(alice)[0]["persons"], json!([person("alice")]), "of oneself, too");
     assert_eq!(rig.frames(bob).len(), 1);
     rig.done(alice, &watch(&[]));
-    rig.bind("bob", 5);
-    rig.epoch();
+    rig.bind_and_publish("bob", 5);
     assert!(rig.frames(alice).is_empty(), "an empty list clears it");
 }
 

@@ -17,7 +17,7 @@ fn a_stranger_reads_heads_and_a_device_its_own_persons_log() {
     rig.join("bob", 2);
     rig.epoch();
     let conn = rig.open_and_skip_challenge();
-    let mut reader = VerifyingTestReader::at_head(&mut rig, conn);
+    let reader = VerifyingTestReader::at_head(&mut rig, conn);
     let CommittedPerson::Live { value } = reader.head_of(&mut rig, "alice").committed else {
         panic!("live")
     };
@@ -110,8 +110,7 @@ fn persons_are_served_at_the_last_32_epochs_as_each_committed_them() {
     let name = |number: u8| format!("p{number}");
     let mut readers = Vec::new();
     for number in 10..50 {
-        rig.bind(&name(number), number);
-        rig.epoch();
+        rig.bind_and_publish(&name(number), number);
         let reader = VerifyingTestReader::at_head(&mut rig, alice);
         readers.push((number, reader));
     }

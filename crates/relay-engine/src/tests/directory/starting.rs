@@ -89,8 +89,7 @@ fn a_key_is_changed_with_the_key_before_and_clients_follow() {
 fn a_store_behind_its_witness_does_not_start() {
     let mut rig = RelayEngineFixture::directory();
     let copy = SqlStore::copy_of(&rig.relay.view(), &DIRECTORY_RELAY).unwrap();
-    rig.bind("alice", 1);
-    rig.epoch();
+    rig.bind_and_publish("alice", 1);
     let line = rig.outside().witness[1];
     let witness = rig.outside().witness.clone();
     let outside = |witness: Vec<WitnessLine>| MockDirectoryServices {
@@ -127,8 +126,7 @@ fn a_store_behind_its_witness_does_not_start() {
 #[test]
 fn a_missing_witness_is_written_again_from_the_store() {
     let mut rig = RelayEngineFixture::directory();
-    rig.bind("alice", 1);
-    rig.epoch();
+    rig.bind_and_publish("alice", 1);
     rig.pass(600_000);
     let lines = std::mem::take(&mut rig.outside().witness);
     let mut rig = rig.again();
@@ -161,8 +159,7 @@ fn missing_lines_are_made_in_pieces() {
 #[test]
 fn a_log_whose_key_is_missing_waits_for_it_and_is_not_damaged() {
     let mut rig = RelayEngineFixture::directory();
-    rig.bind("alice", 1);
-    rig.epoch();
+    rig.bind_and_publish("alice", 1);
     rig.relay.store().write(|tx| tx.execute("DELETE FROM dir_jelly_keys", ())).unwrap();
     rig.outside().down = true;
     let mut rig = rig.again();
@@ -196,8 +193,7 @@ fn a_store_that_disagrees_with_its_last_head_does_not_start() {
         "DELETE FROM dir_epochs WHERE epoch = 0",
     ] {
         let mut rig = RelayEngineFixture::directory();
-        rig.bind("alice", 1);
-        rig.epoch();
+        rig.bind_and_publish("alice", 1);
         rig.outside().witness.clear();
         rig.relay
             .store()
@@ -206,8 +202,7 @@ fn a_store_that_disagrees_with_its_last_head_does_not_start() {
         assert_eq!(refused(rig, config()), DirectoryStartError::Disagrees, "{damage}");
     }
     let mut rig = RelayEngineFixture::directory();
-    rig.bind("alice", 1);
-    rig.epoch();
+    rig.bind_and_publish("alice", 1);
     rig.relay.store().write(|tx| tx.execute("UPDATE dir_map SET edge = ?1", [[0_u8; 32]])).unwrap();
     let mut rig = rig.again();
     let conn = rig.enter("alice", 1);
@@ -219,8 +214,7 @@ fn a_store_that_disagrees_with_its_last_head_does_not_start() {
 fn a_log_that_does_not_verify_is_not_served_and_the_others_are() {
     let mut rig = RelayEngineFixture::directory();
     rig.bind("alice", 1);
-    rig.bind("bob", 2);
-    rig.epoch();
+    rig.bind_and_publish("bob", 2);
 
     let damage =
         "UPDATE dir_log SET entry = replace(entry, '\"desk\"', '\"dusk\"') WHERE person = ?1";

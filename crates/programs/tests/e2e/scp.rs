@@ -27,6 +27,13 @@ fn alone() -> (E2eFixture, E2eDevice, ScpTestServer) {
     (house, alice, server)
 }
 
+/// Like `alone`, with a client that has claimed the handle `lead`.
+fn with_lead() -> (E2eFixture, E2eDevice, ScpTestServer, ScpTestClient) {
+    let (house, alice, server) = alone();
+    let lead = server.claim("lead");
+    (house, alice, server, lead)
+}
+
 /// Whether a file in `folder` whose name starts with `prefix` contains `text`.
 fn is_stored(folder: &Path, prefix: &str, text: &str) -> bool {
     let files = fs::read_dir(folder).unwrap().map(Result::unwrap);
@@ -229,8 +236,7 @@ fn a_handle_is_numbered_while_it_is_held_and_taken_over_with_its_mail_afterwards
 
 #[test]
 fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let secret = format!("AKIA{}", "Q7".repeat(8));
     // Each message would also fail the later checks, so the code shows which check runs first.
@@ -258,8 +264,7 @@ fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
 
 #[test]
 fn a_reply_names_its_message_by_id_by_its_end_by_seq_or_as_last() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let sent = lead.send("api", "x");
     let reply = |reference: &str| json!({"to": "lead", "body": reference, "reply_to": reference});
@@ -275,8 +280,7 @@ fn a_reply_names_its_message_by_id_by_its_end_by_seq_or_as_last() {
 
 #[test]
 fn an_injection_keeps_its_budget_and_a_stop_is_held_for_replies_and_steers() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let mut hook = server.hook("api");
     for body in ["x".repeat(5_000)].into_iter().chain((0..6).map(|number| number.to_string())) {
@@ -325,8 +329,7 @@ fn an_injection_keeps_its_budget_and_a_stop_is_held_for_replies_and_steers() {
 
 #[test]
 fn a_spawner_takes_late_steers_and_is_told_of_a_worker_that_ended_or_never_joined() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let (grant, mut worker) = spawn(&server, &mut lead, "counter");
     lead.send("counter", "count faster");
     let take = json!({"grant": grant["token"], "take": true});
@@ -360,8 +363,7 @@ fn a_spawner_takes_late_steers_and_is_told_of_a_worker_that_ended_or_never_joine
 
 #[test]
 fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let mut web = server.claim("web");
     let question = lead.call("ask", json!({"to": ["api", "web"], "body": "well?", "wait_s": 0}));
@@ -381,8 +383,7 @@ fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
 
 #[test]
 fn agent_outside_the_scope_is_indistinguishable_from_a_missing_one() {
-    let (_house, alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, alice, server, mut lead) = with_lead();
     let mut other = server.claim("other");
     let (_, mut worker) = spawn(&server, &mut lead, "counter");
     let _native = alice.agent("web");
@@ -405,8 +406,7 @@ fn agent_outside_the_scope_is_indistinguishable_from_a_missing_one() {
 
 #[test]
 fn groups_and_peeks_are_the_daemons() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let mut other = server.claim("other");
     let (_, mut worker) = spawn(&server, &mut lead, "counter");
     lead.call("group", json!({"action": "create", "name": "crew"}));

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::client::column;
-use super::{alone, spawn};
+use super::{alone, spawn, with_lead};
 use crate::harness::wait;
 
 #[test]
@@ -46,8 +46,7 @@ fn a_hook_of_another_process_learns_nothing_of_workers_or_mail() {
 
 #[test]
 fn a_human_without_a_terminal_is_labelled_and_has_none_of_the_persons_powers() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let (grant, mut worker) = spawn(&server, &mut lead, "scoped");
     let [mut person, mut script] =
         [true, false].map(|tty| server.hello(json!({"human": true, "tty": tty})));

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::alone;
 use super::client::{ScpTestClient, ScpTestServer};
+use super::{alone, with_lead};
 use crate::harness::wait;
 
 fn worker(
@@ -50,8 +50,7 @@ fn two_workers_talk_once_the_second_joins_if_both_grants_allow_it() {
 
 #[test]
 fn group_connects_only_current_members_added_by_an_ancestor() {
-    let (_house, alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, alice, server, mut lead) = with_lead();
     let mut a = worker(&server, &mut lead, "a", json!({"groups": ["crew"]}));
     let mut b = worker(&server, &mut lead, "b", json!({}));
     let change = |action| json!({"action": action, "name": "crew", "endpoint": "b"});
@@ -78,8 +77,7 @@ fn group_connects_only_current_members_added_by_an_ancestor() {
 
 #[test]
 fn a_later_join_undoes_no_narrowing() {
-    let (_house, alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, alice, server, mut lead) = with_lead();
     let siblings = json!({"scope": "parent", "allow": ["tree:siblings"]});
     let mut early =
         ["a", "b", "c", "d"].map(|name| worker(&server, &mut lead, name, siblings.clone()));

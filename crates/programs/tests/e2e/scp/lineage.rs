@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::client::{ScpTestClient, ScpTestServer, column};
-use super::{alone, spawn};
+use super::{alone, spawn, with_lead};
 use crate::harness::wait;
 
 fn subagent(server: &ScpTestServer, root: &str, id: &str, stop: bool) -> ScpTestClient {
@@ -16,8 +16,7 @@ fn subagent(server: &ScpTestServer, root: &str, id: &str, stop: bool) -> ScpTest
 
 #[test]
 fn subagents_never_use_up_the_devices_sessions_whether_they_stop_or_vanish() {
-    let (_house, alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, alice, server, mut lead) = with_lead();
     for number in 0..205 {
         subagent(&server, "lead", &number.to_string(), false);
     }
@@ -62,8 +61,7 @@ fn an_ancestors_instruction_holds_the_stop_of_a_subagent_and_of_a_child_by_linea
 
 #[test]
 fn a_worker_that_lost_its_token_is_placed_by_the_process_that_its_grant_names() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let spawner = format!("pid:{}:start", std::process::id());
     lead.call(
         "grant",
@@ -142,8 +140,7 @@ fn a_scoped_worker_cannot_act_as_another_endpoint_by_naming_its_process() {
 
 #[test]
 fn a_stop_push_leaves_out_no_push_workers_and_waits_between_two_messages_of_one() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let quiet = lead.call("grant", json!({"spawn": true, "name": "quiet", "no_push": true}));
     server.hello(json!({"claim": {"grant": quiet["token"]}})).send("lead", "unpushed");
     lead.call("spawn_exit", json!({"grant": quiet["token"], "code": 0}));

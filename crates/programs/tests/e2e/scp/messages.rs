@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::client::column;
-use super::{alone, spawn};
+use super::{alone, spawn, with_lead};
 
 #[test]
 fn every_member_of_a_thread_names_each_of_its_messages_by_id_or_short_id() {
@@ -32,8 +32,7 @@ fn every_member_of_a_thread_names_each_of_its_messages_by_id_or_short_id() {
 
 #[test]
 fn a_reply_to_another_members_message_passes_no_scope() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let [mut a, mut b] = ["a", "b"].map(|name| spawn(&server, &mut lead, name).1);
     let question = lead.send("tree:children", "well?");
     let answer = a.call("send", json!({"to": "lead", "body": "x", "reply_to": question["id"]}));

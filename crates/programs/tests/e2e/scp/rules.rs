@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::client::{ScpTestClient, column};
-use super::{alone, spawn};
+use super::{alone, spawn, with_lead};
 
 fn refusal(from: &mut ScpTestClient, to: &str) -> Option<String> {
     from.try_call("send", json!({"to": to, "body": "x"})).err()
@@ -13,8 +13,7 @@ fn refusal(from: &mut ScpTestClient, to: &str) -> Option<String> {
 
 #[test]
 fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
-    let (_house, alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, alice, server, mut lead) = with_lead();
     let _other = server.claim("other");
     let [mut a, mut b] = ["a", "b"].map(|name| spawn(&server, &mut lead, name).1);
     assert!(column(&lead.hello["capabilities"], "").contains(&"scopes"));
@@ -98,8 +97,7 @@ fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
 
 #[test]
 fn policy_and_admin_are_unsupported_and_a_policy_file_blocks_every_send() {
-    let (_house, alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, alice, _server, mut lead) = with_lead();
     let pair = json!({"from": "lead", "to": "me/"});
     assert_eq!(lead.call("admin", json!({"action": "ls"})), json!([]));
     assert_eq!(
@@ -124,8 +122,7 @@ fn policy_and_admin_are_unsupported_and_a_policy_file_blocks_every_send() {
 
 #[test]
 fn a_title_is_inferred_only_while_none_was_given() {
-    let (_house, _alice, server) = alone();
-    let mut lead = server.claim("lead");
+    let (_house, _alice, server, mut lead) = with_lead();
     let mut hook = server.hook("lead");
     let mut infer = |from: &str, text: &str| -> Value {
         hook.call("title_infer", json!({"from": from, "text": text}));

@@ -11,9 +11,7 @@ use messaging_wire::{ClientFrame, RecvAck, RelayFrame};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::harness::{
-    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, soon, two_members,
-};
+use crate::harness::{RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, soon};
 use crate::program::program;
 
 fn run(args: &[&str]) -> Output {
@@ -124,8 +122,7 @@ fn check_config_exits_2_for_settings_the_relay_would_refuse() {
 /// mail.
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_is_made_while_the_relay_runs_and_can_be_served() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, link) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, link) = TestRelay::with_two_members().await;
     drop(link);
     assert!(matches!(admin.next().await, RelayFrame::Peer(_)));
     let (id, env) = team.mail(&team.admin, &bob, "before the copy");
@@ -150,8 +147,7 @@ async fn backup_is_made_while_the_relay_runs_and_can_be_served() {
 /// Checks what docs/operators/relay.md says about restoring an outdated backup.
 #[tokio::test(flavor = "multi_thread")]
 async fn relay_restored_from_an_old_backup_repeats_mail_and_lacks_later_members() {
-    let relay = TestRelay::start().await;
-    let (mut team, mut admin, bob, mut link) = two_members(&relay).await;
+    let (relay, mut team, mut admin, bob, mut link) = TestRelay::with_two_members().await;
     let (id, env) = team.mail(&team.admin, &bob, "taken after the copy");
     admin.send(&ClientFrame::Send(env)).await;
     assert!(matches!(admin.next().await, RelayFrame::Ack(acked) if acked == id));

@@ -8,7 +8,7 @@ use messaging_wire::{ClientFrame, CloseCode, Hello, RelayFrame};
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::harness::{
-    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, code_of, now, two_members,
+    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, code_of, now,
 };
 
 #[tokio::test]
@@ -22,8 +22,7 @@ async fn the_challenge_comes_first_names_the_origin_and_is_fresh() {
 
 #[tokio::test]
 async fn a_good_hello_is_welcomed_with_the_head_and_the_others() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, _link) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, _link) = TestRelay::with_two_members().await;
     let (mut again, challenge) = WebSocketTestClient::dial(&relay).await;
     again.hello(&challenge, &team.id, &bob.identity).await;
     match again.next().await {
@@ -169,8 +168,7 @@ async fn a_large_frame_may_follow_the_hello_at_once() {
 
 #[tokio::test]
 async fn a_newer_connection_replaces_the_older_and_nobody_notices() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, mut old) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, mut old) = TestRelay::with_two_members().await;
     let mut new = WebSocketTestClient::login(&relay, &team.id, &bob.identity).await;
     assert_eq!(old.close_code().await, code_of(CloseCode::Replaced));
     new.settle().await;

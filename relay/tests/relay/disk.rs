@@ -23,7 +23,6 @@ use tempfile::TempDir;
 
 use crate::harness::{
     ConnectableRelay, RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, get, soon,
-    two_members,
 };
 use crate::metrics::ParsedMetricsPage;
 
@@ -303,8 +302,7 @@ async fn full_disk_refuses_writes_is_reported_and_recovers_once_freed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn relay_started_on_a_full_disk_serves_queued_mail_and_recovers() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, link) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, link) = TestRelay::with_two_members().await;
     let (id, envelope) = team.mail(&team.admin, &bob, "from better days");
     admin.send(&ClientFrame::Send(envelope)).await;
     assert!(matches!(admin.next().await, RelayFrame::Ack(_)));

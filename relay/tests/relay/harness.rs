@@ -85,6 +85,14 @@ impl TestRelay {
         Self::with(|_| {}).await
     }
 
+    /// Starts a relay with the team of [`two_members`].
+    pub(crate) async fn with_two_members()
+    -> (Self, RelayTestTeam, WebSocketTestClient, RelayTestDevice, WebSocketTestClient) {
+        let relay = Self::start().await;
+        let (team, admin, bob, link) = two_members(&relay).await;
+        (relay, team, admin, bob, link)
+    }
+
     pub(crate) async fn with(adjust: impl FnOnce(&mut RelayServerConfig)) -> Self {
         Self::on(TempDir::new().unwrap(), adjust).await
     }

@@ -215,8 +215,7 @@ async fn a_hello_is_good_for_one_challenge_of_one_relay() {
 
 #[tokio::test]
 async fn device_cannot_send_as_another_device() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, mut link) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, mut link) = TestRelay::with_two_members().await;
     let mallory = RelayTestDevice::new("mallory", "box");
 
     let (_, theirs) = team.mail(&team.admin, &bob, "said by alice");
@@ -252,8 +251,7 @@ async fn device_cannot_send_as_another_device() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_abandoned_connections_leak_no_resources() {
-    let relay = TestRelay::start().await;
-    let (_team, mut admin, _bob, _link) = two_members(&relay).await;
+    let (relay, _team, mut admin, _bob, _link) = TestRelay::with_two_members().await;
     relay.metrics().await;
     let before = relay.metrics().await.get("process_open_fds");
 
@@ -318,8 +316,7 @@ async fn peer_input_never_adds_a_metrics_series() {
 #[tokio::test]
 async fn peer_controlled_text_never_reaches_metric_labels_or_the_log() {
     const MARK: &str = "zq7marked";
-    let relay = TestRelay::start().await;
-    let (team, admin, bob, mut link) = two_members(&relay).await;
+    let (relay, team, admin, bob, mut link) = TestRelay::with_two_members().await;
     for text in [
         format!(r#"{{"t":"{MARK}\"}} 1\n{MARK} 2"}}"#),
         format!(r#"{{"t":"ping","id":"{MARK}"}}"#),

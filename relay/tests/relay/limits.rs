@@ -75,8 +75,7 @@ async fn a_client_that_asks_for_much_and_dies_leaves_nothing_behind() {
 
 #[tokio::test]
 async fn flood_of_fragments_or_control_frames_delays_no_other_client() {
-    let relay = TestRelay::start().await;
-    let (_team, mut admin, _bob, _link) = two_members(&relay).await;
+    let (relay, _team, mut admin, _bob, _link) = TestRelay::with_two_members().await;
     let piece: [u8; 6] = [0x00, 0x80, 0, 0, 0, 0];
     for (name, begin, flood) in [
         ("pieces of a message that never ends", &[0x01, 0x80, 0, 0, 0, 0][..], piece),

@@ -28,8 +28,7 @@ async fn take(client: &mut WebSocketTestClient, from: &RelayTestDevice, id: Ulid
 
 #[tokio::test]
 async fn mail_is_acked_delivered_whole_and_deleted_once_taken() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, mut link) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, mut link) = TestRelay::with_two_members().await;
     let (id, mut envelope) = team.mail(&team.admin, &bob, "ciao");
     admin.send(&ClientFrame::Send(envelope.clone())).await;
     acked(&mut admin, id).await;
@@ -55,8 +54,7 @@ async fn mail_is_acked_delivered_whole_and_deleted_once_taken() {
 
 #[tokio::test]
 async fn unknown_members_travel_and_are_covered_by_the_signature() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, mut link) = two_members(&relay).await;
+    let (_relay, team, mut admin, bob, mut link) = TestRelay::with_two_members().await;
     let (id, mut envelope) = team.mail(&team.admin, &bob, "ciao");
     envelope["later"] = json!(true);
     admin.send(&ClientFrame::Send(envelope.clone())).await;
@@ -79,8 +77,7 @@ async fn unknown_members_travel_and_are_covered_by_the_signature() {
 
 #[tokio::test]
 async fn refusals_name_the_envelope() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, _link) = two_members(&relay).await;
+    let (_relay, team, mut admin, bob, _link) = TestRelay::with_two_members().await;
     let stranger = RelayTestDevice::new("mallory", "box");
     for (envelope, code) in [
         (team.mail(&bob, &team.admin, "from another").1, Code::Forbidden),
@@ -132,8 +129,7 @@ async fn a_queue_outlives_the_relay_and_comes_in_order() {
 
 #[tokio::test]
 async fn at_most_64_of_one_sender_wait_for_their_acks() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, mut link) = two_members(&relay).await;
+    let (_relay, team, mut admin, bob, mut link) = TestRelay::with_two_members().await;
     let mail: Vec<_> = (0..66).map(|n| team.mail(&team.admin, &bob, &n.to_string())).collect();
     for (id, envelope) in &mail {
         admin.send(&ClientFrame::Send(envelope.clone())).await;

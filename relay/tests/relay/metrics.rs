@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_relay_engine::NotReadyReason;
 use messaging_wire::RelayFrame;
 
-use crate::harness::{TestRelay, WebSocketTestClient, get, http, two_members};
+use crate::harness::{TestRelay, WebSocketTestClient, get, http};
 
 /// A parsed metrics page. The parser is stricter than a scraper's.
 #[derive(Debug)]
@@ -141,8 +141,7 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
 
 #[tokio::test]
 async fn metrics_count_relay_activity() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, _link) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, _link) = TestRelay::with_two_members().await;
     let (_, envelope) = team.mail(&team.admin, &bob, "counted");
     admin.send(&messaging_wire::ClientFrame::Send(envelope)).await;
     assert!(matches!(admin.next().await, RelayFrame::Ack(_)));

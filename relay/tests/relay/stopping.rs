@@ -3,12 +3,11 @@
 
 use messaging_wire::{ClientFrame, CloseCode, RelayFrame};
 
-use crate::harness::{RelayTestTeam, TestRelay, WebSocketTestClient, code_of, get, two_members};
+use crate::harness::{RelayTestTeam, TestRelay, WebSocketTestClient, code_of, get};
 
 #[tokio::test]
 async fn connections_are_closed_with_1001_and_the_store_is_whole() {
-    let relay = TestRelay::start().await;
-    let (team, mut admin, bob, mut link) = two_members(&relay).await;
+    let (relay, team, mut admin, bob, mut link) = TestRelay::with_two_members().await;
     let (mut greeting, _) = WebSocketTestClient::dial(&relay).await;
     let (id, envelope) = team.mail(&team.admin, &bob, "last words");
     admin.send(&ClientFrame::Send(envelope)).await;
@@ -47,8 +46,7 @@ async fn stopping_relay_reports_unready_and_refuses_new_connections() {
 
 #[tokio::test]
 async fn a_stopped_relay_starts_again_where_it_was() {
-    let relay = TestRelay::start().await;
-    let (team, admin, _bob, link) = two_members(&relay).await;
+    let (relay, team, admin, _bob, link) = TestRelay::with_two_members().await;
     drop((admin, link));
     let relay = relay.restart().await;
     let (mut admin, challenge) = WebSocketTestClient::dial(&relay).await;

@@ -165,8 +165,7 @@ async fn hello_timeout_is_enforced() {
 
 #[tokio::test]
 async fn frame_size_limits_are_enforced() {
-    let relay = TestRelay::start().await;
-    let (_team, _admin, _bob, mut link) = two_members(&relay).await;
+    let (relay, _team, _admin, _bob, mut link) = TestRelay::with_two_members().await;
     let (mut greeting, _) = WebSocketTestClient::dial(&relay).await;
     for (client, most) in [(&mut greeting, PRE_AUTH_FRAME_BYTES), (&mut link, FRAME_BYTES)] {
         for bytes in [most - 1, most] {

@@ -10,7 +10,7 @@ use messaging_relay::GenesisPolicy;
 use messaging_wire::{ClientFrame, CloseCode, Join, RelayFrame, RosterSync};
 
 use crate::harness::{
-    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, code_of, now, two_members,
+    RelayTestDevice, RelayTestTeam, TestRelay, WebSocketTestClient, code_of, now,
 };
 
 #[track_caller]
@@ -108,8 +108,7 @@ async fn pages_hold_256_entries_and_say_when_there_is_more() {
 
 #[tokio::test]
 async fn a_removed_member_gets_its_own_entry_and_4003_and_stays_out() {
-    let relay = TestRelay::start().await;
-    let (mut team, mut admin, bob, mut link) = two_members(&relay).await;
+    let (relay, mut team, mut admin, bob, mut link) = TestRelay::with_two_members().await;
     let carol = RelayTestDevice::new("carol", "desk");
     team.add(&mut admin, &carol).await;
     assert!(matches!(link.next().await, RelayFrame::Roster(_)));
@@ -127,8 +126,7 @@ async fn a_removed_member_gets_its_own_entry_and_4003_and_stays_out() {
 
 #[tokio::test]
 async fn member_cannot_append_admin_only_roster_entries() {
-    let relay = TestRelay::start().await;
-    let (team, _admin, bob, mut link) = two_members(&relay).await;
+    let (_relay, team, _admin, bob, mut link) = TestRelay::with_two_members().await;
     let op = Op::MemberAdd { member: RelayTestDevice::new("eve", "box").member(Role::Member) };
     let entry = team.roster.sign_next(&op, now(), &bob.identity.signing).unwrap();
     nacked(link.append(&entry).await, Code::Forbidden);

@@ -18,7 +18,7 @@ pub struct DirectoryView {
     realm: Hash,
     head: (u64, Hash),
     persons: BTreeMap<HostedPerson, VerifiedPerson>,
-    devices: BTreeMap<MachineId, Seat>,
+    devices: BTreeMap<MachineId, DirectoryDevice>,
     settled: BTreeMap<(u64, Hash), Relation>,
 }
 
@@ -27,7 +27,7 @@ const SETTLED: usize = 4_096;
 
 /// A device's owner and its decoded key.
 #[derive(Clone, Debug)]
-struct Seat {
+struct DirectoryDevice {
     person: HostedPerson,
     key: Option<PublicKey>,
 }
@@ -59,7 +59,8 @@ impl DirectoryView {
             return;
         };
         for bound in verified.log.devices() {
-            let seat = Seat { person: person.clone(), key: PublicKey::of(&bound.device) };
+            let seat =
+                DirectoryDevice { person: person.clone(), key: PublicKey::of(&bound.device) };
             self.devices.insert(bound.device, seat);
         }
         self.persons.insert(person.clone(), *verified);
@@ -90,7 +91,7 @@ impl DirectoryView {
     fn device_with_keys(
         &self,
         device: &MachineId,
-    ) -> Option<(&Seat, &VerifiedPerson, &BoundDevice)> {
+    ) -> Option<(&DirectoryDevice, &VerifiedPerson, &BoundDevice)> {
         let seat = self.devices.get(device)?;
         let person = self.persons.get(&seat.person)?;
         let bound = person.log.current(device)?;

@@ -44,7 +44,7 @@ pub struct Invite {
 
 /// A member and its decoded key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Seat {
+pub(super) struct RosterDevice {
     pub(super) member: Member,
     pub(super) key: PublicKey,
     /// The number of the entry that admitted it.
@@ -54,7 +54,7 @@ pub(super) struct Seat {
 /// The state after the entries so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct State {
-    pub(super) seats: BTreeMap<MachineId, Seat>,
+    pub(super) seats: BTreeMap<MachineId, RosterDevice>,
     pub(super) removed: BTreeSet<MachineId>,
     pub(super) invites: BTreeMap<Ulid, Invite>,
     pub(super) rekeys: BTreeMap<MachineId, Rekey>,
@@ -149,7 +149,7 @@ impl State {
                 self.count(member.role);
                 self.seats.insert(
                     member.machine,
-                    Seat { member: member.clone(), key, admitted: entry.seq() },
+                    RosterDevice { member: member.clone(), key, admitted: entry.seq() },
                 );
                 None
             }

@@ -78,8 +78,8 @@ fn tokens_of_both_kinds_verify_by_its_documents_alone() {
 #[test]
 fn each_injected_fault_fails_verification_with_its_own_code() {
     use messaging_core::code::Code;
-    type Fault = fn(&mut IssuerFaultPlan);
-    let faults: [(Fault, Result<(), Code>); 6] = [
+    type FaultSetter = fn(&mut IssuerFaultPlan);
+    let faults: [(FaultSetter, Result<(), Code>); 6] = [
         (|_| {}, Ok(())),
         (|faults| faults.signs_with = TokenSigningKeyChoice::Unknown, Err(Code::BindingInvalid)),
         (|faults| faults.signs_with = TokenSigningKeyChoice::Revoked, Err(Code::BindingInvalid)),

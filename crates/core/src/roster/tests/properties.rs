@@ -18,7 +18,7 @@ use crate::ticket::InviteTicket;
 struct Step {
     by: u8,
     deed: Deed,
-    fault: Fault,
+    fault: EntryCorruption,
 }
 
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ enum Deed {
 }
 
 #[derive(Clone, Debug)]
-enum Fault {
+enum EntryCorruption {
     None,
     Seq(u64),
     Prev,
@@ -62,13 +62,13 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
             .prop_map(|(index, machine, label)| Deed::Redeem { index, machine, label }),
     ];
     let fault = prop_oneof![
-        12 => Just(Fault::None),
-        1 => (0..6_u64).prop_map(Fault::Seq),
-        1 => Just(Fault::Prev),
-        1 => Just(Fault::Team),
-        1 => (-400_000..400_000_i64).prop_map(Fault::Ts),
-        1 => Just(Fault::Unsigned),
-        1 => Just(Fault::Later),
+        12 => Just(EntryCorruption::None),
+        1 => (0..6_u64).prop_map(EntryCorruption::Seq),
+        1 => Just(EntryCorruption::Prev),
+        1 => Just(EntryCorruption::Team),
+        1 => (-400_000..400_000_i64).prop_map(EntryCorruption::Ts),
+        1 => Just(EntryCorruption::Unsigned),
+        1 => Just(EntryCorruption::Later),
     ];
     // Alice signs half of the time, or most entries would fail for lack of authority.
     let by = prop_oneof![Just(1), machine];
@@ -120,22 +120,22 @@ fn invite_id(team: &Team, tickets: &[InviteTicket], index: usize) -> Ulid {
     }
 }
 
-fn broken(entry: &Value, by: u8, fault: &Fault) -> Value {
+fn broken(entry: &Value, by: u8, fault: &EntryCorruption) -> Value {
     let mut entry = entry.clone();
     match fault {
-        Fault::None => return entry,
-        Fault::Seq(seq) => entry["seq"] = json!(seq),
-        Fault::Prev => entry["prev"] = json!(crate::ids::Hash::from_bytes(&[3; 32])),
-        Fault::Team => entry["team"] = json!(crate::ids::Hash::from_bytes(&[3; 32])),
-        Fault::Ts(by) => {
+        EntryCorruption::None => return entry,
+        EntryCorruption::Seq(seq) => entry["seq"] = json!(seq),
+        EntryCorruption::Prev => entry["prev"] = json!(crate::ids::Hash::from_bytes(&[3; 32])),
+        EntryCorruption::Team => entry["team"] = json!(crate::ids::Hash::from_bytes(&[3; 32])),
+        EntryCorruption::Ts(by) => {
             let ts = entry["ts"].as_u64().unwrap().saturating_add_signed(*by);
             entry["ts"] = json!(ts);
         }
-        Fault::Unsigned => {
+        EntryCorruption::Unsigned => {
             entry["note"] = json!("added after signing");
             return entry;
         }
-        Fault::Later => entry["later"] = json!({"any": [1, "thing"]}),
+        EntryCorruption::Later => entry["later"] = json!({"any": [1, "thing"]}),
     }
     signed(entry, by)
 }

@@ -401,10 +401,10 @@ fn a_command_that_may_load_the_work_needs_consent() {
     ] {
         let shop = with_trap();
         shop.script("tools/run", "test ! -e loaded || . ./loaded; cat");
-        shop.sh(&format!(
+        shop.sh(
             "printf 'all:\\n\\t@tools/run' > Makefile; echo 'z filter=f' > .gitattributes; git add .; git commit -qm tools
             ln -s \"$SHOP/tools/run\" ~/link"
-        ));
+        );
         shop.work("w", "echo '~/trap' > loaded; echo z > z");
         shop.sh(&format!("git config {key} '{command}'"));
 

@@ -120,14 +120,7 @@ impl DaemonInstance {
 
         keys::clear_leftovers(&home)?;
         snapshot::clear_leftovers(&home)?;
-        let (identity_store, identity) = match keys::open(&home, config.keychain.clone()) {
-            Ok(opened) => opened,
-            Err(error) => {
-                // The store was not opened, so this is no unclean exit.
-                lock.release();
-                return Err(error);
-            }
-        };
+        let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
 
         let mut servers = vec![
@@ -341,7 +334,7 @@ impl DaemonInstance {
         }
         watch.abort();
         if finished {
-            lock.release();
+            drop(lock);
         } else {
             // The engine thread still has the store open, so keep the home locked until the process
             // exits.

@@ -79,7 +79,7 @@ pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, 
     let lock = HomeLock::take(&home)?;
     let moved =
         clear_leftovers(&home).and_then(|()| migrate_with(&home, system_keychain(PATIENT), to));
-    lock.release();
+    drop(lock);
     moved
 }
 
@@ -101,7 +101,9 @@ fn migrate_with(
                 match file::load(home)? {
                     Some(IdentityFileContents::Keys(read)) if file::same(&read, &identity) => old,
                     _ => {
-                        return Err(DaemonStartError::Identity(Failure::invalid("changed on disk")));
+                        return Err(DaemonStartError::Identity(Failure::invalid(
+                            "changed on disk",
+                        )));
                     }
                 }
             }

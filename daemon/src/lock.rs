@@ -64,9 +64,11 @@ impl HomeLock {
         }
         Ok(HomeLock { _claim: claim, held, _home: folder })
     }
+}
 
-    /// Removes the pid file and releases the lock, as the last step of a clean stop.
-    pub fn release(self) {
+impl Drop for HomeLock {
+    /// Removes the pid file, also after a refused start, because `doctor` takes a stale one for a crash.
+    fn drop(&mut self) {
         for held in &self.held {
             // Ignore errors, because clients already expect stale pid files.
             let _ = std::fs::remove_file(&held.pid_file);
@@ -142,7 +144,7 @@ mod tests {
             }
         }
         assert_eq!(std::fs::read(home.run().join("messagingd.lock")).unwrap(), before);
-        first.release();
+        drop(first);
         assert!(!home.run().join("messagingd.lock").exists());
         HomeLock::take(&home).unwrap();
     }
@@ -154,7 +156,7 @@ mod tests {
         std::fs::rename(home.run(), base.path().join("hidden")).unwrap();
         let second = DaemonHome::open(home.root()).unwrap();
         assert!(matches!(HomeLock::take(&second), Err(DaemonStartError::Owned { pid: None })));
-        first.release();
+        drop(first);
         HomeLock::take(&second).unwrap();
     }
 
@@ -170,7 +172,7 @@ mod tests {
         for home in [&same_home, &same_sockets] {
             assert_eq!(HomeLock::take(home).unwrap_err().exit_status(), 69);
         }
-        first.release();
+        drop(first);
         assert!(!run.join("messagingd.lock").exists());
         HomeLock::take(&same_sockets).unwrap();
         HomeLock::take(&same_home).unwrap();
@@ -211,12 +213,12 @@ mod tests {
             std::fs::write(home.run().join("messagingd.lock"), text).unwrap();
             assert_eq!(read_pid(&home.run().join("messagingd.lock")), (text == init).then_some(1));
             // The home can be locked whatever the pid file contains.
-            HomeLock::take(&home).unwrap().release();
+            drop(HomeLock::take(&home).unwrap());
         }
 
         std::fs::write(home.run().join("messagingd.lock"), vec![0xff; 1 << 20]).unwrap();
         assert_eq!(read_pid(&home.run().join("messagingd.lock")), None);
-        HomeLock::take(&home).unwrap().release();
+        drop(HomeLock::take(&home).unwrap());
 
         std::fs::create_dir(home.run().join("messagingd.lock")).unwrap();
         assert_eq!(read_pid(&home.run().join("messagingd.lock")), None);

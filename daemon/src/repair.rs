@@ -30,7 +30,7 @@ pub(crate) fn run(path: &Path) -> Result<Value, DaemonStartError> {
     let home = DaemonHome::open(path)?;
     let lock = HomeLock::take(&home)?;
     let told = repaired(&home);
-    lock.release();
+    drop(lock);
     told
 }
 

@@ -203,4 +203,5 @@ fn a_refused_start_says_its_code_and_the_next_step() {
         stderr,
         "invalid_request: config.json: label\nNext: correct config.json, then start again; `messaging config check` lists the valid values\n"
     );
+    assert!(!home.join("run/messagingd.lock").exists(), "a refused start is no crash");
 }

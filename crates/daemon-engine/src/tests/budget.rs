@@ -25,12 +25,7 @@ fn flood(
     count: usize,
     make: impl Fn(usize) -> ForgedEnvelope,
 ) -> Vec<Value> {
-    (0..count)
-        .map(|n| {
-            let env = bench.deliver_forged(0, 1, make(n));
-            env
-        })
-        .collect()
+    (0..count).map(|n| bench.deliver_forged(0, 1, make(n))).collect()
 }
 
 fn filed(bench: &DaemonEngineFixture) -> i64 {

@@ -44,8 +44,7 @@ fn sync(bench: &mut DaemonEngineFixture, from: usize, to: usize, grants: Value) 
         "kind": "message", "conv": {"kind": "self", "what": "grant"},
         "message": {"messageId": "01HF7YAT00AAAAAAAAAAAAAAAA", "role": "ROLE_USER", "parts": [{"data": {"grants": grants}}]}
     });
-    let env = bench.deliver_forged(from, to, personal(SealedType::Message, payload));
-    env
+    bench.deliver_forged(from, to, personal(SealedType::Message, payload))
 }
 
 #[test]

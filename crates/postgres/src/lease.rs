@@ -12,7 +12,7 @@ use messaging_store::{MigrationStep, StoreLayout};
 use crate::connection::PostgresConnection;
 use crate::{PostgresConfig, PostgresError, PostgresSession, sql};
 
-/// How often a holder has to [renew](messaging_store::Remote::renew) its lease.
+/// How often a holder has to [renew](messaging_store::RemoteDbSession::renew) its lease.
 pub const RENEW: Duration = Duration::from_secs(1);
 /// How long a statement may take while the holder loads its state, which reads whole tables.
 const LOADING: Duration = Duration::from_secs(120);

@@ -5,7 +5,7 @@
 //!
 //! The lease is an advisory lock, and every statement goes through the session that holds it. A
 //! session is never reopened: after a broken connection or a timeout it is
-//! [lost](messaging_store::Remote::is_lost), and its owner takes the lease again and reloads
+//! [lost](messaging_store::RemoteDbSession::is_lost), and its owner takes the lease again and reloads
 //! everything. Reloading also reveals whether a commit with an unknown outcome took effect.
 //!
 //! Every call blocks, so none may be made from async code.

@@ -55,7 +55,7 @@ pub enum RelayInput {
     },
     /// The result of a [`RelayEffect::Errand`]. Each background job gets exactly one answer, however it ended.
     Answer(BackgroundJobResult),
-    /// The time of [`deadline`](messaging_store::DeviceRateLimits::deadline) has come; harmless at any other time.
+    /// The time of [`deadline`](messaging_store::StateMachine::deadline) has come; harmless at any other time.
     Tick,
     /// The relay is stopping: every connection is closed, and no more input is accepted.
     Stop,

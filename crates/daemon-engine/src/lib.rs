@@ -4,7 +4,7 @@
 //!
 //! The engine has no sockets, files, threads, clocks or random source. The I/O layer around it, the
 //! shell, supplies them, or carries out an effect and reports the result as an input. A whole
-//! daemon can therefore run in a test, as a [`Loop`](messaging_store::TurnLoop) over an in-memory
+//! daemon can therefore run in a test, as a [`TurnLoop`](messaging_store::TurnLoop) over an in-memory
 //! store.
 //!
 //! [`DaemonEngine`] starts from a store and an [`EngineStartParams`]. [`DaemonInput`] and [`DaemonEffect`] list its inputs and

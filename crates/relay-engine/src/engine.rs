@@ -38,7 +38,7 @@ use crate::store::queue::QueuePosition;
 use crate::store::{self};
 use crate::usage::LimitWarningTimes;
 
-/// The relay engine. Drive it with a [`Loop`](messaging_store::TurnLoop).
+/// The relay engine. Drive it with a [`TurnLoop`](messaging_store::TurnLoop).
 #[derive(Debug)]
 pub struct RelayEngine {
     pub(crate) config: RelayEngineConfig,

@@ -5,7 +5,7 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! The I/O layer prepares frames in its connection tasks ([`FramePreparer`]), feeds [`RelayInput`]s to a
-//! [`Loop`](messaging_store::TurnLoop) that runs one [`RelayEngine`], and carries out the [`RelayEffect`]s that
+//! [`TurnLoop`](messaging_store::TurnLoop) that runs one [`RelayEngine`], and carries out the [`RelayEffect`]s that
 //! the loop releases after its commit.
 //!
 //! # Frames and links

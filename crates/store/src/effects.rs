@@ -61,7 +61,7 @@ impl<T> Extend<T> for PendingEffects<T> {
 ///
 /// A caller cannot make one:
 /// ```compile_fail
-/// let early = messaging_store::Effects::<u8>::new().release();
+/// let early = messaging_store::PendingEffects::<u8>::new().release();
 /// ```
 #[derive(Debug)]
 #[must_use = "what was promised must be carried out"]

@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import sqlite3
+import subprocess
 
 import pytest
 
@@ -14,9 +15,11 @@ from peer import Peer, jcs, mail
 from test_workers import install
 
 RELEASED = pathlib.Path(os.environ["MESSAGING_RELEASED"])
+CLASSICAL = ["22670d1", "797eb4b6", "f5648666"]
+POST_QUANTUM = ["7eabbb7f"]
 
 
-@pytest.fixture(params=["22670d1", "797eb4b6", "f5648666", "7eabbb7f"])
+@pytest.fixture(params=CLASSICAL + POST_QUANTUM)
 def programs(request):
     return RELEASED / request.param
 
@@ -44,7 +47,8 @@ def queue(sender, recipient, text):
 def test_released_clients_work_with_this_daemon(lab, programs):
     bob = lab.bob
     switch(bob, programs)
-    assert bob.cli("version")["version"] != bob.cli("status")["status"]["version"]
+    old, new = (subprocess.check_output([folder / "messagingd", "--version"]) for folder in (programs, BIN))
+    assert old != new
     for command in ("inbox", "agents", "notices", "request list", "contact list", "task list", "team list", "sent"):
         bob.cli(*command.split())
 
@@ -68,6 +72,7 @@ def test_a_released_relay_carries_the_largest_xwing_envelope(programs):
         assert peer.receive("receipt") == {"ref": sent["id"], "stage": "delivered"}
 
 
+@pytest.mark.parametrize("programs", CLASSICAL, indirect=True)
 def test_a_released_daemon_reads_padded_mail_and_is_post_quantum_after_an_upgrade(lab, programs):
     alice = lab.alice
     carol = Person(lab, "carol", programs=programs)
@@ -97,6 +102,7 @@ def test_a_released_daemon_reads_padded_mail_and_is_post_quantum_after_an_upgrad
     assert until(lambda: carol.got("hybrid"))
 
 
+@pytest.mark.parametrize("programs", CLASSICAL, indirect=True)
 def test_a_released_daemon_on_this_home_publishes_the_spare_key(lab, programs):
     alice, bob = lab.alice, lab.bob
     (identity,) = bob.home.rglob("identity.json")
@@ -113,3 +119,18 @@ def test_a_released_daemon_on_this_home_publishes_the_spare_key(lab, programs):
 
     alice.mail("bob/cli", "classical")
     assert bob.got("classical")
+
+
+@pytest.mark.parametrize("programs", POST_QUANTUM, indirect=True)
+def test_a_released_daemon_exchanges_post_quantum_mail_with_this_one(lab, programs):
+    alice = lab.alice
+    carol = Person(lab, "carol", programs=programs)
+    carol.cli("team", "join", "--label", "old", stdin=alice.cli("team", "invite", "carol")["ticket"] + "\n")
+    carol.welcome("alice")
+    alice.welcome("carol")
+    carol.mail("alice/cli", "from-then")
+    assert alice.got("from-then") and alice.knows("carol/cli")
+
+    assert "xwing" in queue(alice, carol, "from-today") and classical(alice) == []
+    carol.cli("daemon", "start")
+    assert until(lambda: carol.got("from-today"))

@@ -23,6 +23,7 @@ def run_engine_tests(lab: Lab, *filters: str, **variables: str) -> None:
     tests = max(built, key=lambda path: path.stat().st_mtime)
     done = subprocess.run([tests, *filters], env=variables, cwd=lab.dir, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout.partition("failures:")[2]
+    assert "running 0 tests" not in done.stdout, f"no test matches {filters}"
 
 
 @pytest.mark.long
@@ -42,7 +43,7 @@ def test_the_shards_of_released_versions_open_whole(lab: Lab, commit: str) -> No
         server.run("psql", "-Xq1", "-vON_ERROR_STOP=1", *at, "-f", released / shard / "postgres.sql")
     terms = "SELECT term FROM messaging_team.lease UNION ALL SELECT term FROM messaging_directory.lease"
     before = server.sql(terms).split()
-    run_engine_tests(lab, f"_of_{commit}_", MESSAGING_TEST_RELEASED_POSTGRES=server.url)
+    run_engine_tests(lab, f"_of_version_{commit}_", MESSAGING_TEST_RELEASED_POSTGRES=server.url)
     # The tests took both leases, so they ran on this server.
     assert server.sql(terms).split() == [str(int(term) + 1) for term in before]
 

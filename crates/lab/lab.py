@@ -306,8 +306,9 @@ class Window:
 
     def type(self, text):
         """Types a line. Enter comes apart from it, or it is taken for a part of a paste."""
+        earlier = self.screen.count(text[-20:])  # the same line may have been typed before
         self.keys("-l", text)
-        self.shows(text[-20:], 5)
+        until(lambda: self.screen.count(text[-20:]) > earlier, 5)
         time.sleep(0.3)  # no event marks the end of a harness's paste detection
         self.keys("Enter")
 

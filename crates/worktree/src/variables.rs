@@ -1,0 +1,74 @@
+//! Gives each worktree its variables, among them ten ports of its own.
+//! Spec: §11 "Workers"
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::io;
+use std::net::{Ipv4Addr, TcpListener};
+use std::ops::Range;
+
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+
+use crate::records::{self, WorktreeRecordFile};
+use crate::{Worktree, lock_folder};
+
+/// The ports to give out. No common system takes those of outgoing connections from here.
+const PORTS: Range<u16> = 20_000..32_000;
+const PORTS_EACH: u16 = 10;
+
+#[derive(Serialize, Deserialize)]
+struct WorktreeVariables {
+    worker: String,
+    /// The first of its ports.
+    port: u16,
+}
+
+impl Worktree {
+    /// Returns the variables for its worker, the setup command and the check.
+    ///
+    /// Errors: it has no ports yet, and none are free or the record cannot be written.
+    pub fn variables(&self) -> io::Result<[(&'static str, OsString); 3]> {
+        // A worktree of an earlier version has no record.
+        let name = self.id.rsplit_once('-').map_or(&*self.id, |(name, _)| name);
+        let recorded = self.read(WorktreeRecordFile::Variables);
+        let WorktreeVariables { worker, port } =
+            recorded.map_or_else(|| self.new_variables(name), Ok)?;
+        Ok([
+            ("MESSAGING_WORKER", worker.into()),
+            ("MESSAGING_CHECKOUT", self.checkout.folder.clone().into()),
+            ("MESSAGING_PORT", port.to_string().into()),
+        ])
+    }
+
+    /// Records its worker's name, and reserves its ports until it is removed.
+    pub(crate) fn assign_variables(&self, worker: &str) -> io::Result<()> {
+        self.new_variables(worker).map(drop)
+    }
+
+    fn new_variables(&self, worker: &str) -> io::Result<WorktreeVariables> {
+        files::create_private_folders(&self.records())?;
+        let _lock = lock_folder(files::folder_of(&self.records()), &|| false)?;
+        let others = self.all.locations().filter_map(|(folder, _)| {
+            records::read::<WorktreeVariables>(&folder, WorktreeRecordFile::Variables)
+        });
+        let taken = BTreeSet::from_iter(others.map(|other| other.port));
+
+        let is_unused = |port| {
+            let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+            !bound.is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+        };
+        let is_free =
+            |first: &u16| !taken.contains(first) && (*first..first + PORTS_EACH).all(is_unused);
+        let port = PORTS.step_by(PORTS_EACH.into()).find(is_free);
+        let port = port.ok_or_else(|| {
+            io::Error::other(
+                "no ten ports are free; remove worktrees with `messaging workers clean`",
+            )
+        })?;
+
+        let variables = WorktreeVariables { worker: worker.to_owned(), port };
+        self.write(WorktreeRecordFile::Variables, &variables)?;
+        Ok(variables)
+    }
+}

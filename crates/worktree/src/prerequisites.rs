@@ -1,0 +1,127 @@
+//! Keeps work that builds on another worker's from landing without it.
+//! Spec: §11 "Workers"
+//!
+//! A merge takes only a worker's own commits. The other work arrives under new ids, and perhaps
+//! changed by hooks or later runs, so its worktree tells us each form that it takes.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use crate::records::WorktreeRecordFile;
+use crate::{BRANCH_PREFIX, MergePlan, Worktree, changes};
+
+/// Unmerged work of another worktree, which this one started with.
+#[derive(Clone, Serialize, Deserialize)]
+struct PrerequisiteWork {
+    /// The other worktree's name.
+    worktree: String,
+    /// Its last commit that we have.
+    shared: String,
+    /// Each form of the work, as the commits before and after it. The first is ours.
+    forms: Vec<[String; 2]>,
+}
+
+impl Worktree {
+    /// Records the unmerged work in a commit that becomes this worktree's base. `snapshot_of` is the
+    /// worktree whose uncommitted files that commit has.
+    pub(crate) fn record_prerequisites(
+        &self,
+        commit: &str,
+        snapshot_of: Option<&Self>,
+    ) -> io::Result<()> {
+        let mut all = self.prerequisites();
+        all.extend(self.unmerged_work_in(commit, snapshot_of));
+        self.write(WorktreeRecordFile::Prerequisites, &all)
+    }
+
+    /// Tells the worktrees that build on the work up to `tip` that it now has another form too.
+    pub(crate) fn tell_dependents(&self, tip: &str, form: [&str; 2]) -> io::Result<()> {
+        let git = self.checkout.git();
+        let is_ours = |work: &&mut PrerequisiteWork| {
+            work.worktree == self.id && git.is_ancestor(&work.shared, tip)
+        };
+        for other in self.all.all_near(&self.checkout.folder) {
+            let mut all = other.prerequisites();
+            let told =
+                all.iter_mut().filter(is_ours).map(|work| work.forms.push(form.map(str::to_owned)));
+            if told.count() > 0 {
+                other.write(WorktreeRecordFile::Prerequisites, &all)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn prerequisites(&self) -> Vec<PrerequisiteWork> {
+        self.read(WorktreeRecordFile::Prerequisites).unwrap_or_default()
+    }
+
+    fn unmerged_work_in(&self, commit: &str, snapshot_of: Option<&Self>) -> Vec<PrerequisiteWork> {
+        let git = self.checkout.git();
+        if self.checkout.lasting_head().is_some_and(|head| git.is_ancestor(commit, head)) {
+            return Vec::new();
+        }
+
+        let own_work = |other: &Self| {
+            let tip = git.resolve(&other.head())?;
+            let start = other.origin().ok()?.start(&self.checkout, &tip)?;
+            let shared = git.run(["merge-base", commit, &tip]).ok()?;
+            let end = if snapshot_of == Some(other) { commit } else { &shared }.to_owned();
+            let has_changes =
+                || !changes::between(&git, &start, &end).is_ok_and(|found| found.is_empty());
+            let is_work = git.is_ancestor(&start, &end) && has_changes();
+            is_work.then(|| PrerequisiteWork {
+                worktree: other.id.clone(),
+                shared,
+                forms: vec![[start, end]],
+            })
+        };
+        let is_inherited = |work: &PrerequisiteWork| {
+            work.worktree != self.id
+                && work.forms.first().is_some_and(|[_, end]| git.is_ancestor(end, commit))
+        };
+
+        let mut others = self.all.all_near(&self.checkout.folder);
+        others.retain(|other| other != self);
+        let inherited = others.iter().flat_map(Self::prerequisites).filter(is_inherited);
+        inherited.chain(others.iter().filter_map(own_work)).collect()
+    }
+}
+
+impl MergePlan {
+    /// Errors: the work builds on another worker's, which the commit `ours` lacks.
+    pub(crate) fn require_prerequisites(&self, ours: &str) -> io::Result<()> {
+        let worktree = &self.claimed.worktree;
+        let origin = &self.claimed.origin;
+        if self.start == self.tip {
+            return Ok(());
+        }
+        let mut all = worktree.prerequisites();
+        // Earlier versions kept no record.
+        if all.is_empty()
+            && origin.branch.as_ref().is_some_and(|branch| branch.starts_with(BRANCH_PREFIX))
+        {
+            all = worktree.unmerged_work_in(&origin.base, None);
+        }
+
+        let is_missing = |work: &PrerequisiteWork| {
+            self.target.checkout.folder != worktree.path.with_file_name(&work.worktree)
+                && !work
+                    .forms
+                    .iter()
+                    .any(|[before, after]| worktree.is_work_in([before, after], ours))
+        };
+        let Some(PrerequisiteWork { worktree: other, .. }) = all.into_iter().find(is_missing)
+        else {
+            return Ok(());
+        };
+        let remedy = match worktree.all.records_of(&other).exists() {
+            true => format!("merge {other} first"),
+            false => format!(
+                "its worktree is gone, and `git merge {}` takes the work of both",
+                self.branch
+            ),
+        };
+        Err(io::Error::other(format!("its work builds on the unmerged work of {other}; {remedy}")))
+    }
+}

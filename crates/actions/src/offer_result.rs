@@ -1,0 +1,149 @@
+//! Brings the results of an offer's worker into a local worktree.
+//! Spec: §11 "Offers"
+
+use std::io::{self, Read as _};
+use std::path::Path;
+
+use messaging_client::Place;
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::peer_text::one_line;
+use messaging_harness::save::{self, SaveFolder};
+use messaging_ipc::shapes::{A2aObject, TaskRecord};
+use messaging_runtime::files;
+use messaging_worker::offer::{BASE_COMMIT, OMITTED_FILES, OfferArtifactMetadata, first_task};
+use messaging_worker::{ReceivedPatch, Worktree, suggested_subject, worktrees};
+
+/// The largest patch that is applied.
+const PATCH_BYTES: u64 = 100_000_000;
+
+/// The tasks that one worker of an offer has done, oldest first.
+pub struct OfferResults {
+    first: Ulid,
+    tasks: Vec<TaskRecord>,
+}
+
+impl OfferResults {
+    /// Selects the tasks of the worker that did `chosen`, from the tasks of its context.
+    ///
+    /// Errors: one of them is missing, so that the patches would be incomplete.
+    pub fn select(chosen: &TaskRecord, mut tasks: Vec<TaskRecord>) -> io::Result<Self> {
+        let first_of = |task: &TaskRecord| first_task(&task.request).unwrap_or(task.id);
+        let first = first_of(chosen);
+        tasks.retain(|task| first_of(task) == first && task.peer.device == chosen.peer.device);
+        tasks.sort_by_key(|task| task.id);
+
+        let references = tasks
+            .iter()
+            .filter_map(|task| task.request.members().get("referenceTaskIds")?.as_array());
+        let mut references = references.flatten().filter_map(|id| id.as_str());
+        match references.find(|id| tasks.iter().all(|task| task.id.as_str() != *id)) {
+            Some(id) => Err(io::Error::other(format!(
+                "its patch needs that of task {id}, which is no longer stored"
+            ))),
+            None => Ok(Self { first, tasks }),
+        }
+    }
+
+    /// Returns the last task.
+    #[must_use]
+    pub fn last(&self) -> Option<&TaskRecord> {
+        self.tasks.last()
+    }
+
+    /// Returns the worker's reports.
+    #[must_use]
+    pub fn report(&self) -> String {
+        Vec::from_iter(self.tasks.iter().map(output_of)).join("\n\n")
+    }
+
+    /// Finds the worktree that an earlier [`import`](Self::import) made in the repository of `here`.
+    #[must_use]
+    pub fn imported(&self, place: &Place, here: &Path) -> Option<Worktree> {
+        worktrees(place).imported(here, self.first).map(|(worktree, _)| worktree)
+    }
+
+    /// Applies the patches that the worktree lacks, and creates it with this name if it is missing. It blocks.
+    ///
+    /// Errors: a result omits a file, a file cannot be fetched, or as [`messaging_worker::WorktreeRegistry::import`].
+    pub fn import(&self, place: &Place, here: &Path, name: &SessionName) -> io::Result<Worktree> {
+        let all = worktrees(place);
+        let applied = all.imported(here, self.first).map(|(_, last)| last);
+        let state = messaging_harness::folder::of(place).ok_or(io::ErrorKind::NotFound)?;
+        files::create_private_folders(&state)?;
+        let scratch = files::private_temporary_folder("offer", &state)?;
+
+        let mut patches = Vec::new();
+        for task in self
+            .tasks
+            .iter()
+            .filter(|task| Some(task.id) > applied && task.status.state.is_terminal())
+        {
+            patches.extend(receive(place, task, scratch.path())?);
+        }
+        all.import(here, name, self.first, &patches)
+    }
+}
+
+/// Saves a task's changes in a folder. Returns `None` if it has none.
+fn receive(place: &Place, task: &TaskRecord, folder: &Path) -> io::Result<Option<ReceivedPatch>> {
+    let status = task.status.message.as_ref().map(A2aObject::text).unwrap_or_default();
+    let after = |start: &str| status.lines().find_map(|line| line.strip_prefix(start));
+    if let Some(names) = after(OMITTED_FILES) {
+        return Err(io::Error::other(format!(
+            "its result omits files, so it would arrive in part:{}",
+            one_line(names, 600)
+        )));
+    }
+
+    let mut received = ReceivedPatch {
+        task: task.id,
+        base: after(BASE_COMMIT)
+            .and_then(|rest| rest.split([' ', '.']).next())
+            .unwrap_or_default()
+            .to_owned(),
+        patch: Vec::new(),
+        whole: Vec::new(),
+        subject: suggested_subject(&output_of(task)).unwrap_or_else(|| task.title.one_line(72)),
+    };
+    for (artifact, number) in task.artifacts.iter().zip(1_u32..) {
+        let saved = || {
+            let failed = |error: messaging_client::files::Error| io::Error::other(error.message);
+            let entries = save::plan(artifact).map_err(failed)?;
+            let [entry] = &entries[..] else {
+                return Err(io::Error::other("a file of its result is malformed"));
+            };
+            let folder = folder.join(format!("{}-{number}", task.id));
+            SaveFolder::open(&folder)
+                .and_then(|open| open.save(&entries, place, &mut |_| {}))
+                .map_err(failed)?;
+            Ok(folder.join(&entry.name))
+        };
+        match OfferArtifactMetadata::of(artifact) {
+            OfferArtifactMetadata { base: Some(_), .. } if !received.patch.is_empty() => {
+                return Err(io::Error::other("its result has two patches"));
+            }
+            OfferArtifactMetadata { base: Some(base), .. } => {
+                received.base = base;
+                std::fs::File::open(saved()?)?
+                    .take(PATCH_BYTES + 1)
+                    .read_to_end(&mut received.patch)?;
+            }
+            OfferArtifactMetadata { path: Some(path), .. } => received.whole.push((path, saved()?)),
+            _ => {}
+        }
+    }
+
+    if received.patch.len() as u64 > PATCH_BYTES {
+        return Err(io::Error::other(
+            "its patch is larger than 100 MB; save it with `messaging task show --save`",
+        ));
+    }
+    Ok((!received.patch.is_empty() || !received.whole.is_empty()).then_some(received))
+}
+
+fn output_of(task: &TaskRecord) -> String {
+    let is_output = |artifact: &&A2aObject| {
+        artifact.members().get("artifactId").is_some_and(|id| id == "output")
+    };
+    task.artifacts.iter().find(is_output).map(A2aObject::text).unwrap_or_default()
+}

@@ -1,0 +1,252 @@
+//! Opens and reads pull requests through the person's own `gh` or `glab`. We hold no token.
+//! Spec: §11 "Workers"
+
+use std::io::{self, Seek as _, Write as _};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use messaging_core::peer_text::one_line;
+use messaging_core::secrets;
+use messaging_runtime::program;
+use messaging_worker::{GitRemote, confine_search_paths, find_trusted};
+use serde::Deserialize;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ForgeKind {
+    GitHub,
+    GitLab,
+}
+
+/// A repository at a forge whose program the person has.
+pub(crate) struct ForgeRepository {
+    kind: ForgeKind,
+    program: PathBuf,
+    /// Its address, as `https://HOST/OWNER/NAME`.
+    url: String,
+}
+
+/// A pull request to open.
+pub(crate) struct NewPullRequest<'a> {
+    pub(crate) branch: &'a str,
+    pub(crate) base: &'a str,
+    pub(crate) title: &'a str,
+    pub(crate) text: &'a str,
+    pub(crate) is_draft: bool,
+}
+
+/// A pull request, as either program prints it.
+#[derive(Deserialize)]
+pub(crate) struct ForgePullRequest {
+    state: String,
+    #[serde(alias = "web_url")]
+    url: String,
+    /// Its last commit.
+    #[serde(rename = "headRefOid", alias = "sha")]
+    pub(crate) head: String,
+}
+
+impl ForgePullRequest {
+    pub(crate) fn is_merged(&self) -> bool {
+        self.state.eq_ignore_ascii_case("merged")
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.state.to_ascii_lowercase().starts_with("open")
+    }
+}
+
+impl ForgeKind {
+    const fn program(self) -> &'static str {
+        match self {
+            Self::GitHub => "gh",
+            Self::GitLab => "glab",
+        }
+    }
+
+    /// Returns the forge's own host, and the variable that names another.
+    const fn default_host(self) -> (&'static str, &'static str) {
+        match self {
+            Self::GitHub => ("github.com", "GH_HOST"),
+            Self::GitLab => ("gitlab.com", "GITLAB_HOST"),
+        }
+    }
+}
+
+impl ForgeRepository {
+    /// Finds the program that is set up for a remote's host. Any other host must not get its token.
+    pub(crate) fn find(remote: &GitRemote) -> Option<Self> {
+        let is_known = |forge: &Self, host: &str| {
+            let (public, variable) = forge.kind.default_host();
+            let named = std::env::var(variable).unwrap_or_default();
+            let named = named.rsplit("://").next().unwrap_or_default().trim_end_matches('/');
+            let has_user = || {
+                forge
+                    .run(&["config", "get", "--host", host, "user"], "")
+                    .is_ok_and(|user| !user.is_empty())
+            };
+            host == public || host.eq_ignore_ascii_case(named) || has_user()
+        };
+
+        remote.urls.iter().filter_map(|url| host_and_path(url)).find_map(|(host, path)| {
+            [ForgeKind::GitHub, ForgeKind::GitLab].into_iter().find_map(|kind| {
+                let program = find_trusted(kind.program()).ok()?;
+                Some(Self { kind, program, url: format!("https://{host}/{path}") })
+                    .filter(|forge| is_known(forge, &host))
+            })
+        })
+    }
+
+    pub(crate) const fn program(&self) -> &'static str {
+        self.kind.program()
+    }
+
+    /// Reads the request with this number, or of this branch.
+    pub(crate) fn view(&self, which: &str) -> io::Result<ForgePullRequest> {
+        let json = match self.kind {
+            ForgeKind::GitHub => self.run(
+                &["pr", "view", "--repo", &self.url, "--json=state,url,headRefOid", "--", which],
+                "",
+            ),
+            ForgeKind::GitLab => {
+                self.run(&["mr", "view", "--repo", &self.url, "--output=json", "--", which], "")
+            }
+        };
+        Ok(serde_json::from_str(&json?)?)
+    }
+
+    /// Opens a request, unless its branch has an open one, and returns the link.
+    pub(crate) fn open(&self, request: &NewPullRequest<'_>) -> io::Result<String> {
+        let NewPullRequest { branch, base, title, text, is_draft } = *request;
+        let title = format!("--title={title}");
+        let description = format!("--description={}", without_quick_actions(text));
+        let mut arguments = match self.kind {
+            ForgeKind::GitHub => {
+                vec!["pr", "create", "--head", branch, "--base", base, "--body-file=-"]
+            }
+            ForgeKind::GitLab => vec![
+                "mr",
+                "create",
+                "--head",
+                &self.url,
+                "--source-branch",
+                branch,
+                "--target-branch",
+                base,
+                &description,
+                "--yes",
+            ],
+        };
+        arguments.extend(["--repo", &self.url, &title]);
+        arguments.extend(is_draft.then_some("--draft"));
+
+        // Some versions of glab exit with 0 after a failure.
+        let created = self.run(&arguments, text).and_then(|said| {
+            let link =
+                said.split_whitespace().rfind(|word| word.starts_with("http")).map(str::to_owned);
+            link.ok_or_else(|| io::Error::other(format!("{} printed no link", self.program())))
+        });
+        let existing =
+            || self.view(branch).ok().filter(ForgePullRequest::is_open).map(|open| open.url);
+        created.or_else(|error| existing().ok_or(error)).map(|link| one_line(&link, 2_000))
+    }
+
+    /// Runs the program in an empty repository, so that it reads no setting that a worker can write.
+    fn run(&self, arguments: &[&str], input: &str) -> io::Result<String> {
+        let folder = messaging_worker::repository_with_remote(&self.url)?;
+        let mut text = tempfile::tempfile()?;
+        text.write_all(input.as_bytes())?;
+        text.rewind()?;
+
+        let mut command: Command = program::command(self.program.as_os_str());
+        confine_search_paths(&mut command);
+        command
+            .args(arguments)
+            .current_dir(folder.path())
+            .env("GIT_DIR", folder.path())
+            .stdin(Stdio::from(text));
+        command.envs([
+            ("GH_PROMPT_DISABLED", "1"),
+            ("GH_NO_UPDATE_NOTIFIER", "1"),
+            ("GLAB_NO_PROMPT", "1"),
+            ("GLAB_CHECK_UPDATE", "false"),
+            ("NO_COLOR", "1"),
+        ]);
+        let output = command.env_remove("GH_FORCE_TTY").env_remove("CLICOLOR_FORCE").output()?;
+
+        if !output.status.success() {
+            let said = secrets::redact(String::from_utf8_lossy(&output.stderr).trim());
+            return Err(io::Error::other(format!(
+                "{} failed: {}",
+                self.program(),
+                one_line(&said, 600)
+            )));
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+}
+
+/// Splits a remote's address. The port of SSH is not the forge's.
+fn host_and_path(url: &str) -> Option<(String, &str)> {
+    let (host, path) = match url.split_once("://") {
+        Some(("http" | "https", rest)) => rest.split_once('/')?,
+        Some(("ssh", rest)) => rest
+            .split_once('/')
+            .map(|(host, path)| (host.split(':').next().unwrap_or(host), path))?,
+        Some(_) => return None,
+        None => url.split_once(':').filter(|(host, _)| host.len() > 1 && !host.contains('/'))?,
+    };
+    let host = host.rsplit('@').next()?.to_ascii_lowercase();
+    let host = match &*host {
+        "ssh.github.com" | "altssh.gitlab.com" => host.split_once('.')?.1.to_owned(),
+        _ => host,
+    };
+    let path = path.trim_matches('/');
+    Some((host, path.strip_suffix(".git").unwrap_or(path)))
+        .filter(|(host, _)| !host.is_empty() && !host.starts_with('-'))
+}
+
+/// Escapes each line that GitLab would run as a command, such as `/merge`, with the person's rights.
+fn without_quick_actions(text: &str) -> String {
+    let escaped = text.split(['\r', '\n']).map(|line| match line.trim_start() {
+        command if command.starts_with('/') => format!("\\{command}\n"),
+        _ => format!("{line}\n"),
+    });
+    // The last line break also keeps the text from being `-`, which opens an editor.
+    escaped.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_form_of_a_remote_gives_its_host_and_repository() {
+        for url in [
+            "https://GitHub.com/o/r.git/",
+            "git@github.com:o/r.git",
+            "github.com:/o/r",
+            "ssh://github.com:2222/o/r.git",
+            "ssh://git@ssh.github.com:443/o/r",
+        ] {
+            assert_eq!(host_and_path(url), Some(("github.com".to_owned(), "o/r")), "{url}");
+        }
+        assert_eq!(
+            host_and_path("https://git.example:8443/a/b/c"),
+            Some(("git.example:8443".to_owned(), "a/b/c"))
+        );
+        for local in
+            ["../server.git", "/srv/a:b", "C:/repos/r", "file:///srv/r", "-oProxyCommand=x:r"]
+        {
+            assert_eq!(host_and_path(local), None, "{local}");
+        }
+    }
+
+    #[test]
+    fn a_report_runs_no_command_at_gitlab() {
+        assert_eq!(
+            without_quick_actions("Done a/b.\n/merge\r /approve"),
+            "Done a/b.\n\\/merge\n\\/approve\n"
+        );
+        assert_eq!(without_quick_actions("-"), "-\n");
+    }
+}

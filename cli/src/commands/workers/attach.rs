@@ -1,0 +1,133 @@
+//! `messaging attach`.
+//! Spec: §11 "Workers"
+
+use std::ffi::OsString;
+
+use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::one_line;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::worker::StopWorkers;
+use messaging_ipc::scalars::List;
+use messaging_runtime::stop::TerminationSignals;
+use messaging_worker::{WorkerError, WorkerWindow};
+
+use super::WorkerApiClient;
+use crate::commands::spawn;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::exit::CliExitCode;
+use crate::render::CliOutput;
+use crate::{complete, prompt};
+
+/// Open a worker's conversation in its harness's own window
+///
+/// The window opens in the worker's folder. A running worker is stopped first, after a question. When you close the
+/// window, your edits are committed to the worker's branch, and `send`, `diff` and `merge` go on. Only the person can
+/// attach, in a terminal.
+///
+/// Examples:
+///   messaging attach tax
+///   messaging attach tax -- --model opus
+///
+/// See also: messaging send, messaging log
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct AttachArgs {
+    /// The worker
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    name: SessionName,
+    /// More arguments for the harness
+    #[arg(last = true, value_name = "ARGUMENTS")]
+    arguments: Vec<OsString>,
+}
+
+impl AttachArgs {
+    pub(in crate::commands) async fn run(
+        self,
+        context: &CliContext,
+        caller: &mut WorkerApiClient<'_>,
+    ) -> Result<CliOutput, CliError> {
+        let name = self.name;
+        let place = context.place()?;
+        let refused = |why: WorkerError| {
+            CliError::new(why.code, why.message)
+                .next(format!("see its work with `messaging log {name}`."))
+        };
+        let mut record = caller.record(name.clone()).await?;
+        record.window_harness(&place).map_err(refused)?;
+        if !prompt::can_ask() || context.globals.json {
+            return Err(CliError::usage(
+                "a window needs a terminal, and prints no JSON",
+                "run `messaging attach` in your own terminal.",
+            ));
+        }
+
+        if record.worker.result.is_none() {
+            // A worker that is stopped this early could not be continued.
+            record.resumable().map_err(|_| {
+                CliError::new(Code::InvalidState, format!("worker {name} has no conversation yet"))
+                    .next("try again in a moment.")
+            })?;
+            if !context
+                .confirm(&format!(
+                    "Stop {name}, and the workers that it started. Its work is kept."
+                ))
+                .await?
+            {
+                return Ok(CliOutput::declined());
+            }
+            let names = vec![record.worker.name.clone()];
+            let stop = StopWorkers {
+                key: caller.key.clone(),
+                names: List::first(names.clone()),
+                all: false,
+            };
+            caller.link.call::<call::WorkerStop>(&stop).await?;
+            caller.wait(names, false).await?;
+            record = caller.record(name.clone()).await?;
+        }
+
+        let window = WorkerWindow::prepare(&place, &record).map_err(refused)?;
+        // A run that began before the lock would share the conversation.
+        let latest = caller.record(name.clone()).await?.worker;
+        if latest.task != record.worker.task || latest.result.is_none() {
+            return Err(CliError::new(
+                Code::InvalidState,
+                format!("worker {name} is running again"),
+            )
+            .next("run the command again."));
+        }
+        if !spawn::confirm_settings(context, window.folder(), &window.changed_settings(&place))
+            .await?
+        {
+            return Ok(CliOutput::declined());
+        }
+        if self.arguments.is_empty()
+            && let Some(hint) = spawn::earlier_arguments(&record)
+        {
+            context.note(&hint);
+        }
+
+        // Ctrl-C is the harness's, and the files are committed after a hangup too.
+        let _endings = TerminationSignals::listen();
+        let (status, warnings) =
+            window.open(&place, &mut record, self.arguments).map_err(|error| {
+                CliError::local(
+                    format!("the window of {name} failed: {}", one_line(&error.to_string(), 600)),
+                    "check that the harness is on your PATH.",
+                )
+            })?;
+        warnings.iter().for_each(|warning| context.note(&format!("Warning: {warning}")));
+
+        let review = if record.worktree().is_some() {
+            format!(", or review it with `messaging diff {name}`")
+        } else {
+            String::new()
+        };
+        let exit = if status.success() { CliExitCode::Done } else { CliExitCode::Failed };
+        let next = format!("Next: continue it with `messaging send {name} TEXT`{review}.");
+        Ok(CliOutput { exit, ..CliOutput::already_printed().with_note(next) })
+    }
+}

@@ -1,0 +1,218 @@
+//! Finds the work that `diff`, `check`, `merge` and `pr` act on: a worker's, or the result of an offer.
+//! Spec: §11 "Workers", "Offers"
+
+use std::str::FromStr;
+
+use messaging_actions::offer_result::OfferResults;
+use messaging_actions::workers::{current_folder, run_blocking};
+use messaging_core::code::Code;
+use messaging_core::ids::{Address, SessionName, Ulid};
+use messaging_core::peer_text::one_line;
+use messaging_core::task::TaskState;
+use messaging_ipc::latest::call;
+use messaging_ipc::params::task;
+use messaging_ipc::scalars::Target;
+use messaging_ipc::shapes::{TaskRecord, TaskRole, Worker};
+use messaging_worker::{WorkerRunRecord, Worktree, failure, worktrees};
+
+use super::WorkerApiClient;
+use super::review::{
+    ended_worktree, fenced, given_or_only_worker, untrusted_cause_error, worktree,
+};
+use crate::address::CliRecipient;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::item::{self, MailboxItemRef};
+
+/// A worker, a worktree or a task's id, or else the address of an offer.
+#[derive(Clone, Debug)]
+pub(crate) enum WorkName {
+    Local(SessionName),
+    Offer(String),
+}
+
+impl FromStr for WorkName {
+    type Err = <SessionName as FromStr>::Err;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let text = messaging_core::input::address(text);
+        match text.strip_prefix("me/").unwrap_or(&text) {
+            name if name.contains(['@', '/']) => Ok(Self::Offer(text.clone())),
+            name => name.parse().map(Self::Local),
+        }
+    }
+}
+
+/// Work in a worktree.
+pub(super) struct FoundWork {
+    /// The name by which later commands find it.
+    pub(super) name: SessionName,
+    pub(super) worktree: Worktree,
+    /// Its last run, unless it ran on another device or is forgotten.
+    pub(super) worker: Option<Worker>,
+    pub(super) report: String,
+}
+
+impl FoundWork {
+    /// Finds the work of `verb`. Only `diff` takes that of a running worker.
+    pub(super) async fn find(
+        context: &CliContext,
+        caller: &WorkerApiClient<'_>,
+        verb: &str,
+        name: Option<WorkName>,
+    ) -> Result<Self, CliError> {
+        let name = match name {
+            Some(WorkName::Offer(address)) => {
+                let results =
+                    results_of(caller, last_task_for(context, caller, &address).await?).await?;
+                return Self::import(context, verb, results).await;
+            }
+            Some(WorkName::Local(name)) => Some(name),
+            None => None,
+        };
+
+        let name = given_or_only_worker(context, caller, verb, name).await?;
+        let missing = match caller.record(name.clone()).await {
+            Err(fault) if fault.code == Code::NotFound => fault,
+            found => return Self::of_worker(context, verb, name, found?),
+        };
+        if let Some(worktree) = worktree_without_worker(context, &name)? {
+            return Ok(Self { name, worktree, worker: None, report: String::new() });
+        }
+        let Ok(id) = name.as_str().parse::<MailboxItemRef>() else { return Err(missing) };
+        let Ok(id) = id.task(&caller.link, &caller.key).await else { return Err(missing) };
+        Self::import(context, verb, results_of(caller, id).await?).await
+    }
+
+    fn of_worker(
+        context: &CliContext,
+        verb: &str,
+        name: SessionName,
+        record: WorkerRunRecord,
+    ) -> Result<Self, CliError> {
+        let find = if verb == "diff" { worktree } else { ended_worktree };
+        let worktree = find(&context.place()?, &record.worker)?;
+        if let Some(failure) = failure(&record.worker) {
+            context.note(&format!("{name}: {failure} Its work may be unfinished."));
+        }
+        Ok(Self { name, worktree, report: record.reports(), worker: Some(record.worker) })
+    }
+
+    async fn import(
+        context: &CliContext,
+        verb: &str,
+        results: OfferResults,
+    ) -> Result<Self, CliError> {
+        let last = results.last().ok_or_else(|| CliError::new(Code::NotFound, "no such task"))?;
+        let offer = last
+            .peer
+            .agent
+            .clone()
+            .ok_or_else(|| CliError::new(Code::NotFound, "that task is no offer's"))?;
+        match last.status.state {
+            TaskState::Completed => {}
+            state if state.is_terminal() => context.note(&format!(
+                "{offer}: Its last task did not complete. Its work may be unfinished."
+            )),
+            _ if verb == "diff" => context.note(&format!(
+                "{offer}: Its last task is still running, and has sent no changes yet."
+            )),
+            _ => {
+                let fault = CliError::new(
+                    Code::InvalidState,
+                    format!("the task of {offer} is still running"),
+                );
+                return Err(fault.next(format!("run `messaging wait {}` first.", last.id)));
+            }
+        }
+
+        let place = context.place()?;
+        let report = results.report();
+        let name = offer.clone();
+        let imported = run_blocking(move || results.import(&place, &current_folder(), &name));
+        let worktree = context.step("applying its patches", imported).await.map_err(|error| {
+            untrusted_cause_error(context, Code::InvalidState, &offer, &error.to_string())
+                .next("fix the cause, and run the command again.")
+        })?;
+        Ok(Self { name: SessionName::parse(worktree.id())?, worktree, worker: None, report })
+    }
+
+    /// Prints warnings that name the worker's files. JSON has them in its document.
+    pub(super) fn warn(&self, context: &CliContext, warnings: &[String]) {
+        if !context.globals.json {
+            for warning in warnings {
+                context.print_to_stderr(&format!(
+                    "Warning: {}\n",
+                    fenced(context, self.name.as_str(), warning)
+                ));
+            }
+        }
+    }
+}
+
+/// Finds a worktree of the current repository by its own name. An agent finds only an offer's result.
+pub(super) fn worktree_without_worker(
+    context: &CliContext,
+    name: &SessionName,
+) -> Result<Option<Worktree>, CliError> {
+    let all = worktrees(&context.place()?).all_near(&current_folder());
+    let is_open_to_caller =
+        |worktree: &Worktree| !context.caller().is_agent() || worktree.is_imported();
+    Ok(all.into_iter().find(|worktree| worktree.id() == name.as_str()).filter(is_open_to_caller))
+}
+
+/// Returns the name of the worktree that has an offer's last result.
+pub(super) async fn imported_name(
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
+    address: &str,
+) -> Result<SessionName, CliError> {
+    let results = results_of(caller, last_task_for(context, caller, address).await?).await?;
+    let worktree = results.imported(&context.place()?, &current_folder()).ok_or_else(|| {
+        CliError::new(Code::NotFound, "this repository has no copy of that result")
+            .next("nothing is left to discard here.")
+    })?;
+    Ok(SessionName::parse(worktree.id())?)
+}
+
+/// Returns the newest task that the caller gave to an address.
+async fn last_task_for(
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
+    text: &str,
+) -> Result<Ulid, CliError> {
+    let missing = || {
+        CliError::new(Code::NotFound, format!("you gave no task to {}", one_line(text, 200)))
+            .next("see `messaging task list`.")
+    };
+    let address: Address =
+        match CliRecipient::parse_any(context, text).await?.resolve(&caller.link).await? {
+            Target::Agent(address) => address,
+            _ => return Err(missing()),
+        };
+    let tasks = item::tasks(&caller.link, &caller.key, 100).await?;
+    let given = tasks
+        .iter()
+        .filter(|task| task.role == TaskRole::Requester && item::is_for(task, &address));
+    given.map(|task| task.id).max().ok_or_else(missing)
+}
+
+/// Reads a task, and the others that its worker has done.
+async fn results_of(caller: &WorkerApiClient<'_>, id: Ulid) -> Result<OfferResults, CliError> {
+    let read = async |task_id| -> Result<TaskRecord, CliError> {
+        let get = task::Get { key: caller.key.clone(), task_id, role: Some(TaskRole::Requester) };
+        Ok(caller.link.call::<call::TaskGet>(&get).await?.task)
+    };
+    let chosen = read(id).await?;
+
+    let mut related = Vec::new();
+    for task in item::tasks(&caller.link, &caller.key, 100).await? {
+        if task.role == TaskRole::Requester && task.context_id == chosen.context_id {
+            related.push(read(task.id).await?);
+        }
+    }
+    OfferResults::select(&chosen, related).map_err(|error| {
+        CliError::new(Code::InvalidState, one_line(&error.to_string(), 600))
+            .next("merge the worker's branch on its own device.")
+    })
+}

@@ -51,9 +51,11 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "agents note",
             "agents peek",
             "ask",
+            "check",
             "contact list",
             "contact request",
             "diff",
+            "discard",
             "group",
             "group add",
             "group list",
@@ -62,6 +64,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "inbox",
             "log",
             "merge",
+            "pr",
             "read",
             "reply",
             "send",
@@ -196,6 +199,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
     (
         CommandAccess::Confirmed,
         &[
+            "attach",
             "config set",
             "config unset",
             "identity migrate",

@@ -89,7 +89,12 @@ pub(crate) enum CliCommand {
     Allow(request::AllowArgs),
     Deny(request::DenyArgs),
     Diff(workers::DiffArgs),
+    Check(workers::CheckArgs),
     Merge(workers::MergeArgs),
+    #[command(name = "pr")]
+    PullRequest(workers::PullRequestArgs),
+    Discard(workers::DiscardArgs),
+    Attach(workers::AttachArgs),
     Log(shortcuts::LogArgs),
     Wait(shortcuts::WaitArgs),
     Stop(shortcuts::StopArgs),
@@ -161,7 +166,7 @@ pub(crate) enum CliCommand {
 impl CliCommand {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 62] = [
+    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 66] = [
         ("init", init::InitArgs::augment_args),
         ("uninstall", uninstall::UninstallArgs::augment_args),
         ("status", status::StatusArgs::augment_args),
@@ -174,7 +179,11 @@ impl CliCommand {
         ("allow", request::AllowArgs::augment_args),
         ("deny", request::DenyArgs::augment_args),
         ("diff", workers::DiffArgs::augment_args),
+        ("check", workers::CheckArgs::augment_args),
         ("merge", workers::MergeArgs::augment_args),
+        ("pr", workers::PullRequestArgs::augment_args),
+        ("discard", workers::DiscardArgs::augment_args),
+        ("attach", workers::AttachArgs::augment_args),
         ("log", shortcuts::LogArgs::augment_args),
         ("wait", shortcuts::WaitArgs::augment_args),
         ("stop", shortcuts::StopArgs::augment_args),
@@ -232,6 +241,7 @@ impl CliCommand {
         context: &CliContext,
         siblings: SiblingProgramsFn,
     ) -> Result<CliOutput, CliError> {
+        let workers = || WorkerApiClient::open_default(context);
         match self {
             Self::Uninstall(command) => command.run(context).await,
             Self::Init(command) => command.run(context).await,
@@ -244,12 +254,12 @@ impl CliCommand {
             Self::Ask(command) => command.run(context).await,
             Self::Allow(command) => command.run(context).await,
             Self::Deny(command) => command.run(context).await,
-            Self::Diff(command) => {
-                command.run(context, &WorkerApiClient::open_default(context).await?).await
-            }
-            Self::Merge(command) => {
-                command.run(context, &WorkerApiClient::open_default(context).await?).await
-            }
+            Self::Diff(command) => command.run(context, &workers().await?).await,
+            Self::Check(command) => command.run(context, &workers().await?).await,
+            Self::Merge(command) => command.run(context, &workers().await?).await,
+            Self::PullRequest(command) => command.run(context, &workers().await?).await,
+            Self::Discard(command) => command.run(context, &workers().await?).await,
+            Self::Attach(command) => command.run(context, &mut workers().await?).await,
             Self::Log(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
             Self::Wait(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
             Self::Stop(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,

@@ -6,7 +6,7 @@ use crate::reference::{global_options, wrapped};
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 20] = [
+const EVERYDAY: [(&str, &str, &str); 24] = [
     ("Start", "init", "Set up this device and your harnesses"),
     ("", "ui", "Open the terminal interface"),
     ("", "status", "Show what needs you"),
@@ -17,10 +17,14 @@ const EVERYDAY: [(&str, &str, &str); 20] = [
     ("", "log", "Show what an agent did, or a chat"),
     ("", "wait", "Wait for a worker or a task"),
     ("", "stop", "Stop a worker or a task"),
+    ("", "attach", "Take a worker over, in its own window"),
     ("Decide", "allow", "Allow a request"),
     ("", "deny", "Deny a request"),
     ("", "diff", "Show a worker's changes"),
+    ("", "check", "Run your tests on them"),
     ("", "merge", "Commit them to your branch"),
+    ("", "pr", "Open a pull request with them"),
+    ("", "discard", "Delete them"),
     ("Connect", "phone", "Pair your phone"),
     ("", "device", "Add and manage your other devices"),
     ("", "team", "Invite people, and host a relay"),
@@ -36,8 +40,11 @@ const GROUPS: [(&str, &[&str]); 11] = [
         "Agents and tasks",
         &["send", "ask", "inbox", "read", "reply", "sent", "task", "agents", "mail"],
     ),
-    ("Results and decisions", &["log", "wait", "stop", "allow", "deny", "diff", "merge"]),
-    ("Workers", &["spawn", "workers", "offer", "away", "group"]),
+    (
+        "Results and decisions",
+        &["log", "wait", "stop", "allow", "deny", "diff", "check", "merge", "pr", "discard"],
+    ),
+    ("Workers", &["spawn", "attach", "workers", "offer", "away", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),
     ("Other networks", &["tau", "scp"]),

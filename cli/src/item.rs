@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
-use messaging_core::ids::{Reference, Ulid};
+use messaging_core::ids::{Address, Reference, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::latest::{Approval, ListRequests, call};
@@ -312,6 +312,12 @@ pub(crate) async fn tasks(
         }
     }
     Ok(tasks)
+}
+
+/// Whether an agent is the other side of a task. An address without a device matches any.
+pub(crate) fn is_for(task: &TaskListItem, agent: &Address) -> bool {
+    let peer = task.peer.address.as_ref().and_then(|address| Address::parse(address.as_str()).ok());
+    peer.is_some_and(|peer| peer == *agent || Address { label: None, ..peer } == *agent)
 }
 
 #[cfg(test)]

@@ -27,6 +27,7 @@ use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Broadcast, List, Printable, Room, SessionKey, Str, Target};
 use messaging_ipc::shapes::{InboxItem, Part, Relation, SendResult, TaskOrMessage};
+use messaging_worker::WorkerRunRecord;
 use tokio::time::{Instant, timeout_at};
 
 use super::workers::follow_up;
@@ -272,9 +273,16 @@ impl MessageArgs {
                 exit,
                 ..CliOutput::of(&result, format!("continued {name}\ntask {task}\n"))
             };
-            return Ok(
-                report.with_note(format!("Next: `messaging wait {name}` prints its result."))
-            );
+            let place = context.place()?;
+            let record = SessionName::parse(name)
+                .ok()
+                .and_then(|name| WorkerRunRecord::find_by_name(&place, &name));
+            let delay = match record.is_some_and(|record| record.has_window(&place)) {
+                true => "It starts when you close its window.\n",
+                false => "",
+            };
+            return Ok(report
+                .with_note(format!("{delay}Next: `messaging wait {name}` prints its result.")));
         }
 
         let asks_first =

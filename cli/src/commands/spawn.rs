@@ -1,8 +1,10 @@
 //! `messaging spawn`.
 //! Spec: §11 "Workers"
 
+mod base;
+
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::TypedValueParser;
 use clap_complete::ArgValueCompleter;
@@ -33,7 +35,8 @@ use crate::{access, body, complete, input};
 ///
 /// Examples:
 ///   messaging spawn codex --name tests "Fix the failing tests"
-///   messaging spawn claude --worktree "Upgrade tokio" -- --model sonnet
+///   messaging spawn claude --worktree --model sonnet "Upgrade tokio"
+///   messaging spawn codex --base tests "Document the new tests"
 ///   git diff | messaging spawn codex "Review this" --stdin --wait
 ///   messaging spawn --acp "Review the diff" -- kimi acp
 ///   messaging spawn --resume tests "Now update the changelog"
@@ -91,6 +94,12 @@ pub(crate) struct SpawnArgs {
     /// Start the worktree with your uncommitted files; implies --worktree
     #[arg(long, conflicts_with = "resume")]
     uncommitted: bool,
+    /// Start the worktree from this branch, commit or worker's work; implies --worktree
+    #[arg(long, value_name = "BASE", conflicts_with_all = ["resume", "uncommitted"])]
+    base: Option<String>,
+    /// Use this model of the harness; OpenCode needs PROVIDER/MODEL
+    #[arg(long, value_name = "NAME", conflicts_with = "acp")]
+    model: Option<String>,
     /// Stop it after this many seconds
     #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 31_536_000))]
     limit: Option<u64>,
@@ -145,9 +154,18 @@ impl SpawnArgs {
             && !self.stdin
             && matches!(context.caller(), caller::ProcessCallerKind::Person)
             && ProcessAncestry::current().is_some_and(|family| family.is_typed());
-        let request = WorkerRequest { is_typed, ..self.request(&caller, prompt).await? };
-        if !confirm_settings(context, &request).await? {
+        let base = self.base.take();
+        let mut request = WorkerRequest { is_typed, ..self.request(&caller, prompt).await? };
+        if !confirm_settings(context, &request.cwd, &request.changed_settings(&context.place()?))
+            .await?
+        {
             return Ok(CliOutput::declined());
+        }
+        if let Some(name) = base {
+            let Some(base) = base::confirmed(context, &caller, &request, &name).await? else {
+                return Ok(CliOutput::declined());
+            };
+            request = WorkerRequest { worktree: true, base: Some(base), ..request };
         }
 
         let warning = match &request.job {
@@ -251,6 +269,27 @@ impl SpawnArgs {
                 "run `messaging spawn codex PROMPT` or `messaging spawn -- COMMAND`.",
             ));
         }
+        self.add_model(is_harness)
+    }
+
+    /// Puts the model among the harness's arguments, where later runs find it too.
+    fn add_model(&mut self, is_harness: bool) -> Result<(), CliError> {
+        let Some(model) = self.model.as_deref().map(messaging_core::input::value) else {
+            return Ok(());
+        };
+        if !is_harness {
+            return Err(CliError::usage(
+                "--model needs a harness",
+                "give a plain command its options after `--`.",
+            ));
+        }
+        if model.is_empty() || model.starts_with('-') {
+            return Err(CliError::usage(
+                format!("invalid model \"{}\"", render::line(model)),
+                "use a name that the harness lists.",
+            ));
+        }
+        self.command.splice(..0, ["--model".into(), model.into()]);
         Ok(())
     }
 
@@ -345,39 +384,50 @@ fn check_channels(
 }
 
 /// Asks the person about settings that a worker changed in its worktree, and records a yes.
-async fn confirm_settings(context: &CliContext, request: &WorkerRequest) -> Result<bool, CliError> {
+pub(super) async fn confirm_settings(
+    context: &CliContext,
+    cwd: &Path,
+    changed: &[String],
+) -> Result<bool, CliError> {
     let place = context.place()?;
-    let changed = request.changed_settings(&place);
-    let worktree = files::real(&request.cwd)
-        .ok()
-        .and_then(|cwd| messaging_worker::worktrees(&place).containing(&cwd));
+    let worktree =
+        files::real(cwd).ok().and_then(|cwd| messaging_worker::worktrees(&place).containing(&cwd));
     let Some(worktree) = worktree else { return Ok(true) };
     if changed.is_empty() {
         return Ok(true);
     }
-
-    let names = one_line(&changed.join(", "), 400);
-    let folder = render::line(&worktree.path().to_string_lossy());
-    let why =
-        format!("The harness's settings in {folder} have changed, and can run commands: {names}");
-    context.print_to_stderr(&format!("{why}\n"));
-    let with_cause = |mut fault: CliError| {
-        fault.message =
-            format!("only the person can accept the changes to {names}; {}", fault.message).into();
-        fault
-    };
-    access::require_person(context).map_err(with_cause)?;
-    if !context.confirm("Start the worker with these settings.").await.map_err(with_cause)? {
+    if !ask_about_settings(context, &worktree.path().to_string_lossy(), changed).await? {
         return Ok(false);
     }
 
-    worktree.accept_settings(&request.cwd).map_err(|error| {
+    worktree.accept_settings(cwd).map_err(|error| {
         CliError::local(
             format!("cannot record the settings: {error}"),
             "check the repository's permissions.",
         )
     })?;
     Ok(true)
+}
+
+/// Names changed settings and their place, and returns whether the person accepts them.
+async fn ask_about_settings(
+    context: &CliContext,
+    place: &str,
+    changed: &[String],
+) -> Result<bool, CliError> {
+    let names = one_line(&changed.join(", "), 400);
+    let place = render::line(place);
+    context.print_to_stderr(&format!(
+        "The harness's settings in {place} have changed, and can run commands: {names}\n"
+    ));
+
+    let with_cause = |mut fault: CliError| {
+        fault.message =
+            format!("only the person can accept the changes to {names}; {}", fault.message).into();
+        fault
+    };
+    access::require_person(context).map_err(with_cause)?;
+    context.confirm("Start the harness with these settings.").await.map_err(with_cause)
 }
 
 /// Returns the command line of an ACP agent: a harness's own followed by `words`, or else `words`.
@@ -416,7 +466,7 @@ fn resumable(old: WorkerRunRecord, may_run: bool) -> Result<WorkerRunRecord, Cli
 }
 
 /// Names the arguments of a worker's last run, if it had any.
-fn earlier_arguments(old: &WorkerRunRecord) -> Option<String> {
+pub(super) fn earlier_arguments(old: &WorkerRunRecord) -> Option<String> {
     let words = old.job().filter(|job| matches!(job, WorkerJob::Harness { .. }))?.command_line();
     let line = HookShell::Posix.line(words.get(1..).filter(|rest| !rest.is_empty())?);
     let line = one_line(&messaging_core::secrets::redact(&line), 1_000);

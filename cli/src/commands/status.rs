@@ -111,6 +111,8 @@ pub(in crate::commands) struct StatusCommandData {
     approvals: Approvals,
     /// What waits for the person.
     needs: Vec<AttentionItemSummary>,
+    /// The link of each worker whose pull request waits for its reviewers.
+    in_review: BTreeMap<String, String>,
     /// The state of each agent, by its name.
     states: BTreeMap<String, &'static str>,
     /// The running SCP servers.
@@ -148,6 +150,7 @@ impl StatusCommandData {
             names: DisplayNames::of(link, &status.identity).await,
             approvals: link.approvals().await,
             needs: Vec::new(),
+            in_review: BTreeMap::new(),
             states: BTreeMap::new(),
             scp: Vec::new(),
             health,
@@ -184,6 +187,10 @@ impl StatusCommandData {
             )
             .await?;
             overview.needs = all.needs().into_iter().map(|need| need.summary(&all)).collect();
+            let in_review = all.waiting.iter().filter(|ended| ended.facts.in_review);
+            overview.in_review = in_review
+                .filter_map(|ended| Some((ended.record.handle().to_string(), ended.facts.link()?)))
+                .collect();
             overview.states =
                 all.states().map(|(name, state)| (name.to_owned(), state.as_str())).collect();
         }
@@ -261,6 +268,10 @@ impl StatusCommandData {
         }
         if let Some(more @ 1..) = needs.len().checked_sub(LISTED_NEEDS) {
             facts.styled("Needs you", format!("{more} more (`messaging ui`)"), TextStyle::Warn);
+        }
+
+        for (name, link) in &self.in_review {
+            facts.add("In review", format!("{name}: {link}"));
         }
 
         let state = match status.state {

@@ -1,13 +1,18 @@
 //! `messaging workers`.
 //! Spec: §11 "Workers"
 
+mod attach;
 mod caller;
+mod check;
 mod clean;
+mod diff;
 pub(super) mod follow_up;
 mod list;
 mod merge;
+mod pull_request;
 mod review;
 mod text;
+mod work;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap_complete::ArgValueCompleter;
@@ -25,8 +30,14 @@ use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+pub(super) use attach::AttachArgs;
 pub(super) use caller::WorkerApiClient;
-pub(super) use merge::{DiffArgs, MergeArgs};
+pub(super) use check::CheckArgs;
+pub(super) use clean::DiscardArgs;
+pub(super) use diff::DiffArgs;
+pub(super) use merge::MergeArgs;
+pub(super) use pull_request::PullRequestArgs;
+pub(super) use review::ended_worktree;
 pub(super) use text::{results, with_next_step};
 
 /// List, wait for and stop workers, and merge their work
@@ -118,8 +129,8 @@ enum WorkersCommand {
         #[arg(long, short)]
         follow: bool,
     },
-    Diff(merge::DiffArgs),
-    Merge(merge::MergeArgs),
+    Diff(DiffArgs),
+    Merge(MergeArgs),
     /// Remove the worktrees, branches and logs of workers that have ended
     ///
     /// Unmerged work is kept unless --force is given. The exit status is then 1 if you named the worker.

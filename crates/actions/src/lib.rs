@@ -7,7 +7,8 @@
 //! what waits for the person, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
 //! # Doing
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
-//! process, and [`review`] and [`merge`] those on an ended worker. A risky one first returns its question.
+//! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
+//! question. [`offer_result`] makes another device's result fit for them.
 //! # Wording
 //! [`text`], [`time`], [`names`], [`spelling`] and [`wording`] format what is shown. [`permission`] lists what a
 //! permission prompt shows, in the notation of [`lossless_text`].
@@ -18,13 +19,16 @@ pub mod action;
 pub mod calls;
 pub mod content;
 pub mod feed;
+mod forge;
 pub mod local;
 pub mod lossless_text;
 pub mod merge;
 pub mod names;
 pub mod needs;
+pub mod offer_result;
 pub mod overview;
 pub mod permission;
+pub mod pull_request;
 pub mod review;
 pub mod spelling;
 pub mod text;

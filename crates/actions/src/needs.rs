@@ -95,7 +95,9 @@ impl DeviceOverview {
         needs.extend(self.tasks_awaiting_answer().map(AttentionItem::Input));
         needs.extend(self.attention.unseen.iter().map(AttentionItem::Unseen));
         needs.extend(self.attention.stuck.iter().map(AttentionItem::Stuck));
-        needs.extend(self.waiting.iter().map(AttentionItem::Review));
+        needs.extend(
+            self.waiting.iter().filter(|ended| !ended.facts.in_review).map(AttentionItem::Review),
+        );
         needs.extend(self.alerts.iter().map(AttentionItem::Alert));
         needs
     }
@@ -242,11 +244,12 @@ impl AttentionItem<'_> {
                     waiting.stage.as_str()
                 };
                 let name = waiting.record.handle();
+                let check = waiting.facts.check.map(|check| format!("Check {}. ", check.as_str()));
                 line(
                     kind,
                     &waiting.record.worker.task,
                     name.as_str(),
-                    &waiting.report(),
+                    &(check.unwrap_or_default() + &waiting.report()),
                     &waiting.next_step(),
                 )
             }

@@ -1,4 +1,4 @@
-//! Continues, merges and discards a worker that has ended.
+//! Continues, checks, merges, pushes and discards a worker that has ended.
 //! Spec: §11 "Workers"
 
 use std::io;
@@ -15,14 +15,16 @@ use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Count, List, SessionKey, Target};
 use messaging_ipc::shapes::Part;
 use messaging_worker::{
-    MergeError, MergeOptions, WorkerError, WorkerRequest, WorkerRunRecord, WorkerStage, Worktree,
+    MergeError, MergeOptions, PushOptions, WorkerError, WorkerRequest, WorkerRunRecord,
+    WorkerStage, Worktree,
 };
 
 use crate::calls::{ActionError, INVALID, check_limit};
 use crate::lossless_text::{LosslessEscapedText, UnescapedCharset};
-use crate::merge::{AfterMerge, PendingMerge};
+use crate::merge::{AfterMerge, PendingMerge, hand_back};
+use crate::pull_request::PendingPullRequest;
 use crate::wording::count_with_noun;
-use crate::workers::run_blocking;
+use crate::workers::{run_blocking, run_with_check};
 
 /// Finds one of the person's workers by its name or its worktree's, also if the daemon has forgotten it.
 ///
@@ -131,6 +133,15 @@ pub enum WorkerReviewStep {
         task: Ulid,
         shown: [String; 2],
     },
+    /// Runs the person's check. Choosing this step is their consent.
+    Check(Ulid),
+    PlanPullRequest(Ulid),
+    /// Pushes and opens the request, if the commit and the question are still those that were `shown`.
+    PullRequest {
+        task: Ulid,
+        shown: [String; 2],
+    },
+    /// Hands a conflict or a failed check back.
     Resolve(Ulid),
     Discard(Ulid),
 }
@@ -170,11 +181,16 @@ impl WorkerReviewer<'_> {
             }
             WorkerReviewStep::PlanMerge(task) => self.merge(task, None).await,
             WorkerReviewStep::Merge { task, shown } => self.merge(task, Some(shown)).await,
+            WorkerReviewStep::Check(task) => self.check(task).await,
+            WorkerReviewStep::PlanPullRequest(task) => self.pull_request(task, None).await,
+            WorkerReviewStep::PullRequest { task, shown } => {
+                self.pull_request(task, Some(shown)).await
+            }
             WorkerReviewStep::Resolve(task) => {
                 let record = self.last_run(task).await?;
                 let worktree = worktree(&record)?;
                 let here = self.here.clone();
-                let text = run_blocking(move || worktree.start_resolving(&here)).await?;
+                let text = run_blocking(move || hand_back(&worktree, &here, false)).await?;
                 match record.resumable() {
                     Ok(_) => self.write(record.handle(), text).await,
                     Err(why) => Ok(WorkerReviewOutcome::Done(resolve_yourself(&record, &why))),
@@ -254,9 +270,8 @@ impl WorkerReviewer<'_> {
         let name = record.handle();
         let here = self.here.clone();
         let is_terminal = self.is_terminal;
-        let failed = |error: MergeError| io::Error::other(error.to_string());
 
-        let outcome = run_blocking(move || {
+        let outcome = run_with_check(move |observer| {
             if let Some(note) = worktree.recover(&here)? {
                 return Err(io::Error::other(format!("{note} Merge again")));
             }
@@ -266,7 +281,7 @@ impl WorkerReviewer<'_> {
                     let question = format!("{conflict}. Hand the conflict back to {name}.");
                     return Ok(WorkerReviewOutcome::Ask(question, WorkerReviewStep::Resolve(task)));
                 }
-                plan => plan.map_err(failed)?,
+                plan => plan?,
             };
 
             if !is_terminal && let Some(scripts) = merge.needs_terminal() {
@@ -286,7 +301,7 @@ impl WorkerReviewer<'_> {
                 return Err(io::Error::other(CHANGED));
             }
 
-            let (merged, removal) = merge.run(true).map_err(failed)?;
+            let (merged, removal) = merge.run(true, observer)?;
             let mut text = format!(
                 "Merged {} into {}.",
                 count_with_noun(merged.created, "commit"),
@@ -302,6 +317,62 @@ impl WorkerReviewer<'_> {
             record_outcome(self.client, &self.key, &self.place, record, WorkerStage::Merged).await;
         }
         Ok(outcome)
+    }
+
+    async fn check(&self, task: Ulid) -> Result<WorkerReviewOutcome, ActionError> {
+        let record = self.last_run(task).await?;
+        let worktree = worktree(&record)?;
+        let here = self.here.clone();
+
+        let checked =
+            run_with_check(move |observer| Ok(worktree.check(&here, None, false, observer)?));
+        match checked.await?.passed {
+            true => {
+                Ok(WorkerReviewOutcome::Done(format!("The check of {} passed.", record.handle())))
+            }
+            false => Err(ActionError::new(format!("the check of {} failed", record.handle()))),
+        }
+    }
+
+    /// Asks about a pull request, or with the confirmed question pushes and opens it.
+    async fn pull_request(
+        &self,
+        task: Ulid,
+        shown: Option<[String; 2]>,
+    ) -> Result<WorkerReviewOutcome, ActionError> {
+        let record = self.last_run(task).await?;
+        let worktree = worktree(&record)?;
+        let is_terminal = self.is_terminal;
+
+        let outcome = run_with_check(move |observer| {
+            let request = PendingPullRequest::plan(
+                &worktree,
+                &record.reports(),
+                PushOptions::default(),
+                false,
+            )?;
+            if !is_terminal && let Some(why) = request.needs_terminal() {
+                let name = record.handle();
+                return Err(io::Error::other(format!(
+                    "run `messaging pr {name}` in a terminal, because {why}"
+                )));
+            }
+
+            let now = [request.push.commits.tip.clone(), request.question()];
+            match shown {
+                _ if request.has_nothing_new() => {}
+                None => {
+                    return Ok(WorkerReviewOutcome::Ask(
+                        request.question(),
+                        WorkerReviewStep::PullRequest { task, shown: now },
+                    ));
+                }
+                Some(shown) if shown != now => return Err(io::Error::other(CHANGED)),
+                Some(_) => {}
+            }
+            Ok(WorkerReviewOutcome::Done(request.run(observer)?.lines().join(": ")))
+        });
+        Ok(outcome.await?)
     }
 }
 
@@ -319,7 +390,7 @@ pub fn discard_question(record: &WorkerRunRecord) -> String {
 pub fn resolve_yourself(record: &WorkerRunRecord, why: &WorkerError) -> String {
     let folder = crate::text::line(record.worker.cwd.as_deref().unwrap_or_default());
     format!(
-        "The conflict is marked in {folder}. Edit the files there, and merge again: {}.",
+        "Your branch is merged into {folder}, with any conflict marked. Edit the files there, and merge again: {}.",
         why.message
     )
 }

@@ -3,6 +3,9 @@
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
 
 use messaging_client::Place;
 use messaging_core::ids::{SessionName, Ulid};
@@ -11,7 +14,7 @@ use messaging_harness::workspace::AgentWorkspace;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
-use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest};
+use messaging_worker::{CheckObserver, WorkerHarness, WorkerJob, WorkerRequest};
 
 /// The maximum number of bytes of a log or a patch that are shown. Wrapping more would delay the
 /// response to keys.
@@ -22,6 +25,35 @@ pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?
+}
+
+/// Runs blocking work that may start a check. Dropping the future ends the check, and waits for
+/// the work, so that no process outlives its view.
+pub async fn run_with_check<T: Send + 'static>(
+    work: impl FnOnce(&CheckObserver<'_>) -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    let (sender, result) = tokio::sync::oneshot::channel();
+    let is_dropped = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&is_dropped);
+    let thread = std::thread::spawn(move || {
+        let cancel = || flag.load(Ordering::SeqCst);
+        drop(sender.send(work(&CheckObserver { cancel: &cancel, ..CheckObserver::default() })));
+    });
+
+    let _guard = CheckThreadGuard { is_dropped, thread: Some(thread) };
+    result.await.map_err(io::Error::other)?
+}
+
+struct CheckThreadGuard {
+    is_dropped: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Drop for CheckThreadGuard {
+    fn drop(&mut self) {
+        self.is_dropped.store(true, Ordering::SeqCst);
+        drop(self.thread.take().map(JoinHandle::join));
+    }
 }
 
 /// Returns the folder that the interface was started in.

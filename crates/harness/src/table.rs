@@ -428,6 +428,8 @@ pub struct WorkerCommand {
     pub commands: &'static str,
     /// The argument before the id of a conversation to continue.
     pub resume: &'static str,
+    /// The arguments after those two that open the conversation in the harness's own window.
+    pub window: &'static [&'static str],
     /// The option that pre-approves our tools, and how it names each.
     pub allow: Option<(&'static str, PermissionRuleFn)>,
     /// The argument that makes the harness speak the Agent Client Protocol.

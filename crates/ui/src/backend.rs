@@ -11,9 +11,9 @@ use messaging_actions::content::{
 use messaging_actions::feed::OverviewFeed;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
-use messaging_actions::review::{WorkerReviewOutcome, WorkerReviewer};
+use messaging_actions::review::{WorkerReviewOutcome, WorkerReviewStep, WorkerReviewer};
 use messaging_actions::{wording, workers};
-use messaging_client::Client;
+use messaging_client::{Client, Place};
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
 use messaging_ipc::latest::call;
@@ -21,11 +21,12 @@ use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::notice::AckNotices;
 use messaging_ipc::params::people::OneMessage;
 use messaging_ipc::params::session::Register;
-use messaging_ipc::scalars::{List, Str};
+use messaging_ipc::scalars::{List, SessionKey, Str};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::Address;
 use messaging_tau_hub::{TauEnvironment, TauNode, contact_actions};
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 use crate::saver::AttachmentSaver;
@@ -61,6 +62,8 @@ pub(crate) struct TuiActionRunner {
     /// The last failed send and its idempotency key. The message may have been sent, so a retry
     /// must use the same key.
     unsent: Option<(UserAction, String)>,
+    /// The running steps of reviews. Dropping them ends their checks.
+    reviews: JoinSet<()>,
 }
 
 /// The shortest time between two reads of a worker's output or patch.
@@ -85,16 +88,20 @@ impl TuiBackend {
             tokio::select! {
                 biased;
                 act = acts.recv() => {
-                    let Some(act) = act else { return };
+                    let Some(act) = act else { break };
                     // Connect now: an action can arrive before the first read, or between two retries.
                     let done = match self.feed.connect().await {
                         Ok((client, _)) => self.actor.run(client, &act).await,
                         Err(error) => Err(error.into()),
                     };
-                    if matches!(act, UserAction::Tau(..) | UserAction::Review(_)) {
+                    if matches!(act, UserAction::Tau(..)) {
                         self.feed.invalidate();
                     }
                     tell(done.unwrap_or_else(|ActionError { why, .. }| TuiBackendUpdate::Failed(act, why.into_owned())));
+                    continue;
+                }
+                Some(_) = self.actor.reviews.join_next() => {
+                    self.feed.invalidate();
                     continue;
                 }
                 Ok(()) = wanted.changed() => refresh_at = None,
@@ -132,12 +139,13 @@ impl TuiBackend {
                 tell(TuiBackendUpdate::Content(wanted, content, names.clone()));
             }
         }
+        while self.actor.reviews.join_next().await.is_some() {}
     }
 }
 
 impl TuiActionRunner {
     pub(crate) fn new(home: PathBuf, mailbox: Register, saver: AttachmentSaver) -> Self {
-        Self { home, mailbox, saver, unsent: None }
+        Self { home, mailbox, saver, unsent: None, reviews: JoinSet::new() }
     }
 
     async fn run(
@@ -190,23 +198,8 @@ impl TuiActionRunner {
             UserAction::Review(step) => {
                 let key = calls::register(client, &self.mailbox).await?;
                 let place = self.saver.place.clone();
-                let reviewer = WorkerReviewer {
-                    client,
-                    key,
-                    place,
-                    here: workers::current_folder(),
-                    is_terminal: true,
-                };
-                match reviewer.run(step.clone()).await? {
-                    WorkerReviewOutcome::Done(text) => text,
-                    WorkerReviewOutcome::Ask(question, next) => {
-                        return Ok(TuiBackendUpdate::Ask(
-                            act.clone(),
-                            question,
-                            UserAction::Review(next),
-                        ));
-                    }
-                }
+                self.start_review(client.clone(), key, place, step.clone());
+                String::new()
             }
             UserAction::Jump(pane) => workers::focus_tmux_pane(pane)?,
             UserAction::Save(source, folder) => {
@@ -225,6 +218,29 @@ impl TuiActionRunner {
             other => calls::run(client, &self.mailbox, other).await?,
         };
         Ok(TuiBackendUpdate::Done(done))
+    }
+
+    /// Runs a step beside the other actions, because a check can take long.
+    fn start_review(
+        &mut self,
+        client: Client,
+        key: SessionKey,
+        place: Place,
+        step: WorkerReviewStep,
+    ) {
+        let updates = self.saver.updates.clone();
+        self.reviews.spawn(async move {
+            let here = workers::current_folder();
+            let reviewer = WorkerReviewer { client: &client, key, place, here, is_terminal: true };
+            let act = UserAction::Review(step.clone());
+            let _ = updates.send(match reviewer.run(step).await {
+                Ok(WorkerReviewOutcome::Done(text)) => TuiBackendUpdate::Done(text),
+                Ok(WorkerReviewOutcome::Ask(question, next)) => {
+                    TuiBackendUpdate::Ask(act, question, UserAction::Review(next))
+                }
+                Err(ActionError { why, .. }) => TuiBackendUpdate::Failed(act, why.into_owned()),
+            });
+        });
     }
 
     /// Answers a contact request from the tau network. If it is accepted, the hub sends the reply.

@@ -33,8 +33,8 @@ const TITLES = { needs: "Needs you", agents: "Agents", conversations: "Conversat
 const UNREACHABLE = "Your computer cannot be reached"
 /** The server answers a wait for changes after 25 s. */
 const ANSWER_MS = 35_000
-/** A merge waits for the person's git hooks. */
-const REVIEW_MS = 600_000
+/** A merge waits for the person's git hooks, and for their check, which may take an hour. */
+const REVIEW_MS = 4_200_000
 /** How long a tap on a notification still decides what the page opens. */
 const TAP_MS = 60_000
 const RETRY_MS = 2_000

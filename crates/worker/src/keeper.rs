@@ -30,7 +30,7 @@ use super::daemon::{CALL, DaemonLocation, RETRY};
 use super::launch::{LaunchedWorkerCommand, WorkerOutputFormat, launch};
 use super::record::{WorkerRecordFolder, WorkerRunRecord};
 use super::worktree::{harness_files, worktrees};
-use super::{StartedWorker, WorkerError, WorkerLaunchPlan, gate, idle};
+use super::{StartedWorker, WorkerError, WorkerLaunchPlan, Worktree, attach, gate, idle};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -224,21 +224,39 @@ impl WorkerKeeper {
         plan: &WorkerLaunchPlan,
     ) -> io::Result<(Option<LockedWorktree>, Vec<String>)> {
         if let Some(draft) = &plan.worktree {
+            let files = harness_files(draft, plan.job.harness());
             let (worktree, notes) =
-                draft.create(&harness_files(draft, plan.job.harness()), &|| self.is_cancelled())?;
-            worktree.worktree.accept_settings(plan.cwd.as_ref())?;
+                draft.create(&files, &plan.job.project_settings(), &|| self.is_cancelled())?;
             return Ok((Some(worktree), notes));
         }
 
-        plan.job
-            .check_settings(&plan.daemon.place(), plan.cwd.as_ref())
-            .map_err(|refusal| io::Error::other(refusal.message))?;
+        // The person's message was accepted, so its run waits for a window or a merge to end.
+        let place = plan.daemon.place();
         let resumed = plan
             .spawn
             .branch
             .as_ref()
-            .and_then(|_| worktrees(&plan.daemon.place()).containing(plan.cwd.as_ref()));
-        Ok((resumed.map(|worktree| worktree.claim()).transpose()?, Vec::new()))
+            .and_then(|_| worktrees(&place).containing(plan.cwd.as_ref()));
+        let claim = || {
+            attach::require_no_window(&place, plan.job.conversation().as_deref())?;
+            resumed.as_ref().map(Worktree::claim).transpose()
+        };
+        let is_busy = |error: &io::Error| {
+            error.kind() == io::ErrorKind::WouldBlock && plan.rests_after.is_some()
+        };
+        let claimed = loop {
+            match claim() {
+                Err(error) if is_busy(&error) && !self.is_cancelled() => {
+                    thread::sleep(REPORT_EVERY)
+                }
+                claimed => break claimed?,
+            }
+        };
+
+        plan.job
+            .check_settings(&place, plan.cwd.as_ref())
+            .map_err(|refusal| io::Error::other(refusal.message))?;
+        Ok((claimed, Vec::new()))
     }
 
     /// Ends a worker whose command was never started.
@@ -459,7 +477,9 @@ impl WorkerKeeper {
         let conversation = reported.and_then(|reply| reply.conversation);
         let conversation =
             conversation.or(lock(&self.transcript).conversation.clone()).or(job.conversation());
+        let mut continues = None;
         if let Ok(Some(record)) = self.record.lock().map(|mut record| record.take()) {
+            continues = Some(record.worker.task);
             let _ = record.finish(&self.daemon.place(), finish, conversation.clone());
         }
 
@@ -468,7 +488,7 @@ impl WorkerKeeper {
             && !lock(&self.transcript).is_unresumable
             && job.check_settings(&self.daemon.place(), cwd.as_ref()).is_ok();
         if may_rest && let Some(conversation) = conversation {
-            idle::begin(self.plan.clone(), conversation);
+            idle::begin(WorkerLaunchPlan { continues, ..self.plan.clone() }, conversation);
         }
     }
 }

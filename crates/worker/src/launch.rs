@@ -129,6 +129,7 @@ pub(super) fn launch(
     command.stdin(if is_piped { Stdio::piped() } else { gate_end.into() });
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
+    command.envs(worktree.map(Worktree::variables).transpose()?.into_iter().flatten());
     command.env(worker::VARIABLE, spawn.name.as_str()).envs(invocation.variable);
     let is_persons_command = !is_agent && worker.parent.as_str() == "cli";
     command

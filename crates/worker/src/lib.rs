@@ -8,11 +8,12 @@
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
 //! `preset` and `launch` build the command line, `keeper` supervises it, and `acp` talks to an agent that speaks ACP.
-//! `record` stores an ended worker, `stage` judges its work, and `idle` and `resume` continue it. [`offer`] starts a
+//! `record` stores an ended worker, `stage` judges its work, and `idle`, `resume` and `attach` continue it. [`offer`] starts a
 //! worker for each task that a teammate sends.
 #![forbid(unsafe_code)]
 
 mod acp;
+mod attach;
 mod daemon;
 mod gate;
 mod idle;
@@ -44,17 +45,20 @@ use messaging_ipc::shapes::{A2aObject, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::group::{self, KEEPER};
 use messaging_runtime::{exit_with_parent, files, program};
-pub use messaging_worktree::git::set_git_path;
+pub use messaging_worktree::git::{confine_search_paths, find_trusted, set_git_path};
 pub use messaging_worktree::{
-    MergeError, MergeOptions, MergeOutcome, MergePlan, PlannedWorktree, WorkDiff,
-    WorkerChangesRevision, Worktree, WorktreeMergeStatus, WorktreeRegistry,
+    CheckObserver, CheckOutcome, CheckState, GitRemote, MergeError, MergeOptions, MergeOutcome,
+    MergePlan, PlannedWorktree, PushOptions, PushPlan, PushedBranch, ReceivedPatch, SUBJECT_LABEL,
+    WorkDiff, WorkerChangesRevision, Worktree, WorktreeBase, WorktreeMergeStatus, WorktreeRegistry,
+    abbreviate_list, repository_with_remote, suggested_subject,
 };
 use serde::{Deserialize, Serialize};
 
+pub use attach::WorkerWindow;
 use daemon::DaemonLocation;
 pub use preset::WorkerHarness;
-pub use record::{WorkerRecordFolder, WorkerRunRecord};
-pub use stage::{WorkerAwaitingReview, WorkerStage, failure};
+pub use record::{EarlierWorkerRun, WorkerRecordFolder, WorkerRunRecord};
+pub use stage::{WorkReviewFacts, WorkerAwaitingReview, WorkerStage, failure};
 pub use worktree::worktrees;
 
 /// The first argument of the gate: the process that registers with the daemon and then executes the
@@ -98,14 +102,20 @@ impl WorkerJob {
         }
     }
 
+    /// Lists the paths in a project that could make it run commands.
+    fn project_settings(&self) -> Vec<String> {
+        match self {
+            Self::Command(_) => Vec::new(),
+            job => worktree::project_settings(job.harness()),
+        }
+    }
+
     fn changed_settings(&self, place: &Place, cwd: &Path) -> Vec<String> {
         let cwd = files::real(cwd).unwrap_or_default();
-        match (self, worktrees(place).containing(&cwd)) {
-            (Self::Command(_), _) | (_, None) => Vec::new(),
-            (job, Some(worktree)) => {
-                worktree.changed_settings(&cwd, &worktree::project_settings(job.harness()))
-            }
-        }
+        let worktree = worktrees(place).containing(&cwd);
+        worktree
+            .map(|worktree| worktree.changed_settings(&cwd, &self.project_settings()))
+            .unwrap_or_default()
     }
 
     /// Errors: `forbidden` if a worker has changed the settings that it would read in `cwd`.
@@ -114,7 +124,7 @@ impl WorkerJob {
         if changed.is_empty() {
             return Ok(());
         }
-        let names = messaging_worktree::abbreviate_list(&changed);
+        let names = abbreviate_list(&changed);
         let words =
             format!("only the person can start an agent here, because a worker changed {names}");
         Err(WorkerError::new(Code::Forbidden, words))
@@ -140,8 +150,12 @@ pub struct WorkerRequest {
     pub worktree: bool,
     /// Whether that worktree starts with the folder's uncommitted files.
     pub uncommitted: bool,
+    /// The commit that the worktree starts from. The person must have confirmed its changed settings.
+    pub base: Option<WorktreeBase>,
     /// The branch of a resumed worker's existing worktree.
     pub branch: Option<String>,
+    /// The task of the run that it continues.
+    pub continues: Option<Ulid>,
     /// Its time limit.
     pub limit_seconds: Option<u64>,
     /// Keeps the parent's stop hook from waiting for the worker.
@@ -190,7 +204,9 @@ impl WorkerRequest {
             cwd,
             worktree: false,
             uncommitted: false,
+            base: None,
             branch: None,
+            continues: None,
             limit_seconds: None,
             no_push: false,
             no_ask: false,
@@ -208,6 +224,18 @@ impl WorkerRequest {
     #[must_use]
     pub fn changed_settings(&self, place: &Place) -> Vec<String> {
         self.job.changed_settings(place, &self.cwd)
+    }
+
+    /// Resolves a branch or a commit for [`base`](Self::base).
+    ///
+    /// Errors: as [`WorktreeBase::find`].
+    pub fn find_base(&self, place: &Place, name: &str) -> std::io::Result<WorktreeBase> {
+        WorktreeBase::find(
+            &worktrees(place),
+            &files::real(&self.cwd)?,
+            name,
+            &self.job.project_settings(),
+        )
     }
 }
 
@@ -289,6 +317,9 @@ struct WorkerLaunchPlan {
     /// Makes the keeper rest first. This is the secret of the last run's keeper.
     #[serde(default)]
     rests_after: Option<SessionKey>,
+    /// The task of the run that it continues.
+    #[serde(default)]
+    continues: Option<Ulid>,
 }
 
 /// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
@@ -362,6 +393,8 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
         ),
     };
     request.job.check_settings(place, &cwd)?;
+    attach::require_no_window(place, request.job.conversation().as_deref())
+        .map_err(|error| WorkerError::new(Code::InvalidState, error.to_string()))?;
 
     let found = match &request.offered {
         Some(offered) => program::find_in(&offered.path, &program, &cwd),
@@ -391,7 +424,10 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
     let worktree =
         request.worktree.then(|| PlannedWorktree::new(&worktrees(place), &cwd, &name)).transpose();
     let worktree = worktree.map_err(|error| invalid(&error.to_string()))?;
-    let worktree = worktree.map(|draft| draft.with_uncommitted(request.uncommitted));
+    let worktree = worktree.map(|draft| match request.base {
+        Some(base) => draft.with_base(base),
+        None => draft.with_uncommitted(request.uncommitted),
+    });
     // A resumed worker keeps its title, which does not describe the new run.
     let own_title =
         if request.job.conversation().is_none() { request.title.as_deref() } else { None };
@@ -433,6 +469,7 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
         is_typed,
         channels,
         rests_after: None,
+        continues: request.continues,
     })
 }
 

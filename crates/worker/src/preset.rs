@@ -10,7 +10,7 @@ use messaging_core::peer_text::one_line;
 use messaging_harness::approval;
 use messaging_harness::session_file::worker::TASK_HEAD;
 use messaging_harness::settings::UserSettingsDirs;
-use messaging_harness::table::{Harness, WorkerLaunchContext};
+use messaging_harness::table::{Harness, WorkerCommand, WorkerLaunchContext};
 use messaging_harness::transcript::HarnessEventParser;
 use messaging_ipc::shapes::Worker;
 use messaging_worktree::SUBJECT_LABEL;
@@ -111,13 +111,56 @@ impl WorkerHarness {
     /// of permissions replaces.
     pub(super) fn invocation(
         self,
-        mut run: WorkerLaunchContext<'_>,
+        run: WorkerLaunchContext<'_>,
         resume: Option<String>,
     ) -> WorkerInvocation {
         let Some(command) = &self.harness().row().worker else {
             return WorkerInvocation::default();
         };
         let prints_events = command.events.apply_to(&run.extra);
+        let (extra, mut invocation) = Self::permissions(command, run);
+
+        let mut argv = vec![OsString::from(self.program())];
+        argv.extend(command.head.iter().map(OsString::from));
+        argv.extend(extra);
+        // Our options come afterwards, so that they terminate any variadic option that the caller
+        // passed, such as Codex's `-i FILE...`.
+        if prints_events {
+            argv.extend(command.events.add.iter().map(OsString::from));
+        }
+        argv.append(&mut invocation.argv);
+        argv.extend(resume.into_iter().flat_map(|id| [command.resume.into(), id.into()]));
+        if let Some((option, rule)) = command.allow {
+            let tools = approval::TOOLS.into_iter().chain(approval::WORKER_TOOLS);
+            argv.push(format!("{option}{}", Vec::from_iter(tools.map(rule)).join(",")).into());
+        }
+        argv.extend(command.tail.iter().map(OsString::from));
+        WorkerInvocation { argv, reader: prints_events.then_some(command.read), ..invocation }
+    }
+
+    /// Builds the command line that opens a conversation in the harness's own window, with a worker's permissions.
+    pub(super) fn window_invocation(
+        self,
+        run: WorkerLaunchContext<'_>,
+        conversation: &str,
+    ) -> WorkerInvocation {
+        let Some(command) = &self.harness().row().worker else {
+            return WorkerInvocation::default();
+        };
+        let (extra, mut invocation) = Self::permissions(command, run);
+
+        let head = [self.program(), command.resume, conversation]
+            .into_iter()
+            .chain(command.window.iter().copied());
+        let argv = head.map(OsString::from).chain(extra).chain(invocation.argv.drain(..)).collect();
+        WorkerInvocation { argv, ..invocation }
+    }
+
+    /// Returns the caller's remaining arguments, and an invocation with only our arguments for permissions.
+    fn permissions(
+        command: &WorkerCommand,
+        mut run: WorkerLaunchContext<'_>,
+    ) -> (Vec<OsString>, WorkerInvocation) {
         run.edits &= command.edits.apply_to(&run.extra);
         let review = (command.review)(&run);
         let limits = (command.confine)(&mut run);
@@ -135,35 +178,20 @@ impl WorkerHarness {
         let notes = note.into_iter().chain(review.dropped_variable.map(|(_, why)| why.to_owned()));
         let note = notes.reduce(|all, next| format!("{all} {next}"));
 
-        let mut argv = vec![OsString::from(self.program())];
-        argv.extend(command.head.iter().map(OsString::from));
-        argv.extend(run.extra);
-        // Our options come afterwards, so that they terminate any variadic option that the caller
-        // passed, such as Codex's `-i FILE...`.
-        if prints_events {
-            argv.extend(command.events.add.iter().map(OsString::from));
-        }
-        if allows_edits {
-            argv.extend(command.edits.add.iter().map(OsString::from));
-        }
-        argv.extend(review.arguments.iter().map(OsString::from));
+        let edits = if allows_edits { command.edits.add } else { &[] };
+        let mut argv = Vec::from_iter(edits.iter().chain(review.arguments).map(OsString::from));
         argv.extend(limits.into_iter().flatten().map(OsString::from));
-        argv.extend(resume.into_iter().flat_map(|id| [command.resume.into(), id.into()]));
-        if let Some((option, rule)) = command.allow {
-            let tools = approval::TOOLS.into_iter().chain(approval::WORKER_TOOLS);
-            argv.push(format!("{option}{}", Vec::from_iter(tools.map(rule)).join(",")).into());
-        }
-        argv.extend(command.tail.iter().map(OsString::from));
 
-        WorkerInvocation {
+        let invocation = WorkerInvocation {
             argv,
             variable: command
                 .edits_variable
                 .filter(|(name, _)| allows_edits && std::env::var_os(name).is_none()),
             dropped_variable: review.dropped_variable.map(|(name, _)| name),
-            reader: prints_events.then_some(command.read),
+            reader: None,
             note,
-        }
+        };
+        (run.extra, invocation)
     }
 }
 

@@ -12,6 +12,7 @@ use std::{fs, mem};
 use messaging_client::Place;
 use messaging_core::ids::{ChannelName, GroupName, SessionName, Ulid};
 use messaging_core::output;
+use messaging_core::peer_text::PeerText;
 use messaging_harness::folder;
 use messaging_ipc::params::worker::Finish;
 use messaging_ipc::shapes::{Observed, Worker, WorkerResult, WorkerState};
@@ -25,6 +26,9 @@ use super::{WorkerJob, WorkerLaunchPlan, WorkerStage, Worktree, WorktreeRegistry
 const RECORD_BYTES: u64 = 4 << 20;
 /// How much of a report is kept.
 const REPORT_BYTES: usize = 32_768;
+/// How many earlier runs a record lists, and how much of each one's report.
+const EARLIER_RUNS: usize = 100;
+const EARLIER_REPORT_BYTES: usize = 4_096;
 /// How long a closed record is kept.
 const KEPT: Duration = Duration::from_secs(30 * 86_400);
 
@@ -45,9 +49,21 @@ pub struct WorkerRunRecord {
     pub(super) keeper: Option<ProcessIdentity>,
     /// Whether a later worker has taken its name.
     pub(super) is_shadowed: bool,
+    /// The runs that it continues, oldest first.
+    #[serde(default)]
+    pub earlier: Vec<EarlierWorkerRun>,
     /// The worktrees of the home that it was read from.
     #[serde(skip)]
     worktrees: Option<WorktreeRegistry>,
+}
+
+/// A run that a later one has continued.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct EarlierWorkerRun {
+    /// Its task, which also names its log.
+    pub task: Ulid,
+    /// The end of its report.
+    pub report: PeerText,
 }
 
 /// What a restart repeats.
@@ -118,6 +134,7 @@ impl From<Worker> for WorkerRunRecord {
             options: None,
             keeper: None,
             is_shadowed: false,
+            earlier: Vec::new(),
             worktrees: None,
         }
     }
@@ -179,6 +196,37 @@ impl WorkerRunRecord {
             result.cut = recorded.cut;
         }
         self
+    }
+
+    /// Returns the reports of all its runs, oldest first.
+    #[must_use]
+    pub fn reports(&self) -> String {
+        let last = self.worker.result.iter().map(|result| &result.output);
+        let all = self
+            .earlier
+            .iter()
+            .map(|run| &run.report)
+            .chain(last)
+            .map(|report| report.as_untrusted().trim());
+        Vec::from_iter(all.filter(|report| !report.is_empty())).join("\n\n")
+    }
+
+    /// Lists its earlier runs and this one, for the run that continues it.
+    fn into_runs(self) -> Vec<EarlierWorkerRun> {
+        let report = self
+            .worker
+            .result
+            .map(|result| output::tail(result.output.as_untrusted(), EARLIER_REPORT_BYTES).into());
+        let mut runs = self.earlier;
+        if runs.len() >= EARLIER_RUNS {
+            // The first run says what the work is.
+            runs.remove(1);
+        }
+        runs.push(EarlierWorkerRun {
+            task: self.worker.task,
+            report: report.unwrap_or_else(|| "".into()),
+        });
+        runs
     }
 
     /// Finds its worktree.
@@ -262,8 +310,10 @@ impl WorkerRunRecord {
 
         let worker = Worker { conversation: plan.job.conversation(), ..worker.clone() };
         let worktrees = Some(worktrees(&plan.daemon.place()));
+        let continued = plan.continues.and_then(|task| Self::of_task(&plan.daemon.place(), &task));
         Self {
             options,
+            earlier: continued.map(Self::into_runs).unwrap_or_default(),
             keeper: Some(messaging_harness::session_file::worker::this_process()),
             worktrees,
             ..worker.into()

@@ -84,6 +84,7 @@ impl WorkerRunRecord {
             title: Some(self.worker.title.one_line(64)),
             scope: Some(self.worker.scope),
             branch: self.worker.branch.clone(),
+            continues: Some(self.worker.task),
             ..WorkerRequest::new(parent, job, self.resumable()?.to_owned())
         })
     }
@@ -118,7 +119,7 @@ impl WorkerRunRecord {
         })
     }
 
-    fn invalid_state_error(&self, why: &str) -> WorkerError {
+    pub(super) fn invalid_state_error(&self, why: &str) -> WorkerError {
         WorkerError::new(Code::InvalidState, format!("worker {} {why}", self.worker.name))
     }
 }

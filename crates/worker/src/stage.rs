@@ -7,7 +7,9 @@ use messaging_client::Place;
 use messaging_ipc::shapes::{EndReason, Worker, WorkerResult, WorkerState};
 use serde::{Deserialize, Serialize};
 
-use super::{WorkerRecordFolder, WorkerRunRecord, Worktree, WorktreeMergeStatus};
+use super::{
+    CheckState, PushedBranch, WorkerRecordFolder, WorkerRunRecord, Worktree, WorktreeMergeStatus,
+};
 
 /// A step in a worker's life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,7 +110,59 @@ pub fn failure(worker: &Worker) -> Option<String> {
         .then(|| format!("Failed: it {}.", result.summary()))
 }
 
-/// A worker that has ended, and waits for the person.
+/// What is known of unmerged work, besides its stage.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkReviewFacts {
+    /// The state of its last check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub check: Option<CheckState>,
+    /// The end of that check's output, if it has failed.
+    #[serde(skip)]
+    pub check_output: Option<String>,
+    /// The branch that was pushed for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pull_request: Option<PushedBranch>,
+    /// Whether that branch has all the work, so that it waits for its reviewers and not for the person.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub in_review: bool,
+}
+
+impl WorkReviewFacts {
+    /// Reads them for a run in this stage, as they count for the person or for an agent.
+    #[must_use]
+    pub fn of(record: &WorkerRunRecord, stage: WorkerStage, is_agent: bool) -> Self {
+        let is_unmerged = matches!(stage, WorkerStage::ToReview | WorkerStage::Conflict);
+        let Some(worktree) = is_unmerged.then(|| record.worktree()).flatten() else {
+            return Self::default();
+        };
+
+        let (check, outcome) =
+            worktree.last_check(&std::env::current_dir().unwrap_or_default(), is_agent).unzip();
+        let (pull_request, is_current) = worktree.pushed_branch().unzip();
+        Self {
+            check_output: if check == Some(CheckState::Failed) {
+                outcome.map(|failed| failed.output)
+            } else {
+                None
+            },
+            in_review: stage == WorkerStage::ToReview
+                && is_current == Some(true)
+                && check != Some(CheckState::Failed),
+            check,
+            pull_request,
+        }
+    }
+
+    /// Returns the link of its pull request, or else the name of its pushed branch.
+    #[must_use]
+    pub fn link(&self) -> Option<String> {
+        let PushedBranch { remote, branch, url, .. } = self.pull_request.as_ref()?;
+        Some(url.clone().unwrap_or_else(|| format!("{remote}/{branch}")))
+    }
+}
+
+/// A worker that has ended, and waits for the person or for the reviewers of its pull request.
 #[derive(Clone, Debug)]
 pub struct WorkerAwaitingReview {
     /// Its last run.
@@ -117,6 +171,8 @@ pub struct WorkerAwaitingReview {
     pub stage: WorkerStage,
     /// Whether a part of its work may be in the checkout.
     pub is_half_merged: bool,
+    /// Its check and its pull request, as they count for the person.
+    pub facts: WorkReviewFacts,
 }
 
 impl WorkerAwaitingReview {
@@ -151,7 +207,12 @@ impl WorkerAwaitingReview {
             .map(|(stage, record)| {
                 let is_half_merged =
                     record.worktree().is_some_and(|worktree| worktree.is_half_merged());
-                Self { record, stage, is_half_merged }
+                Self {
+                    facts: WorkReviewFacts::of(&record, stage, false),
+                    record,
+                    stage,
+                    is_half_merged,
+                }
             })
             .collect()
     }
@@ -171,6 +232,20 @@ impl WorkerAwaitingReview {
         Vec::from_iter(failure(worker).as_deref().into_iter().chain(text)).join(" ")
     }
 
+    /// Returns its stage in words, with the state of its check.
+    #[must_use]
+    pub fn label(&self) -> String {
+        let stage = if self.facts.in_review {
+            "in review".to_owned()
+        } else {
+            self.stage.label(&self.record.worker)
+        };
+        self.facts
+            .check
+            .iter()
+            .fold(stage, |stage, check| format!("{stage}, check {}", check.as_str()))
+    }
+
     /// Returns the arguments of the `messaging` command that moves it on.
     #[must_use]
     pub fn next_step(&self) -> String {
@@ -181,6 +256,8 @@ impl WorkerAwaitingReview {
             WorkerStage::Interrupted if worker.conversation.is_some() => {
                 format!("send me/{name} \"Continue.\"")
             }
+            _ if self.facts.check == Some(CheckState::Failed) => format!("merge {name} --resolve"),
+            _ if self.facts.pull_request.is_some() => format!("pr {name}"),
             _ if worker.branch.is_some() => format!("merge {name}"),
             _ => format!("workers clean {name}"),
         }

@@ -128,6 +128,19 @@ pub(crate) fn stage(git: &GitRunner<'_>, entries: &[(&Path, &GitTreeEntry)]) -> 
     git.feed(["update-index", "-z", "--index-info"], &lines).map(drop)
 }
 
+/// Returns `tree` with the new side of each change.
+pub(crate) fn overlay(
+    git: &GitRunner<'_>,
+    tree: &str,
+    changes: &[GitFileChange],
+) -> io::Result<String> {
+    let scratch = tempfile::tempdir()?;
+    let git = git.clone().with_new_index(&scratch.path().join("index"));
+    git.run(["read-tree", tree])?;
+    stage(&git, &new_entries(changes))?;
+    git.run(["write-tree", "--missing-ok"])
+}
+
 /// Runs `work` with a temporary index that has only the files among these entries.
 pub(crate) fn with_only<T: Default>(
     git: &GitRunner<'_>,

@@ -237,8 +237,39 @@ impl LockedWorktree {
         Ok(left_out)
     }
 
+    /// Moves the checked-out branch and its files from `tip` to `commit`. Returns false, and changes
+    /// nothing, if the branch is not ours or a file is in the way.
+    pub(crate) fn move_branch(&self, branch: &str, tip: &str, commit: &str) -> io::Result<bool> {
+        let git = self.worktree.checkout.reference_git()?;
+        let private = self.worktree.private_git(&self.origin, None)?;
+        let changes = changes::between(&git, tip, commit)?;
+        if !self.deletable_branches(&git).iter().any(|ours| ours == branch)
+            || private.head.as_deref() != Some(tip)
+            || !changes::blocking_files(&private, &changes, &[])?.is_empty()
+        {
+            return Ok(false);
+        }
+
+        if !changes.is_empty() {
+            changes::check_out(&private, tip, commit).inspect_err(|_| {
+                // A file that a failed filter left out would count as deleted by the worker.
+                let _ = changes::write_back(&private, &changes);
+            })?;
+            private.save_index()?;
+        }
+        git.run([
+            "update-ref",
+            "-m",
+            "messaging: move",
+            &format!("refs/heads/{branch}"),
+            commit,
+            tip,
+        ])?;
+        self.record_moved(branch, commit).map(|()| true)
+    }
+
     /// Updates the record of a branch that we have moved, if it has one.
-    pub(crate) fn record_moved(&self, name: &str, tip: &str) -> io::Result<()> {
+    fn record_moved(&self, name: &str, tip: &str) -> io::Result<()> {
         let mut created = self.worktree.created_branches();
         let Some(recorded) = created.get_mut(name) else { return Ok(()) };
         tip.clone_into(recorded);

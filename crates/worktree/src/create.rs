@@ -10,6 +10,7 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
+use crate::base::{WorktreeBase, persons_commit_without};
 use crate::checkout::GitCheckout;
 use crate::git::{CancelCheckFn, GitRunner};
 use crate::target::MergeTarget;
@@ -21,6 +22,9 @@ use crate::{
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
     worker's. Install its own with `git config messaging.setup 'npm ci'`.";
 
+const SETUP_UNCONFIRMED: &str = "messaging.setup ran on your own commit, because nobody confirmed that it may run the scripts of \
+    unmerged work. Add --yes for that.";
+
 /// A worktree that is about to be created.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct PlannedWorktree {
@@ -30,6 +34,14 @@ pub struct PlannedWorktree {
     /// The caller's folder, relative to `source`.
     within: PathBuf,
     base: String,
+    /// Its worker's name.
+    #[serde(default)]
+    name: String,
+    /// What `--base` named.
+    #[serde(default)]
+    requested: Option<WorktreeBase>,
+    #[serde(default)]
+    skips_setup: bool,
     /// Whether it starts with the caller's uncommitted files.
     #[serde(default)]
     has_uncommitted: bool,
@@ -45,33 +57,13 @@ impl PlannedWorktree {
     ///
     /// Errors: `cwd` is not in a repository with a commit.
     pub fn new(all: &WorktreeRegistry, cwd: &Path, name: &SessionName) -> io::Result<Self> {
-        let invalid = |cause: &dyn std::fmt::Display| {
-            let words = format!(
-                "a worktree needs git, and a repository with a commit in {}: {cause}",
-                cwd.display()
-            );
-            io::Error::other(words)
-        };
-        let parent = all.containing(cwd);
-        let source = match &parent {
-            Some(parent)
-                if GitCheckout::containing(cwd).is_none_or(|found| {
-                    !found.folder.starts_with(&parent.path) || found.folder == parent.path
-                }) =>
-            {
-                parent.as_checkout()
-            }
-            _ if crate::is_among_worktrees(cwd) => {
-                return Err(invalid(&"a worker controls its settings"));
-            }
-            _ => GitCheckout::discover(cwd).map_err(|error| invalid(&error))?,
-        };
+        let (source, parent) = source_checkout(all, cwd)?;
         // The worker must not start from half of a killed merge. The next merge reports a failure.
         let recovered = fast_forward::finish_interrupted(all, &source);
         let base = source
             .git()
             .resolve("HEAD^{commit}")
-            .ok_or_else(|| invalid(&"it has no commit yet"))?;
+            .ok_or_else(|| no_repository_error(cwd, &"it has no commit yet"))?;
         let checkout = parent.map_or_else(|| source.clone(), |parent| parent.checkout);
         // Add a suffix, because a name can be reused after its worker has ended. Replace dots,
         // which may be invalid in a branch name.
@@ -84,6 +76,9 @@ impl PlannedWorktree {
             source,
             within,
             base,
+            name: name.to_string(),
+            requested: None,
+            skips_setup: false,
             has_uncommitted: false,
             obstacle: obstacle.map(str::to_owned),
             recovered: recovered.unwrap_or_default(),
@@ -94,6 +89,21 @@ impl PlannedWorktree {
     #[must_use]
     pub fn with_uncommitted(self, has_uncommitted: bool) -> Self {
         Self { has_uncommitted, ..self }
+    }
+
+    /// Makes the worktree start from another commit. The person must have confirmed its changed settings.
+    #[must_use]
+    pub fn with_base(self, requested: WorktreeBase) -> Self {
+        Self { base: requested.commit.clone(), requested: Some(requested), ..self }
+    }
+
+    /// Leaves out the setup command, for a worktree in which no worker runs.
+    pub(crate) fn without_setup(self) -> Self {
+        Self { skips_setup: true, ..self }
+    }
+
+    pub(crate) const fn worktree(&self) -> &Worktree {
+        &self.worktree
     }
 
     /// Returns the caller's folder within the new worktree.
@@ -115,15 +125,16 @@ impl PlannedWorktree {
     }
 
     /// Creates the worktree, and returns it with notes on the files that it lacks. It gets a copy of
-    /// each of the `harness_files` that the caller has.
+    /// each of the `harness_files` that the caller has. The caller has checked the harness's `settings`.
     ///
     /// Errors: git's message, or the cancellation. Nothing is left behind on error.
     pub fn create(
         &self,
         harness_files: &[PathBuf],
+        settings: &[String],
         cancel: CancelCheckFn<'_>,
     ) -> io::Result<(LockedWorktree, Vec<String>)> {
-        self.fill(harness_files, cancel).inspect_err(|_| {
+        self.fill(harness_files, settings, cancel).inspect_err(|_| {
             // Report the original error. `workers clean` can retry a failed deletion.
             let _ = self.worktree.delete(&[self.branch()]);
         })
@@ -132,6 +143,7 @@ impl PlannedWorktree {
     fn fill(
         &self,
         harness_files: &[PathBuf],
+        settings: &[String],
         cancel: CancelCheckFn<'_>,
     ) -> io::Result<(LockedWorktree, Vec<String>)> {
         let worktree = &self.worktree;
@@ -140,16 +152,31 @@ impl PlannedWorktree {
         let mut origin =
             WorktreeOrigin::read_now(&self.source, &target.config, self.start(&source)?)?;
         origin.has_uncommitted = origin.base != self.base;
+        origin.requested_branch = self.requested.as_ref().and_then(|base| base.branch.clone());
+        origin.branch = origin.requested_branch.clone().or(origin.branch);
+        let parent = worktree.all.containing(&self.source.folder);
+        if parent.is_some() || self.requested.is_some() {
+            origin.trusted = persons_commit_without(&target.persons, &origin.base);
+        }
+
         self.register(&origin.base, cancel)?;
         let lock = worktree.lock()?;
         worktree.record_location()?;
         worktree.all.prune_records();
+        worktree.assign_variables(&self.name)?;
+        if origin.trusted.is_some() {
+            let snapshot_of = if origin.has_uncommitted { parent.as_ref() } else { None };
+            worktree.record_prerequisites(&origin.base, snapshot_of)?;
+        }
+
         let own = worktree.as_checkout();
         let git = pinned::git(&own, &target.config, &target.persons, &worktree.all.state)?
             .with_cancel(Some(cancel));
-        // The setup command has no sandbox, so it must not see the files of a parent worker.
-        let is_set_up_first = target.checkout != target.persons
-            && setup::command(&target.persons, &target.config)?.is_some();
+        // The setup command has no sandbox, so it sees unmerged work only if that was confirmed.
+        let has_setup = !self.skips_setup && setup::command(&target, setup::SETUP_KEY)?.is_some();
+        let is_confirmed = self.requested.as_ref().is_some_and(|base| base.runs_setup);
+        let is_set_up_first =
+            has_setup && !is_confirmed && (parent.is_some() || origin.trusted.is_some());
         if is_set_up_first {
             let commit = target.persons.git().run(["rev-parse", "--verify", "HEAD"])?;
             check_out(&git, &target.persons.git(), &commit, &mut origin, cancel)?;
@@ -161,7 +188,7 @@ impl PlannedWorktree {
             let copied = copies::copy(&self.source.folder, &worktree.path, &name, false)?;
             origin.copied.extend(copied.map(|stamp| (name, stamp)));
         }
-        if !is_set_up_first {
+        if has_setup && !is_set_up_first {
             worktree.set_up(&git, &target, &mut origin, cancel)?;
         }
         if !origin.copied.is_empty() {
@@ -169,9 +196,18 @@ impl PlannedWorktree {
         }
         // Create the caller's folder, which the checkout omits if it holds no tracked file.
         fs::create_dir_all(self.cwd())?;
+        // Another harness's settings in unmerged work have not been checked.
+        let is_persons = parent.is_none() && origin.trusted.is_none();
+        worktree.accept_settings_named(
+            &self.cwd(),
+            if is_persons { &worktree.all.harness_settings } else { settings },
+        )?;
         worktree.record_origin(&origin)?;
 
         let mut notes = describe_uncopied(&source, worktree, &origin, &empty)?;
+        if is_set_up_first && self.requested.as_ref().is_some_and(|base| base.setup.is_some()) {
+            notes.push(SETUP_UNCONFIRMED.to_owned());
+        }
         notes.extend(self.recovered.clone());
         notes.extend(self.obstacle.iter().map(|why| {
             let place = one_line(&files::folder_of(&worktree.path).to_string_lossy(), 400);
@@ -224,6 +260,35 @@ impl PlannedWorktree {
         };
         paths.iter().filter_map(|path| name(path)).filter(differs).collect()
     }
+}
+
+/// Returns the checkout that a caller's folder is in, and the worktree if that is a worker's.
+pub(crate) fn source_checkout(
+    all: &WorktreeRegistry,
+    cwd: &Path,
+) -> io::Result<(GitCheckout, Option<Worktree>)> {
+    let is_nested_repository = |parent: &Worktree| {
+        GitCheckout::containing(cwd).is_some_and(|found| {
+            found.folder.starts_with(&parent.path) && found.folder != parent.path
+        })
+    };
+    match all.containing(cwd) {
+        Some(parent) if !is_nested_repository(&parent) => Ok((parent.as_checkout(), Some(parent))),
+        _ if crate::is_among_worktrees(cwd) => {
+            Err(no_repository_error(cwd, &"a worker controls its settings"))
+        }
+        _ => Ok((
+            GitCheckout::discover(cwd).map_err(|error| no_repository_error(cwd, &error))?,
+            None,
+        )),
+    }
+}
+
+fn no_repository_error(cwd: &Path, cause: &dyn std::fmt::Display) -> io::Error {
+    io::Error::other(format!(
+        "a worktree needs git, and a repository with a commit in {}: {cause}",
+        cwd.display()
+    ))
 }
 
 /// Checks out a commit, with the submodules and included files of `source`. Returns the submodules that stay empty.

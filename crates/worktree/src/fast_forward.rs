@@ -141,6 +141,7 @@ impl FastForwardMerge {
 
     pub(crate) fn record(self, worktrees: &WorktreeRegistry) -> io::Result<()> {
         let Some(worktree) = worktrees.containing(&self.worktree) else { return Ok(()) };
+        worktree.tell_dependents(&self.tip, [&self.merge.before, &self.merge.after])?;
         let mut progress = worktree.origin()?.progress;
         progress.land(&self.tip, self.merge);
         worktree.record(&progress)

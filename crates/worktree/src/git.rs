@@ -22,7 +22,7 @@ use tempfile::TempDir;
 pub(crate) use new_dir::write_git_dir;
 pub(crate) use programs::{GitProgramSettings, in_checkout, relocated_to};
 pub(crate) use search_path::persons_path;
-pub use search_path::{confine_search_paths, set_git_path};
+pub use search_path::{confine_search_paths, find_trusted, set_git_path};
 
 /// The variables that point git at another repository, index or configuration file.
 pub const LOCAL_VARIABLES: [&str; 11] = [
@@ -180,7 +180,7 @@ impl<'a> GitRunner<'a> {
     }
 
     fn command(&self, args: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<Command> {
-        let mut git = Command::new(search_path::find_git()?);
+        let mut git = Command::new(find_trusted("git")?);
         confine_search_paths(&mut git);
         for name in LOCAL_VARIABLES {
             git.env_remove(name);
@@ -201,8 +201,12 @@ impl<'a> GitRunner<'a> {
         Self { is_in_foreground: true, ..self }
     }
 
-    /// Runs a command that starts the person's hooks, in the foreground. Errors: its output.
-    pub(crate) fn capture(&self, args: impl IntoIterator<Item: AsRef<OsStr>>) -> io::Result<()> {
+    /// Runs a command that starts the person's hooks, in the foreground, and returns the end of its
+    /// output. Errors: the same.
+    pub(crate) fn capture(
+        &self,
+        args: impl IntoIterator<Item: AsRef<OsStr>>,
+    ) -> io::Result<String> {
         capture(&mut self.command(args)?, None, OUTPUT_BYTES)
     }
 
@@ -288,6 +292,11 @@ impl<'a> GitRunner<'a> {
         self.run(["rev-parse", "--quiet", "--verify", name]).ok()
     }
 
+    /// Returns the id of a commit's tree.
+    pub(crate) fn tree_of(&self, commit: &str) -> io::Result<String> {
+        self.run(["rev-parse", "--verify", &format!("{commit}^{{tree}}")])
+    }
+
     /// Returns the branch that a reference such as `HEAD` names.
     pub(crate) fn branch_of(&self, reference: &str) -> Option<String> {
         let full = self.run(["symbolic-ref", "--quiet", reference]).ok()?;
@@ -357,27 +366,29 @@ pub fn is_object_id(text: &str) -> bool {
 }
 
 /// Runs a command with its output in a file, because a process that it leaves running would keep a
-/// pipe open. Errors: the last `most` bytes of the output, or else the exit status.
+/// pipe open. Returns its last `most` bytes. Errors: the same, or else the exit status.
 pub(crate) fn capture(
     command: &mut Command,
     cancel: Option<CancelCheckFn<'_>>,
     most: u64,
-) -> io::Result<()> {
+) -> io::Result<String> {
     let mut file = tempfile::tempfile()?;
     command.stdout(file.try_clone()?).stderr(file.try_clone()?);
     let status = match cancel {
         Some(cancel) => run_until(command, cancel)?.status,
         None => command.status()?,
     };
-    if status.code().ok_or_else(stopped)? == 0 {
-        return Ok(());
-    }
+    let code = status.code().ok_or_else(stopped)?;
 
     let mut end = Vec::new();
     file.seek(io::SeekFrom::Start(file.metadata()?.len().saturating_sub(most)))?;
     file.take(most).read_to_end(&mut end)?;
     let said = messaging_core::secrets::redact(String::from_utf8_lossy(&end).trim());
-    Err(io::Error::other(if said.is_empty() { status.to_string() } else { said }))
+    match code {
+        0 => Ok(said),
+        _ if said.is_empty() => Err(io::Error::other(status.to_string())),
+        _ => Err(io::Error::other(said)),
+    }
 }
 
 /// Runs a command, and ends it with its descendants if it is cancelled.
@@ -395,6 +406,6 @@ fn run_until(command: &mut Command, cancel: CancelCheckFn<'_>) -> io::Result<Out
     Err(stopped())
 }
 
-fn stopped() -> io::Error {
+pub(crate) fn stopped() -> io::Error {
     io::Error::new(io::ErrorKind::Interrupted, "the command was stopped before it finished")
 }

@@ -82,11 +82,12 @@ impl CommitText {
 }
 
 /// Creates the commits on top of `parent`, signed if the person signs theirs, and returns the last.
-/// No branch moves.
+/// The first also gets the parent `merged`. No branch moves.
 pub(crate) fn create(
     target: &MergeTarget,
     parent: &str,
     commits: &[PlannedCommit],
+    mut merged: Option<&str>,
 ) -> io::Result<String> {
     let signs =
         target.config.find("commit.gpgsign").is_some_and(|setting| config::is_true(&setting.value));
@@ -96,9 +97,9 @@ pub(crate) fn create(
 
     commits.iter().try_fold(parent.to_owned(), |parent, PlannedCommit { text, tree, .. }| {
         let message = format!("{}\n", text.message.trim());
-        let id = text
-            .with_author(&git)
-            .feed(["commit-tree", signing, "-p", &parent, tree], message.as_bytes())?;
+        let parents = [parent.as_str()].into_iter().chain(merged.take()).flat_map(|id| ["-p", id]);
+        let command = ["commit-tree", signing, tree].into_iter().chain(parents);
+        let id = text.with_author(&git).feed(command, message.as_bytes())?;
         Ok(id.trim_end().to_owned())
     })
 }

@@ -11,12 +11,15 @@ use crate::target::MergeTarget;
 
 const BEFORE_COMMIT: [&str; 3] = ["pre-commit", "prepare-commit-msg", "commit-msg"];
 const AFTER_COMMIT: &str = "post-commit";
+const BEFORE_PUSH: &str = "pre-push";
 
 /// A checkout's commit hooks.
 pub(crate) struct CommitHooks {
     folder: PathBuf,
     /// The names of the hooks that git's configuration defines.
     configured: Vec<String>,
+    /// The hook that runs once the commits exist.
+    last: &'static str,
 }
 
 impl CommitHooks {
@@ -27,21 +30,24 @@ impl CommitHooks {
         };
         let configured =
             programs.keys().filter_map(|key| key.strip_prefix("hook.")?.strip_suffix(".command"));
-        Self { folder, configured: configured.map(str::to_owned).collect() }
+        Self { folder, configured: configured.map(str::to_owned).collect(), last: AFTER_COMMIT }
+    }
+
+    /// Returns the hooks for commits that are pushed, and never reach the checkout.
+    pub(crate) fn for_push(self) -> Self {
+        Self { last: BEFORE_PUSH, ..self }
     }
 
     pub(crate) fn names(&self) -> Vec<String> {
-        let files = BEFORE_COMMIT
-            .into_iter()
-            .chain([AFTER_COMMIT])
-            .filter(|name| self.file(name).is_some());
+        let files =
+            BEFORE_COMMIT.into_iter().chain([self.last]).filter(|name| self.file(name).is_some());
         files.map(str::to_owned).chain(self.configured.clone()).collect()
     }
 
     /// Lists the hooks' folder and files, which need not exist.
     pub(crate) fn paths(&self) -> Vec<PathBuf> {
         let mut paths = Vec::from_iter(
-            BEFORE_COMMIT.into_iter().chain([AFTER_COMMIT]).map(|name| self.folder.join(name)),
+            BEFORE_COMMIT.into_iter().chain([self.last]).map(|name| self.folder.join(name)),
         );
         // Husky's generated hooks, in `.husky/_`, run the scripts one folder up.
         if self.folder.ends_with("_") {
@@ -53,7 +59,7 @@ impl CommitHooks {
 
     /// Lists the files of the hooks that exist.
     pub(crate) fn existing(&self) -> impl Iterator<Item = PathBuf> {
-        BEFORE_COMMIT.into_iter().chain([AFTER_COMMIT]).filter_map(|name| self.file(name))
+        BEFORE_COMMIT.into_iter().chain([self.last]).filter_map(|name| self.file(name))
     }
 
     /// Lists every file in the hooks' folder.
@@ -63,12 +69,21 @@ impl CommitHooks {
 
     /// Whether any hook can refuse or change a commit.
     pub(crate) fn need_stage(&self) -> bool {
-        self.before_commit().next().is_some() || !self.configured.is_empty()
+        BEFORE_COMMIT.into_iter().any(|name| self.file(name).is_some())
+            || !self.configured.is_empty()
     }
 
-    /// Lists the hooks that run before a commit exists, each with its file.
-    pub(crate) fn before_commit(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
-        BEFORE_COMMIT.into_iter().filter_map(|name| Some((name, self.file(name)?)))
+    /// Whether any hook can refuse a push.
+    pub(crate) fn guard_push(&self) -> bool {
+        self.file(BEFORE_PUSH).is_some() || !self.configured.is_empty()
+    }
+
+    /// Lists the hooks that run in the stage, each with its file.
+    pub(crate) fn in_stage(&self) -> impl Iterator<Item = (&'static str, PathBuf)> {
+        BEFORE_COMMIT
+            .into_iter()
+            .chain([BEFORE_PUSH])
+            .filter_map(|name| Some((name, self.file(name)?)))
     }
 
     /// Runs `post-commit` in the person's checkout. Errors: its output.
@@ -82,6 +97,7 @@ impl CommitHooks {
         let git = crate::git::GitRunner::at(&target.persons.folder).with_hooks();
         git.with_setting("alias.after-merge", &format!("!{}", quoted(&hook.to_string_lossy())))
             .capture(["after-merge"])
+            .map(drop)
     }
 
     fn file(&self, name: &str) -> Option<PathBuf> {

@@ -8,8 +8,10 @@
 #![forbid(unsafe_code)]
 
 mod attributes;
+mod base;
 mod blobs;
 mod changes;
+mod check;
 mod checkout;
 mod commit;
 mod config;
@@ -20,6 +22,7 @@ mod fast_forward;
 pub mod git;
 mod history;
 mod hooks;
+mod import;
 mod letter_case;
 mod links;
 mod location;
@@ -27,11 +30,16 @@ mod merge;
 mod merge_detection;
 mod mirror;
 mod pinned;
+mod plan;
 mod portable;
+mod prerequisites;
 mod preview;
 mod private_git;
 mod progress;
+mod push;
+mod pushed;
 mod records;
+mod remote;
 mod remove;
 mod resolve;
 mod review;
@@ -43,6 +51,7 @@ mod stage;
 mod submodules;
 mod target;
 mod trial_merge;
+mod variables;
 mod warnings;
 mod worktrees;
 
@@ -60,14 +69,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkout::GitCheckout;
 use crate::git::{CancelCheckFn, GitRunner};
+pub use base::WorktreeBase;
+pub use check::{CheckObserver, CheckOutcome, CheckState};
 pub use commit::{SUBJECT_LABEL, subject, suggested_subject};
 pub use create::PlannedWorktree;
+pub use import::ReceivedPatch;
 pub use location::is_among_worktrees;
-pub use merge::{MergeError, MergeOptions, MergeOutcome, MergePlan};
+pub use merge::MergeOutcome;
+pub use plan::{MergeError, MergeOptions, MergePlan};
 pub use portable::{PortablePatch, TaskPatchRange};
 pub use preview::WorkerChangesRevision;
 pub use progress::WorktreeMergeStatus;
+pub use push::{PushOptions, PushPlan};
+pub use pushed::PushedBranch;
 use records::WorktreeOrigin;
+pub use remote::{GitRemote, repository_with_remote};
 pub use remove::remove_branch;
 pub use review::WorkDiff;
 pub use worktrees::WorktreeRegistry;
@@ -196,9 +212,10 @@ impl Worktree {
     fn lock(&self) -> io::Result<FileLockGuard> {
         files::create_private_folders(&self.records())?;
         FileLockGuard::open(&self.records().join("lock")).map_err(|error| match error {
-            TryLockError::WouldBlock => {
-                io::Error::other("a worker or another command is using its worktree")
-            }
+            TryLockError::WouldBlock => io::Error::new(
+                io::ErrorKind::WouldBlock,
+                "a worker, a window or another command is using its worktree",
+            ),
             TryLockError::Error(error) => error,
         })
     }
@@ -223,13 +240,18 @@ impl Worktree {
     /// Waits until none of our other processes is adding or removing a worktree, because git's own
     /// steps for that are racy.
     fn lock_repository(&self, cancel: CancelCheckFn<'_>) -> io::Result<FileLockGuard> {
-        loop {
-            match FileLockGuard::take(files::folder_lock(&self.checkout.common)?) {
-                Err(TryLockError::WouldBlock) if !cancel() => {
-                    std::thread::sleep(std::time::Duration::from_millis(10))
-                }
-                taken => return Ok(taken?),
+        lock_folder(&self.checkout.common, cancel)
+    }
+}
+
+/// Waits until none of our other processes has locked a folder, and locks it.
+fn lock_folder(folder: &Path, cancel: CancelCheckFn<'_>) -> io::Result<FileLockGuard> {
+    loop {
+        match FileLockGuard::take(files::folder_lock(folder)?) {
+            Err(TryLockError::WouldBlock) if !cancel() => {
+                std::thread::sleep(std::time::Duration::from_millis(10))
             }
+            taken => return Ok(taken?),
         }
     }
 }

@@ -44,10 +44,7 @@ pub fn is_among_worktrees(path: &Path) -> bool {
 
 /// Returns the folder for a checkout's new worktrees, and why it is not the one beside the checkout.
 pub(crate) fn choose(checkout: &GitCheckout) -> (PathBuf, Option<&'static str>) {
-    let data =
-        std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
-    let data = data.or_else(|| Some(std::env::home_dir()?.join(".local/share")));
-    let data = files::destination(&data.unwrap_or_else(std::env::temp_dir));
+    let data = data_folder();
     let Some(why) = sibling_obstacle(checkout, &data) else {
         return (sibling_folder(&checkout.folder), None);
     };
@@ -55,6 +52,14 @@ pub(crate) fn choose(checkout: &GitCheckout) -> (PathBuf, Option<&'static str>) 
     let name = checkout.folder.file_name().unwrap_or_default().display();
     let folder = format!("messaging/{name}-{}{FOLDER}", short_hash(&checkout.folder));
     (files::destination(&data.join(folder)), Some(why))
+}
+
+/// Returns the person's folder for the data of programs.
+pub(crate) fn data_folder() -> PathBuf {
+    let data =
+        std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).filter(|folder| folder.is_absolute());
+    let data = data.or_else(|| Some(std::env::home_dir()?.join(".local/share")));
+    files::destination(&data.unwrap_or_else(std::env::temp_dir))
 }
 
 /// Returns a file name that tells paths apart.

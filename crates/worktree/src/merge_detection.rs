@@ -41,12 +41,18 @@ impl BranchTips {
     }
 
     /// Returns the commits of the branches that may take a worker's work: the current one, the one
-    /// that it started from, theirs at each remote, and each remote's default.
-    fn destinations(&self, origin: &WorktreeOrigin, own: &[String]) -> BTreeSet<String> {
+    /// that it started from, the base of its pull request, theirs at each remote, and each remote's default.
+    fn destinations(
+        &self,
+        origin: &WorktreeOrigin,
+        base: Option<&str>,
+        own: &[String],
+    ) -> BTreeSet<String> {
         let current = self.0.iter().find(|(is_current, ..)| *is_current);
         let current = current.and_then(|(_, name, _)| name.strip_prefix("refs/heads/"));
-        let names =
-            Vec::from_iter([current, origin.branch.as_deref(), Some("HEAD")].into_iter().flatten());
+        let names = Vec::from_iter(
+            [current, origin.branch.as_deref(), base, Some("HEAD")].into_iter().flatten(),
+        );
 
         let is_destination = |reference: &str| {
             let remote = || Some(reference.strip_prefix("refs/remotes/")?.split_once('/')?.1);
@@ -78,7 +84,15 @@ impl Worktree {
         own: &[String],
         branches: &BranchTips,
     ) -> bool {
-        let destinations = branches.destinations(origin, own);
+        let pushed = self.push_record();
+        if pushed.as_ref().is_some_and(|pushed| pushed.is_merged_up_to(tip)) {
+            return true;
+        }
+        // The pushed branch only holds the work for its review.
+        let own =
+            [own, &Vec::from_iter(pushed.iter().map(|pushed| pushed.branch.clone()))].concat();
+        let destinations =
+            branches.destinations(origin, pushed.as_ref().map(|pushed| &*pushed.base), &own);
         let searched = match self
             .read::<MergedWorkSearch>(WorktreeRecordFile::Arrival)
             .filter(|last| last.tip == tip)
@@ -89,15 +103,31 @@ impl Worktree {
         };
 
         let Some(start) = origin.start(&self.checkout, tip) else { return false };
-        let Ok(has_arrived) = self.search_arrival(&start, tip, &destinations, &searched) else {
+        let mut forms = vec![[start, tip.to_owned()]];
+        forms.extend(pushed.iter().flat_map(|pushed| pushed.forms_of(tip, &self.checkout.git())));
+        let found = forms
+            .iter()
+            .map(|[before, after]| self.search_arrival(before, after, &destinations, &searched));
+        let found = Vec::from_iter(found);
+        let has_arrived = found.iter().any(|search| matches!(search, Ok(true)));
+        if !has_arrived && found.iter().any(Result::is_err) {
             return false;
-        };
+        }
         // Without the record the next search only takes longer.
         let _ = self.write(
             WorktreeRecordFile::Arrival,
             &MergedWorkSearch { tip: tip.to_owned(), destinations, has_arrived },
         );
         has_arrived
+    }
+
+    /// Whether `commit` has the work between two commits, perhaps under other ids.
+    pub(crate) fn is_work_in(&self, [before, after]: [&str; 2], commit: &str) -> bool {
+        let destinations = BTreeSet::from([commit.to_owned()]);
+        self.checkout.git().is_ancestor(after, commit)
+            || self
+                .search_arrival(before, after, &destinations, &BTreeSet::new())
+                .unwrap_or_default()
     }
 
     /// Whether merging the work from `start` to `tip` changes nothing at a commit of `destinations`
@@ -139,7 +169,7 @@ impl Worktree {
         }
 
         // A git folder of our own runs no merge driver, and takes the objects that the trials write.
-        let scratch = files::private_temporary_folder("git", &self.records())?;
+        let scratch = files::private_temporary_folder("git", &self.all.state)?;
         git::write_git_dir(scratch.path(), start, start, [])?;
         let objects = self.checkout.common.join("objects");
         fs::write(

@@ -48,7 +48,11 @@ pub(crate) fn write(
             .programs
             .get(key)
             .and_then(|command| git::in_checkout(key, command, &persons.folder));
-        (key.clone(), command.unwrap_or_else(|| value.clone()))
+        // A push from the mirror must reach the same repository.
+        let is_remote = key.starts_with("remote.") && key.ends_with("url");
+        let path = is_remote.then(|| persons.folder.join(value)).filter(|path| path.exists());
+        let path = path.map(|path| path.to_string_lossy().into_owned());
+        (key.clone(), command.or(path).unwrap_or_else(|| value.clone()))
     };
     let mut settings = Vec::from_iter(config.0.iter().filter(is_copied).map(moved));
     settings.push(("lfs.storage".to_owned(), config.lfs_storage(persons)));

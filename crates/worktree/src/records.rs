@@ -35,6 +35,18 @@ pub(crate) enum WorktreeRecordFile {
     Sent,
     /// The last search for its work on the person's branches.
     Arrival,
+    /// The person's last check.
+    Check,
+    /// The last check of an agent.
+    AgentCheck,
+    /// The branch that was pushed for it.
+    Pushed,
+    /// The other workers' work that it builds on.
+    Prerequisites,
+    /// The values of its worker's variables.
+    Variables,
+    /// The results of an offer that it holds.
+    Imported,
 }
 
 impl WorktreeRecordFile {
@@ -47,6 +59,12 @@ impl WorktreeRecordFile {
             Self::Settings => "settings.json",
             Self::Sent => "sent.json",
             Self::Arrival => "arrival.json",
+            Self::Check => "check.json",
+            Self::AgentCheck => "agent-check.json",
+            Self::Pushed => "pushed.json",
+            Self::Prerequisites => "prerequisites.json",
+            Self::Variables => "variables.json",
+            Self::Imported => "imported.json",
         }
     }
 }
@@ -59,6 +77,12 @@ pub(crate) struct WorktreeOrigin {
     /// The branch that it started from.
     #[serde(default)]
     pub(crate) branch: Option<String>,
+    /// The branch that `--base` named, without its remote.
+    #[serde(default)]
+    pub(crate) requested_branch: Option<String>,
+    /// The person's commit, if `base` has work that it lacks.
+    #[serde(default)]
+    pub(crate) trusted: Option<String>,
     /// Whether `base` is a snapshot of the person's uncommitted files.
     #[serde(default)]
     pub(crate) has_uncommitted: bool,
@@ -100,6 +124,8 @@ impl WorktreeOrigin {
             progress: WorktreeMergeProgress::from_base(&base),
             base,
             branch: git.branch_of("HEAD"),
+            requested_branch: None,
+            trusted: None,
             has_uncommitted: false,
             branches: git.branches()?.into_keys().collect(),
             programs: config.programs(),

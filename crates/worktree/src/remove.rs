@@ -77,6 +77,13 @@ impl Worktree {
             let how = if is_current { "" } else { ", and only `git merge` can merge it" };
             return Err(io::Error::other(format!("the branch {branch} is not merged{how}")));
         }
+        if let Some(tip) = git.resolve(&self.head())
+            && let Some(start) =
+                claimed.origin.start(&self.checkout, &tip).filter(|start| *start != tip)
+        {
+            self.tell_dependents(&tip, [&start, &tip])?;
+        }
+
         // Windows cannot delete the lock's file while it is open.
         drop(claimed);
         self.delete(&ours)
@@ -154,6 +161,7 @@ impl Worktree {
         // Without its index the worktree counts as empty, so an interrupted deletion can be repeated.
         let _ = fs::remove_file(self.git_dir().join("index"));
         remove_folder(&self.path)?;
+        remove_folder(&self.check_stages())?;
         let _lock = self.lock_repository(&|| false)?;
         remove_folder(&self.git_dir())?;
 

@@ -12,7 +12,7 @@ use crate::checkout::read_text;
 use crate::git::is_object_id;
 use crate::private_git::IsolatedGitRunner;
 use crate::target::MergeTarget;
-use crate::{LockedWorktree, Worktree, conflicts, merge, trial_merge};
+use crate::{LockedWorktree, Worktree, conflicts, plan, trial_merge};
 
 impl Worktree {
     /// Merges the person's branch into the worktree, and returns the instruction for the worker. A
@@ -62,11 +62,12 @@ impl LockedWorktree {
         let git = target.git();
         let tip = target.checkout.git().run(["rev-parse", "--verify", &self.worktree.head()])?;
         let start =
-            self.origin.start(&target.checkout, &tip).ok_or_else(merge::unrelated_history_error)?;
+            self.origin.start(&target.checkout, &tip).ok_or_else(plan::unrelated_history_error)?;
 
         let mut names = conflicts::with_added_markers(&git, &start, &tip)?;
         if start != theirs {
             names.extend(self.open_merge(&start, &theirs)?);
+            self.worktree.record_prerequisites(&theirs, None)?;
             self.origin.progress.resolving = Some(theirs);
         }
         Ok(names)

@@ -113,6 +113,15 @@ impl ChangedScripts {
     }
 }
 
+/// Names the changes to the files that a command line names.
+pub(crate) fn changes_to_command(
+    checkout: &GitCheckout,
+    command: &str,
+    changes: &[GitFileChange],
+) -> BTreeSet<String> {
+    changes_to(checkout, &files_named(&[command], &checkout.folder), changes)
+}
+
 /// Lists the settings whose commands run unasked, and may load any file of the person's checkout.
 pub(crate) fn loading_checkout(target: &MergeTarget) -> Vec<String> {
     let MergeTarget { checkout, persons, config, .. } = target;
@@ -252,7 +261,7 @@ fn files_named(commands: &[&str], folder: &Path) -> Vec<PathBuf> {
 
 /// Names the changes that are at, below or on the way to these paths, in any case of letters and in
 /// any checkout of the repository.
-fn changes_to(
+pub(crate) fn changes_to(
     checkout: &GitCheckout,
     paths: &[PathBuf],
     changes: &[GitFileChange],

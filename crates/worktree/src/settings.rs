@@ -27,7 +27,11 @@ impl Worktree {
     ///
     /// Errors: the record cannot be written.
     pub fn accept_settings(&self, cwd: &Path) -> io::Result<()> {
-        let roots = self.settings_roots(&files::real(cwd)?, &self.all.harness_settings);
+        self.accept_settings_named(cwd, &self.all.harness_settings)
+    }
+
+    pub(crate) fn accept_settings_named(&self, cwd: &Path, names: &[String]) -> io::Result<()> {
+        let roots = self.settings_roots(&files::real(cwd)?, names);
         let mut accepted = self.accepted_settings();
         accepted.retain(|name, _| !roots.iter().any(|root| name.starts_with(root)));
         for root in &roots {

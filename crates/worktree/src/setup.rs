@@ -2,19 +2,17 @@
 //! Spec: §11 "Workers"
 
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::{fs, io};
 
 use messaging_runtime::{files, program};
 
-use crate::checkout::GitCheckout;
-use crate::config::GitConfig;
 use crate::git::{self, CancelCheckFn, GitRunner};
 use crate::private_git::copy_index;
 use crate::target::MergeTarget;
 use crate::{Worktree, WorktreeOrigin, mirror};
 
-const KEY: &str = "messaging.setup";
+pub(crate) const SETUP_KEY: &str = "messaging.setup";
 /// How much of a failed command's output fits into the error of `spawn`.
 const SHOWN_BYTES: u64 = 400;
 
@@ -27,7 +25,7 @@ impl Worktree {
         origin: &mut WorktreeOrigin,
         cancel: CancelCheckFn<'_>,
     ) -> io::Result<()> {
-        let Some(line) = command(&target.persons, &target.config)? else { return Ok(()) };
+        let Some(line) = command(target, SETUP_KEY)? else { return Ok(()) };
 
         // It sees a mirror. A tool such as pre-commit would otherwise make the person's hooks run a
         // program in the worktree, which the worker can edit and `clean` deletes.
@@ -36,7 +34,7 @@ impl Worktree {
         mirror::write(&mirror, target, &self.own_branch(), &origin.base)?;
         copy_index(&entry.join("index"), &mirror.join("index"))?;
         fs::write(self.path.join(".git"), format!("gitdir: {}\n", mirror.display()))?;
-        run(&line, &self.path, Some(cancel))?;
+        run(&line, &self.path, self, Some(cancel))?;
 
         self.restore_link()?;
         copy_index(&mirror.join("index"), &entry.join("index"))?;
@@ -57,25 +55,38 @@ impl Worktree {
 }
 
 /// Runs the command in a folder. Errors: the end of its output.
-pub(crate) fn run(line: &str, folder: &Path, cancel: Option<CancelCheckFn<'_>>) -> io::Result<()> {
+pub(crate) fn run(
+    line: &str,
+    folder: &Path,
+    worktree: &Worktree,
+    cancel: Option<CancelCheckFn<'_>>,
+) -> io::Result<()> {
+    let ran = git::capture(&mut shell(line, folder, worktree)?, cancel, SHOWN_BYTES);
+    ran.map(drop)
+        .map_err(|error| io::Error::other(format!("the command in {SETUP_KEY} failed: {error}")))
+}
+
+/// Prepares one of the person's command lines to run in a folder, with a worktree's variables.
+pub(crate) fn shell(line: &str, folder: &Path, worktree: &Worktree) -> io::Result<Command> {
     let mut command = program::shell(line.as_ref());
     command
         .current_dir(folder)
         .env("PWD", folder)
         .env("PATH", git::persons_path())
         .stdin(Stdio::null());
+    command.envs(worktree.variables()?);
     for name in git::LOCAL_VARIABLES {
         command.env_remove(name);
     }
-    git::capture(&mut command, cancel, SHOWN_BYTES)
-        .map_err(|error| io::Error::other(format!("the command in {KEY} failed: {error}")))
+    Ok(command)
 }
 
-/// Reads the command.
+/// Reads the command line in one of the person's settings.
 ///
 /// Errors: it comes from or through a tracked file, which git's settings can include.
-pub(crate) fn command(checkout: &GitCheckout, config: &GitConfig) -> io::Result<Option<String>> {
-    let Some(setting) = config.find(KEY).filter(|setting| !setting.value.trim().is_empty()) else {
+pub(crate) fn command(target: &MergeTarget, key: &str) -> io::Result<Option<String>> {
+    let MergeTarget { persons: checkout, config, .. } = target;
+    let Some(setting) = config.find(key).filter(|setting| !setting.value.trim().is_empty()) else {
         return Ok(None);
     };
 
@@ -85,7 +96,7 @@ pub(crate) fn command(checkout: &GitCheckout, config: &GitConfig) -> io::Result<
         if let Some(tracked) = steps.find(|step| checkout.is_tracked_nearby(step)) {
             let name = tracked.strip_prefix(&checkout.folder).unwrap_or(tracked).display();
             return Err(io::Error::other(format!(
-                "{KEY} is set through the tracked file {name}; set it with `git config` instead"
+                "{key} is set through the tracked file {name}; set it with `git config` instead"
             )));
         }
     }

@@ -53,7 +53,10 @@ impl Worktree {
         }
         let unstaged = UnstagedFiles::find(git)?;
         if origin.programs.keys().any(|key| key.starts_with("filter.")) {
-            pin_filters(git, base, &unstaged.files)?;
+            // The later lines win, and unmerged work may have removed the person's filters.
+            for commit in [base].into_iter().chain(&origin.trusted) {
+                pin_filters(git, commit, &unstaged.files)?;
+            }
         }
         unstaged.stage(git)?;
         let mut outside = unstaged.repositories;

@@ -1,4 +1,4 @@
-//! Runs the person's commit hooks in the stage: a separate repository, outside their checkout.
+//! Runs the person's hooks in the stage: a separate repository, outside their checkout.
 //! Spec: §11 "Workers"
 
 use std::io::Write as _;
@@ -15,19 +15,19 @@ use crate::hooks::CommitHooks;
 use crate::private_git::EXCLUDED;
 use crate::target::MergeTarget;
 use crate::{
-    MergeError, abbreviate_list, copies, location, mirror, remove_folder, setup, submodules,
-    warnings,
+    MergeError, Worktree, abbreviate_list, copies, location, mirror, remove_folder, setup,
+    submodules, warnings,
 };
 
 /// The folders of installed packages that the stage borrows if there is no setup command.
-const LINKED: [&str; 2] = [location::PACKAGES, ".venv"];
+pub(crate) const LINKED: [&str; 2] = [location::PACKAGES, ".venv"];
 /// The file in the stage's git folder that says that its last use ended in order.
 const AT_REST: &str = "messaging.rest";
 /// The folder in the stage's git folder whose hooks run the person's.
 const WRAPPERS: &str = "messaging.hooks";
 
-/// A checkout of the branch that takes a merge. Use it only under the [`MergeLock`](crate::fast_forward::MergeLock).
-pub(crate) struct CommitHookCheckout<'a> {
+/// A checkout of the branch that takes a worker's work.
+pub(crate) struct StageCheckout<'a> {
     target: &'a MergeTarget,
     git: GitRunner<'static>,
     git_dir: PathBuf,
@@ -35,9 +35,9 @@ pub(crate) struct CommitHookCheckout<'a> {
     links: Vec<String>,
 }
 
-impl<'a> CommitHookCheckout<'a> {
-    /// Checks out `commit` as `branch`, with the files that the person's tools need.
-    pub(crate) fn prepare(
+impl<'a> StageCheckout<'a> {
+    /// Checks out `commit` as `branch`, with the submodules and the files of `.worktreeinclude`.
+    pub(crate) fn check_out(
         folder: &Path,
         target: &'a MergeTarget,
         branch: &str,
@@ -59,20 +59,56 @@ impl<'a> CommitHookCheckout<'a> {
             copies::copy(checkout, folder, &name, true)?;
         }
 
-        let mut links = Vec::new();
-        match setup::command(&target.persons, &target.config)? {
-            Some(line) => setup::run(&line, folder, None)?,
-            None => links.extend(
-                LINKED.into_iter().filter(|name| link(checkout, folder, name)).map(str::to_owned),
-            ),
+        Ok(Self { target, git, git_dir, links: Vec::new() })
+    }
+
+    /// Checks out `commit` in the stage that a checkout's worktrees share, and installs the person's
+    /// tools. Use it only under the [`MergeLock`](crate::fast_forward::MergeLock).
+    pub(crate) fn prepare(
+        worktree: &Worktree,
+        target: &'a MergeTarget,
+        branch: &str,
+        commit: &str,
+    ) -> io::Result<Self> {
+        let folder = worktree.stage();
+        let mut stage = Self::check_out(&folder, target, branch, commit)?;
+        match setup::command(target, setup::SETUP_KEY)? {
+            Some(line) => setup::run(&line, &folder, worktree, None)?,
+            None => {
+                let linked =
+                    LINKED.into_iter().filter(|name| link(&target.persons.folder, &folder, name));
+                stage.links.extend(linked.map(str::to_owned));
+            }
         }
 
         // A hook's `git add -A` must not take these files, whatever the work does to `.gitignore`.
-        let untracked = git.list(["ls-files", "-z", "--others", "--directory"])?;
+        let untracked = stage.git.list(["ls-files", "-z", "--others", "--directory"])?;
         let mut excluded =
-            fs::File::options().append(true).create(true).open(git_dir.join(EXCLUDED))?;
+            fs::File::options().append(true).create(true).open(stage.git_dir.join(EXCLUDED))?;
         excluded.write_all(copies::ignore_patterns(&untracked).as_bytes())?;
-        Ok(Self { target, git, git_dir, links })
+        Ok(stage)
+    }
+
+    /// Returns git that runs the person's own hook files, and not the worker's versions of them.
+    pub(crate) fn git_with_hooks(&self, hooks: &CommitHooks) -> io::Result<GitRunner<'static>> {
+        let wrappers = self.git_dir.join(WRAPPERS);
+        fs::create_dir_all(&wrappers)?;
+        for (name, path) in hooks.in_stage() {
+            let wrapper = wrappers.join(name);
+            fs::write(
+                &wrapper,
+                format!("#!/bin/sh\nexec {} \"$@\"\n", quoted(&path.to_string_lossy())),
+            )?;
+            access::permissions(0o700)
+                .map(|mode| fs::set_permissions(&wrapper, mode))
+                .transpose()?;
+        }
+        Ok(self
+            .git
+            .clone()
+            .with_hooks()
+            .with_identity()
+            .with_setting("core.hooksPath", &wrappers.to_string_lossy()))
     }
 
     /// Commits each planned tree with the hooks. Returns the commits as the hooks left them, with
@@ -83,8 +119,7 @@ impl<'a> CommitHookCheckout<'a> {
         planned: &[PlannedCommit],
         notes: &mut Vec<String>,
     ) -> Result<Vec<PlannedCommit>, MergeError> {
-        self.write_wrappers(hooks)?;
-        let commits = self.commit_all(planned);
+        let commits = self.commit_all(&self.git_with_hooks(hooks)?, planned);
         if !matches!(&commits, Err(MergeError::Other(_))) {
             // Without this file the next merge only takes longer.
             let _ = fs::write(self.git_dir.join(AT_REST), "");
@@ -107,30 +142,17 @@ impl<'a> CommitHookCheckout<'a> {
         Ok(commits)
     }
 
-    /// Writes hooks that run the person's own files, and not the worker's versions of them.
-    fn write_wrappers(&self, hooks: &CommitHooks) -> io::Result<()> {
-        let wrappers = self.git_dir.join(WRAPPERS);
-        fs::create_dir_all(&wrappers)?;
-        for (name, path) in hooks.before_commit() {
-            let wrapper = wrappers.join(name);
-            fs::write(
-                &wrapper,
-                format!("#!/bin/sh\nexec {} \"$@\"\n", quoted(&path.to_string_lossy())),
-            )?;
-            access::permissions(0o700)
-                .map(|mode| fs::set_permissions(&wrapper, mode))
-                .transpose()?;
-        }
-        Ok(())
-    }
-
-    fn commit_all(&self, planned: &[PlannedCommit]) -> Result<Vec<PlannedCommit>, MergeError> {
+    fn commit_all(
+        &self,
+        git: &GitRunner<'_>,
+        planned: &[PlannedCommit],
+    ) -> Result<Vec<PlannedCommit>, MergeError> {
         let mut commits = Vec::new();
         let mut onto = planned.first().map(|first| first.onto.clone()).unwrap_or_default();
         for commit in planned {
             let wanted = self.with_fixes(commit, &onto)?;
             self.git.run(["read-tree", "--reset", "-u", &wanted])?;
-            let message = self.commit_with_retry(&commit.text, &wanted)?;
+            let message = self.commit_with_retry(git, &commit.text, &wanted)?;
 
             let tree = self.git.run(["rev-parse", "HEAD^{tree}"])?;
             if tree != wanted {
@@ -154,23 +176,20 @@ impl<'a> CommitHookCheckout<'a> {
         if fixed == commit.onto {
             return Ok(commit.tree.clone());
         }
-        let scratch = tempfile::tempdir()?;
-        let git = self.target.git().with_new_index(&scratch.path().join("index"));
-        git.run(["read-tree", fixed])?;
-        changes::stage(
-            &git,
-            &changes::new_entries(&changes::between(&git, &commit.onto, &commit.tree)?),
-        )?;
-        git.run(["write-tree", "--missing-ok"])
+        let git = self.target.git();
+        changes::overlay(&git, fixed, &changes::between(&git, &commit.onto, &commit.tree)?)
     }
 
     /// Commits the index, and returns the message. A hook that fixes files and fails, as pre-commit
     /// does, gets a second try.
-    fn commit_with_retry(&self, text: &CommitText, tree: &str) -> Result<String, MergeError> {
+    fn commit_with_retry(
+        &self,
+        git: &GitRunner<'_>,
+        text: &CommitText,
+        tree: &str,
+    ) -> Result<String, MergeError> {
         let message = self.git_dir.join("messaging.message");
-        let wrappers = self.git_dir.join(WRAPPERS);
-        let git = text.with_author(&self.git.clone().with_hooks().with_identity());
-        let git = git.with_setting("core.hooksPath", &wrappers.to_string_lossy());
+        let git = text.with_author(git);
         let commit = || {
             fs::write(&message, &text.message)?;
             let file = format!("--file={}", message.display());

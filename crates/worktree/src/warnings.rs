@@ -13,6 +13,9 @@ use crate::git::GitRunner;
 use crate::progress::WorktreeMergeProgress;
 use crate::{abbreviate_list, blobs};
 
+/// The start of the warning about files with a credential.
+pub(crate) const CREDENTIAL: &str = "The work may add a credential to";
+
 /// Returns a terminal-safe sentence for each kind of finding.
 pub(crate) fn merge_warnings(
     git: &GitRunner<'_>,
@@ -31,7 +34,7 @@ pub(crate) fn merge_warnings(
 
     let unmarked = progress.handed_back.iter().filter(|(_, has_markers)| !**has_markers);
     let findings = [
-        ("The work may add a credential to", with_secrets),
+        (CREDENTIAL, with_secrets),
         ("The work has files over 10 MB:", large),
         (
             "The work changes harness settings, which can run commands:",
@@ -148,7 +151,8 @@ fn adds_secret(git: &GitRunner<'_>, change: &GitFileChange, text: &[u8]) -> bool
     secrets::find_in_bytes(&Vec::from_iter(added).join(&b'\n')).is_some()
 }
 
-fn is_setting(name: &str, settings: &[String]) -> bool {
+/// Whether a path is one of these files or folders, or lies below one, at any depth and in any case.
+pub(crate) fn is_setting(name: &str, settings: &[String]) -> bool {
     let name = format!("/{}/", name.to_lowercase());
     settings
         .iter()

@@ -109,8 +109,9 @@ pub(super) async fn only_job(
         candidates::require_terminal(verb)?;
     }
     let mut tasks = item::tasks(&caller.link, &caller.key, 100).await?;
-    tasks
-        .retain(|task| task.role == TaskRole::Requester && agent.is_none_or(|to| is_for(task, to)));
+    tasks.retain(|task| {
+        task.role == TaskRole::Requester && agent.is_none_or(|to| item::is_for(task, to))
+    });
 
     // A task may end just before the command, and its result is then still what is wanted.
     let has_open = tasks.iter().any(|task| !task.status.state.is_terminal());
@@ -131,11 +132,6 @@ pub(super) async fn only_job(
         &none,
         tasks.iter().map(|task| (job(task), task.title.one_line(60))),
     )
-}
-
-fn is_for(task: &TaskListItem, agent: &Address) -> bool {
-    let peer = task.peer.address.as_ref().and_then(|address| Address::parse(address.as_str()).ok());
-    peer.is_some_and(|peer| peer == *agent || Address { label: None, ..peer } == *agent)
 }
 
 impl std::fmt::Display for CommandTarget {

@@ -18,7 +18,7 @@ use messaging_ipc::params::worker::{GetObserved, ListWorkers, WaitForWorkers};
 use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::{Activity, ActivityState, Observed, Worker};
-use messaging_worker::{WorkerRunRecord, WorkerStage};
+use messaging_worker::{WorkReviewFacts, WorkerRunRecord, WorkerStage};
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
@@ -41,6 +41,8 @@ pub(in crate::commands) struct WorkerObservation {
     #[serde(flatten)]
     pub(super) worker: Worker,
     pub(super) stage: WorkerStage,
+    #[serde(flatten)]
+    pub(super) facts: WorkReviewFacts,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) observed: Option<Observed>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -131,12 +133,15 @@ impl<'a> WorkerApiClient<'a> {
             .ok_or(missing)
     }
 
-    /// Returns each worker's stage.
-    pub(super) fn stages(&self, workers: &[Worker], reported: &Activities) -> Vec<WorkerStage> {
-        let record = |worker: &Worker| match self.context.place() {
+    fn with_record(&self, worker: &Worker) -> WorkerRunRecord {
+        match self.context.place() {
             Ok(place) => WorkerRunRecord::of(&place, worker.clone()),
             Err(_) => worker.clone().into(),
-        };
+        }
+    }
+
+    /// Returns each worker's stage.
+    pub(super) fn stages(&self, workers: &[Worker], reported: &Activities) -> Vec<WorkerStage> {
         let asks = |worker: &Worker| {
             reported
                 .activities
@@ -145,7 +150,9 @@ impl<'a> WorkerApiClient<'a> {
         };
 
         let stages =
-            WorkerStage::of(&Vec::from_iter(workers.iter().map(record))).into_iter().zip(workers);
+            WorkerStage::of(&Vec::from_iter(workers.iter().map(|worker| self.with_record(worker))))
+                .into_iter()
+                .zip(workers);
         stages
             .map(|(stage, worker)| {
                 if stage == WorkerStage::Working && asks(worker) {
@@ -270,6 +277,11 @@ impl<'a> WorkerApiClient<'a> {
             let observed = self.link.call::<call::WorkerObserved>(&get).await.unwrap_or_default();
             found.push(WorkerObservation {
                 worker: worker.clone(),
+                facts: WorkReviewFacts::of(
+                    &self.with_record(worker),
+                    stage,
+                    self.context.caller().is_agent(),
+                ),
                 stage,
                 observed: worker.result.as_ref().map(|_| observed),
                 answer: if is_running { answers.get(&worker.name).cloned() } else { None },

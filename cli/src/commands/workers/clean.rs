@@ -1,10 +1,13 @@
-//! `messaging workers clean`.
+//! `messaging workers clean` and `discard`.
 //! Spec: §11 "Workers"
 
 use std::io;
 use std::path::Path;
 
+use clap_complete::ArgValueCompleter;
+use messaging_actions::wording::count_with_noun;
 use messaging_actions::workers::current_folder;
+use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_ipc::shapes::Worker;
@@ -14,10 +17,43 @@ use serde_json::json;
 
 use super::WorkerApiClient;
 use super::review::{ended_worktree, fenced};
+use super::work::{WorkName, imported_name, worktree_without_worker};
+use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::CliOutput;
+
+/// Delete a worker's worktree and branch, with its unmerged work
+///
+/// It asks first. A branch that `messaging pr` has pushed stays at the remote.
+///
+/// Examples:
+///   messaging discard tax
+///   messaging discard tax --yes
+///
+/// See also: messaging workers clean, messaging stop
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct DiscardArgs {
+    /// The worker, its worktree's name, or an offer's address
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    name: WorkName,
+}
+
+impl DiscardArgs {
+    pub(in crate::commands) async fn run(
+        self,
+        context: &CliContext,
+        caller: &WorkerApiClient<'_>,
+    ) -> Result<CliOutput, CliError> {
+        let name = match self.name {
+            WorkName::Local(name) => name,
+            WorkName::Offer(address) => imported_name(context, caller, &address).await?,
+        };
+        remove_leftovers(context, caller, Some(name), true, true).await
+    }
+}
 
 /// What is left of a worker.
 enum WorkerLeftovers {
@@ -61,6 +97,17 @@ pub(super) async fn run(
     name: Option<SessionName>,
     force: bool,
 ) -> Result<CliOutput, CliError> {
+    let asks = force && name.is_none();
+    remove_leftovers(context, caller, name, force, asks).await
+}
+
+async fn remove_leftovers(
+    context: &CliContext,
+    caller: &WorkerApiClient<'_>,
+    name: Option<SessionName>,
+    force: bool,
+    asks: bool,
+) -> Result<CliOutput, CliError> {
     let place = context.place()?;
     let is_person = !context.caller().is_agent();
     let known =
@@ -85,9 +132,15 @@ pub(super) async fn run(
                 && (is_interrupted() || allowed.contains_key(&record.worker.name)))
     };
     let all = match &name {
-        Some(name) => match caller.record(name.clone()).await? {
-            record if is_left(&record) => vec![WorkerLeftovers::Record(record.into())],
-            record => vec![WorkerLeftovers::Worktree(ended_worktree(&place, &record.worker)?)],
+        Some(name) => match caller.record(name.clone()).await {
+            Ok(record) if is_left(&record) => vec![WorkerLeftovers::Record(record.into())],
+            Ok(record) => vec![WorkerLeftovers::Worktree(ended_worktree(&place, &record.worker)?)],
+            Err(fault) if fault.code == Code::NotFound => {
+                vec![WorkerLeftovers::Worktree(
+                    worktree_without_worker(context, name)?.ok_or(fault)?,
+                )]
+            }
+            Err(fault) => return Err(fault),
         },
         None => {
             let mut worktrees =
@@ -112,9 +165,12 @@ pub(super) async fn run(
     let folders = Vec::from_iter(
         all.iter().filter_map(WorkerLeftovers::folder).map(|folder| one_line(&folder, 4_096)),
     );
-    let question =
-        format!("Delete these worktrees with any unmerged work: {}.", folders.join(", "));
-    if force && name.is_none() && !folders.is_empty() && !context.confirm(&question).await? {
+    let question = format!(
+        "Delete {}, with any unmerged work: {}.",
+        count_with_noun(folders.len() as u64, "worktree"),
+        folders.join(", ")
+    );
+    if asks && !folders.is_empty() && !context.confirm(&question).await? {
         return Ok(CliOutput::declined());
     }
 
@@ -165,7 +221,7 @@ pub(super) async fn run(
         (_, true) => report,
         _ => CliOutput {
             exit: if name.is_some() { CliExitCode::Failed } else { CliExitCode::Done },
-            ..report.with_note("Next: keep the work with `messaging merge NAME`, or discard it with `messaging workers clean NAME --force`.")
+            ..report.with_note("Next: keep the work with `messaging merge NAME`, or discard it with `messaging discard NAME`.")
         },
     })
 }

@@ -24,7 +24,7 @@ use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::{access, prompt};
 
-/// Hands a conflict that is marked in a worker's worktree back to it. `text` names the files.
+/// Hands a conflict or a failed check back to a worker. `text` is its task.
 pub(super) async fn send(
     context: &CliContext,
     caller: &WorkerApiClient<'_>,
@@ -51,7 +51,7 @@ pub(super) async fn send(
     let json = json!({"folder": worker.cwd, "instruction": text});
     Ok(CliOutput::new(
         json,
-        super::review::escape_worker_text(context, worker, &format!("{text}\n")),
+        super::review::escape_worker_text(context, &worker.name, &format!("{text}\n")),
     )
     .with_note(next))
 }

@@ -5,10 +5,11 @@ use messaging_core::peer_text::one_line;
 use messaging_ipc::latest::{Workers, call};
 use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::{WorkerAwaitingReview, WorkerStage};
+use messaging_worker::{WorkReviewFacts, WorkerAwaitingReview, WorkerStage};
 use serde::Serialize;
 use serde_json::json;
 
+use super::review::fenced;
 use super::{WorkerApiClient, text};
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -23,6 +24,8 @@ struct WorkerListJsonRow<'a> {
     /// The command that moves an ended worker on.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<String>,
+    #[serde(flatten)]
+    facts: Option<&'a WorkReviewFacts>,
 }
 
 /// Lists the running workers or all, and then the ended ones that wait.
@@ -39,6 +42,11 @@ pub(super) async fn run(
     waiting.retain(|ended| {
         !is_agent || workers.iter().any(|own| own.task == ended.record.worker.task)
     });
+    if is_agent {
+        waiting
+            .iter_mut()
+            .for_each(|ended| ended.facts = WorkReviewFacts::of(&ended.record, ended.stage, true));
+    }
     workers.retain(|worker| all || worker.result.is_none());
 
     let activities = caller.activities().await;
@@ -48,11 +56,13 @@ pub(super) async fn run(
         worker,
         stage,
         next: None,
+        facts: None,
     });
     let ended = waiting.iter().map(|ended| WorkerListJsonRow {
         worker: &ended.record.worker,
         stage: ended.stage,
         next: Some(next(ended)),
+        facts: Some(&ended.facts),
     });
     let mut json = json!({"workers": Vec::from_iter(listed), "waiting": Vec::from_iter(ended)});
     if let Some(omitted) = omitted {
@@ -63,12 +73,14 @@ pub(super) async fn run(
         // A model gets a report only inside a fence, from `workers show`.
         let report =
             if is_agent { String::new() } else { format!(": {}", one_line(&ended.report(), 200)) };
-        format!(
-            "{} ({}){report}\n  Next: {}\n",
-            ended.record.handle(),
-            ended.stage.label(&ended.record.worker),
-            next(ended)
-        )
+        let name = ended.record.handle();
+        let step = match ended.facts.link() {
+            Some(link) if ended.facts.in_review => {
+                fenced(context, name.as_str(), &one_line(&link, 2_000))
+            }
+            _ => format!("Next: {}", next(ended)),
+        };
+        format!("{name} ({}){report}\n  {step}\n", ended.label())
     });
     let lines = String::from_iter(lines);
 

@@ -1,4 +1,4 @@
-//! `messaging workers logs` and `clean`.
+//! `messaging workers logs`, and what the commands that show a worker's text share.
 //! Spec: §11 "Workers"
 
 use std::io::{self, Read as _};
@@ -37,13 +37,14 @@ pub(super) async fn logs(
     let mut pending = Vec::new();
     let mut has_ended = worker.result.is_some() || !follow;
     loop {
-        file.read_to_end(&mut pending).map_err(|error| worktree_error(context, &worker, &error))?;
+        file.read_to_end(&mut pending)
+            .map_err(|error| worktree_error(context, &worker.name, &error))?;
         // The keeper (the process that writes the log) may have written only part of a multi-byte
         // character.
         let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
         let text = String::from_utf8_lossy(&Vec::from_iter(pending.drain(..end))).into_owned();
         let report =
-            CliOutput::new(json!({"log": text}), escape_worker_text(context, &worker, &text));
+            CliOutput::new(json!({"log": text}), escape_worker_text(context, &worker.name, &text));
         if !follow {
             return Ok(report);
         }
@@ -82,15 +83,6 @@ pub(super) async fn given_or_only_worker(
     Ok(SessionName::parse(&name)?)
 }
 
-/// Finds a worker by its name or by its worktree's name. The worktree's name is accepted because a
-/// later worker may have reused the worker's name.
-pub(super) async fn find(
-    caller: &WorkerApiClient<'_>,
-    name: SessionName,
-) -> Result<Worker, CliError> {
-    Ok(caller.record(name).await?.worker)
-}
-
 pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliError> {
     let name = &worker.name;
     let (Some(cwd), Some(_)) = (&worker.cwd, &worker.branch) else {
@@ -114,7 +106,10 @@ pub(super) fn worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliEr
     })
 }
 
-pub(super) fn ended_worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliError> {
+pub(in crate::commands) fn ended_worktree(
+    place: &Place,
+    worker: &Worker,
+) -> Result<Worktree, CliError> {
     let name = &worker.name;
     let worktree = worktree(place, worker)?;
     worker.result.as_ref().map(|_| worktree).ok_or_else(|| {
@@ -123,9 +118,13 @@ pub(super) fn ended_worktree(place: &Place, worker: &Worker) -> Result<Worktree,
     })
 }
 
-pub(super) fn worktree_error(context: &CliContext, worker: &Worker, error: &io::Error) -> CliError {
+pub(super) fn worktree_error(
+    context: &CliContext,
+    worker: &SessionName,
+    error: &io::Error,
+) -> CliError {
     let why = one_line(&error.to_string(), 600);
-    untrusted_cause_error(context, Code::InvalidState, &worker.name, &why)
+    untrusted_cause_error(context, Code::InvalidState, worker, &why)
         .next("fix the cause, and run the command again.")
 }
 
@@ -148,9 +147,9 @@ pub(super) fn fenced(context: &CliContext, worker: &str, text: &str) -> String {
 
 /// Prepares a worker's text for output: wrapped in tags that mark it as untrusted for a model,
 /// escaped for a terminal, and unchanged for a pipe.
-pub(super) fn escape_worker_text(context: &CliContext, worker: &Worker, text: &str) -> String {
+pub(super) fn escape_worker_text(context: &CliContext, worker: &SessionName, text: &str) -> String {
     if context.caller().is_agent() && !text.is_empty() {
-        context.screen.fence(text, worker.name.as_str(), FenceKind::Artifact) + "\n"
+        context.screen.fence(text, worker.as_str(), FenceKind::Artifact) + "\n"
     } else if context.screen.tty {
         terminal_safe(text)
     } else {

@@ -4,7 +4,7 @@
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
-use messaging_worker::WorkerStage;
+use messaging_worker::{CheckState, WorkerStage};
 
 use super::caller::WorkerObservation;
 use super::review::fenced;
@@ -89,6 +89,11 @@ pub(super) fn details(context: &CliContext, observation: &WorkerObservation) -> 
     let branch = safe(&worker.branch).map(|branch| fenced(context, worker.name.as_str(), &branch));
     facts.maybe("Folder", safe(&worker.cwd)).maybe("Branch", branch);
     facts.add("Stage", observation.stage.label(worker));
+    let link = observation
+        .facts
+        .link()
+        .map(|link| fenced(context, worker.name.as_str(), &one_line(&link, 2_000)));
+    facts.maybe("Check", observation.facts.check.map(CheckState::as_str)).maybe("Request", link);
     let result = (worker.result.is_some() || observation.answer.is_some())
         .then(|| format!("\n{}", results(context, std::slice::from_ref(observation))));
     facts.render(&context.screen) + &result.unwrap_or_default()
@@ -169,7 +174,7 @@ pub(in crate::commands) fn with_next_step(
     report: CliOutput,
     workers: &[WorkerObservation],
 ) -> CliOutput {
-    let [WorkerObservation { worker, stage, observed: Some(observed), .. }] = workers else {
+    let [WorkerObservation { worker, stage, facts, observed: Some(observed), .. }] = workers else {
         return report;
     };
     let name = &worker.name;
@@ -189,8 +194,13 @@ pub(in crate::commands) fn with_next_step(
         )),
         true => report
             .with_note(format!("Next: `messaging workers clean {name}` removes its worktree.")),
-        false => report
-            .with_note(format!("Next: `messaging diff {name}`, then `messaging merge {name}`.")),
+        false if facts.in_review => report,
+        false => {
+            let verb = if facts.pull_request.is_some() { "pr" } else { "merge" };
+            report.with_note(format!(
+                "Next: `messaging diff {name}`, then `messaging {verb} {name}`."
+            ))
+        }
     }
 }
 

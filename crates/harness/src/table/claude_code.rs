@@ -116,6 +116,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         beside: SiblingWorktreeRules { copies: &["CLAUDE.local.md"], ..SiblingWorktreeRules::SAME },
         commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
+        window: &[],
         allow: Some(("--allowedTools=", |tool| format!("mcp__messaging__{tool}"))),
         tail: &["-p"],
         acp: None,

@@ -99,6 +99,8 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         beside: SiblingWorktreeRules::SAME,
         commands: "It may edit files and run commands in its sandbox. To allow the network, give `spawn` the arguments `-- -c sandbox_workspace_write.network_access=true`.",
         resume: "resume",
+        // Its background server would hold the conversation after the window has closed.
+        window: &["--no-daemon"],
         allow: None,
         tail: &[],
         acp: None,

@@ -101,6 +101,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         beside: SiblingWorktreeRules::SAME,
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allow-tool 'shell(npm test)'`.",
         resume: "--resume",
+        window: &[],
         allow: Some(("--allow-tool=", |tool| format!("messaging({tool})"))),
         acp: Some("--acp"),
         tail: &[],

@@ -101,6 +101,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         beside: SiblingWorktreeRules { trust, ..SiblingWorktreeRules::SAME },
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
+        window: &[],
         allow: None,
         tail: &[],
         acp: Some("--acp"),

@@ -79,6 +79,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         beside: SiblingWorktreeRules::SAME,
         commands: "It may edit files and run commands, without a sandbox, unless your OpenCode settings say otherwise.",
         resume: "--session",
+        window: &[],
         allow: None,
         tail: &[],
         acp: Some("acp"),

@@ -69,6 +69,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         beside: SiblingWorktreeRules { trust, ..SiblingWorktreeRules::SAME },
         commands: "It may edit files and run commands anywhere, because pi has no sandbox and asks for no approval.",
         resume: "--session",
+        window: &[],
         allow: None,
         acp: None,
         tail: &["--print"],

@@ -103,6 +103,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         beside: SiblingWorktreeRules { trust, ..SiblingWorktreeRules::SAME },
         commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
+        window: &[],
         allow: Some(("--allowed-tools=", |tool| format!("mcp__messaging__{tool}"))),
         acp: Some("--acp"),
         tail: &[],

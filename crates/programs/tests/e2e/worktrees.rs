@@ -1,8 +1,10 @@
 //! A worker's worktree with real git: creating it, committing, reviewing, merging and removing it.
 //! Spec: §11 "Workers"
 
+mod checking;
 mod creating;
 mod merging;
+mod pushing;
 
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -52,6 +54,19 @@ impl WorktreeE2eFixture {
 
     fn command(&self, args: &[&str]) -> Command {
         self.here(command(self.alice.home(), args))
+    }
+
+    fn verb(&self, args: &str) -> CommandOutput {
+        run(self.command(&Vec::from_iter(args.split(' '))), b"")
+    }
+
+    fn terminal(&self, args: &str) -> PtyProcess {
+        PtyProcess::start(self.command(&Vec::from_iter(args.split(' '))), 200, 50).unwrap()
+    }
+
+    /// Returns the list's entry for the only worker that has ended with unmerged work.
+    fn waiting(&self) -> Value {
+        serde_json::from_str::<Value>(&self.ok("--json")).unwrap()["waiting"][0].take()
     }
 
     fn workers(&self, args: &str) -> CommandOutput {

@@ -9,7 +9,7 @@ use messaging_actions::{permission, wording};
 use messaging_core::ids::SessionName;
 use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::{WorkerAwaitingReview, WorkerHarness, WorkerStage};
+use messaging_worker::{CheckState, WorkerAwaitingReview, WorkerHarness, WorkerStage};
 
 use super::{
     InputBoxPurpose, KeyAction, KeyBinding, MessageDestination, UserAction, bind, cancel,
@@ -127,18 +127,20 @@ pub(super) fn agent(
 }
 
 pub(super) fn work(
-    WorkerAwaitingReview { record, stage, .. }: &WorkerAwaitingReview,
+    WorkerAwaitingReview { record, stage, facts, .. }: &WorkerAwaitingReview,
 ) -> Vec<KeyBinding> {
     let worker = &record.worker;
     let name = record.handle();
     let run = |step| KeyAction::Run(UserAction::Review(step));
 
     let mut keys = Vec::new();
-    if *stage == WorkerStage::Conflict {
+    if *stage == WorkerStage::Conflict || facts.check == Some(CheckState::Failed) {
         keys.push(bind('r', "hand back", run(WorkerReviewStep::Resolve(worker.task))));
     }
     if worker.branch.is_some() {
         keys.push(bind('m', "merge", run(WorkerReviewStep::PlanMerge(worker.task))));
+        keys.push(bind('c', "check", run(WorkerReviewStep::Check(worker.task))));
+        keys.push(bind('P', "pr", run(WorkerReviewStep::PlanPullRequest(worker.task))));
     }
     if worker.harness.is_some() {
         keys.push(follow_up(name));

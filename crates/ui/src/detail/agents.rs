@@ -99,13 +99,18 @@ impl DetailPaneWriter<'_> {
 
     /// Writes an ended worker's report and refused calls, and then its files.
     pub(super) fn work(&mut self, task: Ulid) -> String {
-        let Some(WorkerAwaitingReview { record, stage, .. }) =
+        let Some(waiting @ WorkerAwaitingReview { record, facts, .. }) =
             self.overview.worker_awaiting_review(task)
         else {
             return "Work".to_owned();
         };
         let WorkerRunRecord { worker, observed, .. } = record;
         self.maybe("Task", Some(&worker.title));
+        self.fact("Request", &facts.link().unwrap_or_default(), PLAIN);
+        if let Some(output) = &facts.check_output {
+            self.heading("The check failed");
+            self.quote(output.trim_end());
+        }
         if let Some(result) = &worker.result {
             if result.exit != Some(0) {
                 self.fact("Worker", &result.summary(), WARN);
@@ -134,7 +139,7 @@ impl DetailPaneWriter<'_> {
         self.blank();
         self.fact("Branch", worker.branch.as_deref().unwrap_or_default(), PLAIN);
         self.fact("Folder", worker.cwd.as_deref().unwrap_or_default(), PLAIN);
-        format!("Worker {}: {}", record.handle(), stage.label(worker))
+        format!("Worker {}: {}", record.handle(), waiting.label())
     }
 
     /// Writes a worker's output. If it is alone in the pane, all of it is written and its end stays

@@ -95,8 +95,12 @@ pub(super) fn busy(command: &str) -> DeviceOverview {
     let mut record = WorkerRunRecord::from(overview.attention.workers[0].clone());
     record.observed.refused.push("Bash npm test");
     record.observed.files.push("M form.html");
-    overview.waiting =
-        vec![WorkerAwaitingReview { record, stage: WorkerStage::ToReview, is_half_merged: false }];
+    overview.waiting = vec![WorkerAwaitingReview {
+        record,
+        stage: WorkerStage::ToReview,
+        is_half_merged: false,
+        facts: Default::default(),
+    }];
     overview
 }
 

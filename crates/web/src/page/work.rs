@@ -1,4 +1,4 @@
-//! Shows an ended worker's work, and merges or discards exactly what was shown.
+//! Shows an ended worker's work, and checks, merges, pushes or discards exactly what was shown.
 
 use messaging_actions::ActionError;
 use messaging_actions::overview::DeviceOverview;
@@ -35,7 +35,13 @@ pub enum WebReviewAction {
     PlanMerge(WorkerChangesRevision),
     /// Merges, with the commit and the question that were confirmed.
     Merge(WorkerChangesRevision, [String; 2]),
-    /// Hands a conflict back to the worker.
+    /// Runs the person's own check. A browser cannot choose a command.
+    Check(WorkerChangesRevision),
+    /// Asks the question of a pull request.
+    PlanPullRequest(WorkerChangesRevision),
+    /// Pushes and opens it, with the commit and the question that were confirmed.
+    PullRequest(WorkerChangesRevision, [String; 2]),
+    /// Hands a conflict or a failed check back to the worker.
     Resolve,
     /// Deletes the work. A worker without a worktree has no revision.
     Discard(Option<WorkerChangesRevision>),
@@ -51,7 +57,7 @@ pub(super) fn summary(waiting: &WorkerAwaitingReview) -> WebCard {
 }
 
 fn card(
-    WorkerAwaitingReview { record, stage, .. }: &WorkerAwaitingReview,
+    WorkerAwaitingReview { record, stage, facts, .. }: &WorkerAwaitingReview,
     report: &str,
 ) -> WebCard {
     let unfinished = record.worker.result.as_ref().filter(|result| result.exit != Some(0));
@@ -59,7 +65,10 @@ fn card(
         .map(|result| format!("The worker {}, so its work may be unfinished.", result.summary()));
     // Only a model writes Markdown.
     let is_prose = record.worker.conversation.is_some();
-    let tone = if *stage == WorkerStage::ToReview && unfinished.is_none() {
+    let tone = if *stage == WorkerStage::ToReview
+        && unfinished.is_none()
+        && facts.check_output.is_none()
+    {
         WebColorTone::Good
     } else {
         WebColorTone::Warn
@@ -76,6 +85,13 @@ fn card(
             String::new(),
             if is_prose { markdown::parse(report) } else { report.into() },
         )],
+        facts: [
+            ("Check", facts.check.map(|check| check.as_str().to_owned())),
+            ("Request", facts.link()),
+        ]
+        .into_iter()
+        .filter_map(|(label, value)| Some((label, value?)))
+        .collect(),
         warnings: Vec::from_iter(unfinished),
         ..WebCard::default()
     }
@@ -94,6 +110,13 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView
         record.checkout.iter().map(|path| ("Folder", spelling::paths(&path.to_string_lossy()))),
     );
     head.warnings.extend(warnings(record));
+    head.texts.extend(
+        waiting
+            .facts
+            .check_output
+            .iter()
+            .map(|output| ("The check failed".to_owned(), output.as_str().into())),
+    );
 
     if record.resumable().is_ok() {
         let change = button("Ask for a change", task, WebReviewAction::Change, WebColorTone::Plain);
@@ -119,6 +142,7 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView
                 let resolves = waiting.stage == WorkerStage::Conflict && record.resumable().is_ok();
                 let label = if resolves { "Resolve" } else { "Merge" };
                 detail.verdicts.insert(0, discard(record, Some(revision.clone())));
+                detail.verdicts.extend(buttons_before_merge(waiting, &revision).await);
                 detail.verdicts.push(button(
                     label,
                     task,
@@ -129,6 +153,31 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView
         }
     }
     WebDetailView { head: Some(head), ..detail }
+}
+
+/// Returns the buttons for the check and the pull request, where the repository has a command and a remote.
+async fn buttons_before_merge(
+    waiting: &WorkerAwaitingReview,
+    revision: &WorkerChangesRevision,
+) -> Vec<WebButton> {
+    let worktree = waiting.record.worktree();
+    let found = run_blocking(move || {
+        Ok(worktree.map(|worktree| (worktree.has_check(), worktree.remote().is_ok())))
+    });
+    let (has_check, has_remote) = found.await.ok().flatten().unwrap_or_default();
+    let can_hand_back = waiting.facts.check_output.is_some() && waiting.record.resumable().is_ok();
+
+    let all = [
+        (can_hand_back, "Hand back", WebReviewAction::Resolve),
+        (has_check, "Check", WebReviewAction::Check(revision.clone())),
+        (has_remote, "Pull request", WebReviewAction::PlanPullRequest(revision.clone())),
+    ];
+    let offered = all.into_iter().filter(|(is_offered, ..)| *is_offered);
+    offered
+        .map(|(_, label, action)| {
+            button(label, waiting.record.worker.task, action, WebColorTone::Plain)
+        })
+        .collect()
 }
 
 /// Lists what the report or the diff leaves out.
@@ -174,7 +223,7 @@ async fn preview(
 }
 
 /// Refuses work that differs from what was shown, or that cannot have been shown whole.
-async fn check(
+async fn require_unchanged(
     record: &WorkerRunRecord,
     shown: Option<&WorkerChangesRevision>,
 ) -> Result<(), ActionError> {
@@ -204,24 +253,29 @@ impl WebReviewAction {
         reviewer.here =
             record.worktree().map(|worktree| worktree.checkout().to_owned()).unwrap_or_default();
 
+        match &self {
+            Self::Change | Self::Resolve => {}
+            Self::Discard(revision) => require_unchanged(&record, revision.as_ref()).await?,
+            Self::PlanMerge(revision)
+            | Self::Merge(revision, _)
+            | Self::Check(revision)
+            | Self::PlanPullRequest(revision)
+            | Self::PullRequest(revision, _) => require_unchanged(&record, Some(revision)).await?,
+        }
         let step = match &self {
             Self::Change if text.trim().is_empty() => {
                 return Err(ActionError::new("the text is empty"));
             }
             Self::Change => WorkerReviewStep::Write(name.clone(), text),
             Self::Resolve => WorkerReviewStep::Resolve(task),
-            Self::PlanMerge(revision) => {
-                check(&record, Some(revision)).await?;
-                WorkerReviewStep::PlanMerge(task)
+            Self::PlanMerge(_) => WorkerReviewStep::PlanMerge(task),
+            Self::Merge(_, shown) => WorkerReviewStep::Merge { task, shown: shown.clone() },
+            Self::Check(_) => WorkerReviewStep::Check(task),
+            Self::PlanPullRequest(_) => WorkerReviewStep::PlanPullRequest(task),
+            Self::PullRequest(_, shown) => {
+                WorkerReviewStep::PullRequest { task, shown: shown.clone() }
             }
-            Self::Merge(revision, shown) => {
-                check(&record, Some(revision)).await?;
-                WorkerReviewStep::Merge { task, shown: shown.clone() }
-            }
-            Self::Discard(revision) => {
-                check(&record, revision.as_ref()).await?;
-                WorkerReviewStep::Discard(task)
-            }
+            Self::Discard(_) => WorkerReviewStep::Discard(task),
         };
 
         let next = match (reviewer.run(step).await?, self) {
@@ -236,6 +290,14 @@ impl WebReviewAction {
                 revision.commit.clone_from(&shown[0]);
                 let question = format!("{question}\nCommit {}.", describe(&revision));
                 button("Merge", task, Self::Merge(revision, shown), WebColorTone::Good)
+                    .with_confirmation(question)
+            }
+            (
+                WorkerReviewOutcome::Ask(question, WorkerReviewStep::PullRequest { shown, .. }),
+                Self::PlanPullRequest(mut revision),
+            ) => {
+                revision.commit.clone_from(&shown[0]);
+                button("Push", task, Self::PullRequest(revision, shown), WebColorTone::Good)
                     .with_confirmation(question)
             }
             (WorkerReviewOutcome::Ask(_, WorkerReviewStep::Resolve(_)), _)

@@ -15,6 +15,11 @@ use messaging_worktree::git::GitRunner;
 /// The key of an artifact's [`OfferArtifactMetadata`], and the extension of a task that continues another.
 const EXTENSION: &str = "urn:messaging:ext:offer:v1";
 
+/// The start of the status line that names the base commit. Requesters read it, also from released servers.
+pub const BASE_COMMIT: &str = "Base: commit ";
+/// The start of the status line that names the files which a result lacks. Requesters read it too.
+pub const OMITTED_FILES: &str = "The patch lacks the files that a filter such as Git LFS stores:";
+
 /// The metadata of one artifact of an offer's result. On the requester's device it is untrusted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -62,7 +67,8 @@ pub(super) fn conversation(task: &TaskRecord) -> Option<String> {
 }
 
 /// Returns the first task of the worker that a request continues.
-pub(super) fn first_task(request: &A2aObject) -> Option<Ulid> {
+#[must_use]
+pub fn first_task(request: &A2aObject) -> Option<Ulid> {
     let members = request.members();
     members.get("extensions")?.as_array()?.iter().find(|uri| *uri == EXTENSION)?;
     Ulid::deserialize(members.get("referenceTaskIds")?.get(0)?).ok()

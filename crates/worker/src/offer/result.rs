@@ -19,7 +19,7 @@ use messaging_ipc::scalars::{List, Printable, Str};
 use messaging_ipc::shapes::{Part, Worker};
 
 use super::decide::outcome;
-use super::extension::OfferArtifactMetadata;
+use super::extension::{BASE_COMMIT, OMITTED_FILES, OfferArtifactMetadata};
 use super::serve::{OfferServer, run_blocking};
 use crate::{WorkerError, Worktree};
 
@@ -31,7 +31,7 @@ const FOLLOWS: &str =
 /// Says which files the patch lacks, and where they are.
 fn omitted_files_note(filtered: &[String], worker: &Worker) -> String {
     format!(
-        "The patch lacks the files that a filter such as Git LFS stores: {}. They are on the branch {} of its device.",
+        "{OMITTED_FILES} {}. They are on the branch {} of its device.",
         one_line(&filtered.join(", "), 2_000),
         one_line(worker.branch.as_deref().unwrap_or_default(), 256)
     )
@@ -116,7 +116,7 @@ impl OfferServer<'_> {
             run_blocking(move || source.portable(&checkout, task)).await?.map_err(failed)?;
         let base = &changes.span.base;
         let branch = worktree.base_branch().map(|branch| format!(" of {}", one_line(&branch, 256)));
-        let mut lines = vec![format!("Base: commit {base}{}.", branch.unwrap_or_default())];
+        let mut lines = vec![format!("{BASE_COMMIT}{base}{}.", branch.unwrap_or_default())];
 
         if !changes.patch.is_empty() {
             let facts = OfferArtifactMetadata { base: Some(base.clone()), ..facts.clone() };

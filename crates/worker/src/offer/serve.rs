@@ -260,6 +260,7 @@ impl OfferServer<'_> {
             scope: Some(offer.scope),
             worktree: offer.worktree && earlier.is_none(),
             branch: earlier.and_then(|worker| worker.branch.clone()),
+            continues: earlier.map(|worker| worker.task),
             title: earlier.map(|worker| worker.title.one_line(64)),
             limit_seconds: Some(offer.limit_seconds),
             no_push: true,

@@ -49,11 +49,15 @@ pub fn confine_search_paths(command: &mut Command) {
     }
 }
 
-/// Finds git in a folder that no worker can write.
-pub(super) fn find_git() -> io::Result<PathBuf> {
+/// Finds a program in a folder that no worker can write.
+///
+/// Errors: `NotFound`.
+pub fn find_trusted(name: &str) -> io::Result<PathBuf> {
     let folders = trusted_folders(&persons_path());
-    let found = program::find_in(&folders, "git".as_ref(), Path::new("/"));
-    found.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "git is not on your PATH"))
+    let found = program::find_in(&folders, name.as_ref(), Path::new("/"));
+    found.ok_or_else(|| {
+        io::Error::new(io::ErrorKind::NotFound, format!("{name} is not on your PATH"))
+    })
 }
 
 fn trusted_folders(list: &OsStr) -> OsString {

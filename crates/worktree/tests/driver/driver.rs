@@ -1,16 +1,22 @@
 //! Runs one worktree operation without a daemon, in a process that a test can isolate and kill.
 //!
-//! `spawn NAME SCRIPT`, `diff NAME`, `state NAME`, `clean NAME [--force]`, and
-//! `merge NAME [--confirmed] [--no-verify] [--squash] [--message=TEXT] [--resolve]`.
+//! `spawn NAME [--base=X] [--confirmed] SCRIPT`, `resume NAME SCRIPT`, `diff NAME`, `state NAME`, `clean NAME [--force]`,
+//! `merge NAME [--confirmed] [--no-verify] [--squash] [--message=TEXT] [--resolve] [--agent]`,
+//! `check NAME [--agent] [--command=LINE] [--limit=SECONDS]`, `checked NAME`, `push NAME [--branch=B] [--base=B] [--merged-head=ID]`,
+//! and `import NAME BASE PATCH...`.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 use std::{env, fs};
 
-use messaging_core::ids::SessionName;
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::shapes::Observed;
-use messaging_worktree::{MergeError, MergeOptions, PlannedWorktree, Worktree, WorktreeRegistry};
+use messaging_worktree::{
+    CheckObserver, LockedWorktree, MergeError, MergeOptions, PlannedWorktree, PushOptions,
+    ReceivedPatch, Worktree, WorktreeBase, WorktreeRegistry,
+};
 use serde_json::json;
 
 fn main() -> ExitCode {
@@ -31,11 +37,23 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
     let worktrees = WorktreeRegistry::new(home.join("state"), vec![".mcp.json".to_owned()]);
     let cwd = env::current_dir()?;
     let link = home.join(format!("worker-{name}"));
+    let script = flags.last().copied().unwrap_or_default();
+    let session = SessionName::parse(name).map_err(io::Error::other)?;
     if *verb == "spawn" {
-        let name = SessionName::parse(name).map_err(io::Error::other)?;
-        let draft = PlannedWorktree::new(&worktrees, &cwd, &name)?;
+        let mut draft = PlannedWorktree::new(&worktrees, &cwd, &session)?;
+        if let Some(base) = value(flags, "--base=") {
+            let mut base = WorktreeBase::find(&worktrees, &cwd, &base, &[])?;
+            base.runs_setup = flags.contains(&"--confirmed");
+            draft = draft.with_base(base);
+        }
         fs::write(link, draft.cwd().as_os_str().as_encoded_bytes())?;
-        return spawn(&draft, &flags.concat()).map(String::into_bytes);
+        let (claimed, notes) = draft.create(&[], &[], &|| false)?;
+        return work(claimed, &draft.cwd(), script, &notes);
+    }
+    if *verb == "import" {
+        let worktree = import(&worktrees, &cwd, &session, flags)?;
+        return fs::write(link, worktree.path().as_os_str().as_encoded_bytes())
+            .map(|()| Vec::new());
     }
 
     let folder = PathBuf::from(fs::read_to_string(link)?);
@@ -47,6 +65,23 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
                 .map(|diff| [diff.bytes, diff.unshown.concat().into()].concat());
         }
         "state" => format!("{:?}", Worktree::work_of(&[worktree])),
+        "resume" => return work(worktree.claim()?, &folder, script, &[]),
+        "check" => {
+            let limit = value(flags, "--limit=").and_then(|seconds| seconds.parse().ok());
+            let observer = CheckObserver {
+                limit: Duration::from_secs(limit.unwrap_or(600)),
+                ..CheckObserver::default()
+            };
+            json!(worktree.check(
+                &cwd,
+                value(flags, "--command="),
+                flags.contains(&"--agent"),
+                &observer
+            )?)
+            .to_string()
+        }
+        "checked" => format!("{:?}", worktree.last_check(&cwd, false).map(|(state, _)| state)),
+        "push" => push(&worktree, flags)?,
         "merge" => merge(&worktree, &cwd, flags)?,
         "clean" => worktree.remove(&cwd, flags.contains(&"--force"))?.unwrap_or_default(),
         _ => return Err(io::ErrorKind::InvalidInput.into()),
@@ -54,11 +89,23 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
     Ok(text.into_bytes())
 }
 
+fn value(flags: &[&str], start: &str) -> Option<String> {
+    flags.iter().find_map(|flag| flag.strip_prefix(start)).map(str::to_owned)
+}
+
 /// Does a keeper's work for a shell script.
-fn spawn(draft: &PlannedWorktree, script: &str) -> io::Result<String> {
-    let (claimed, notes) = draft.create(&[], &|| false)?;
+fn work(
+    claimed: LockedWorktree,
+    cwd: &Path,
+    script: &str,
+    notes: &[String],
+) -> io::Result<Vec<u8>> {
     let mut shell = Command::new("/bin/sh");
-    shell.args(["-ec", script]).current_dir(draft.cwd()).envs(claimed.worktree.git_settings());
+    shell
+        .args(["-ec", script])
+        .current_dir(cwd)
+        .envs(claimed.worktree.git_settings())
+        .envs(claimed.worktree.variables()?);
     let ran = shell.output()?;
     if !ran.status.success() {
         return Err(io::Error::other(format!("the script failed: {ran:?}")));
@@ -68,17 +115,67 @@ fn spawn(draft: &PlannedWorktree, script: &str) -> io::Result<String> {
     let warnings = claimed.commit_and_report(None, &mut observed);
     let output = String::from_utf8_lossy(&ran.stdout);
     Ok(json!({"output": output, "notes": notes, "warnings": warnings, "observed": observed})
-        .to_string())
+        .to_string()
+        .into_bytes())
+}
+
+/// Imports the patches that are new, each as the result of a task.
+fn import(
+    worktrees: &WorktreeRegistry,
+    cwd: &Path,
+    name: &SessionName,
+    words: &[&str],
+) -> io::Result<Worktree> {
+    let [base, files @ ..] = words else { return Err(io::ErrorKind::InvalidInput.into()) };
+    let task = |number: usize| Ulid::parse(&format!("{number:026}")).map_err(io::Error::other);
+    let applied = worktrees.imported(cwd, task(0)?).map(|(_, last)| last);
+
+    let mut patches = Vec::new();
+    for (number, file) in files.iter().enumerate() {
+        // `PATH=FILE` stands for a file that was sent whole.
+        let whole = Vec::from_iter(
+            file.split_once('=').map(|(path, file)| (path.to_owned(), cwd.join(file))),
+        );
+        let patch = if whole.is_empty() { fs::read(file)? } else { Vec::new() };
+        patches.push(ReceivedPatch {
+            task: task(number)?,
+            base: (*base).to_owned(),
+            patch,
+            whole,
+            subject: (*file).to_owned(),
+        });
+    }
+    patches.retain(|patch| Some(patch.task) > applied);
+    worktrees.import(cwd, name, task(0)?, &patches)
+}
+
+fn merge_options(flags: &[&str]) -> MergeOptions {
+    MergeOptions {
+        squash: flags.contains(&"--squash"),
+        message: value(flags, "--message="),
+        no_verify: flags.contains(&"--no-verify"),
+        is_agent: flags.contains(&"--agent"),
+    }
+}
+
+fn push(worktree: &Worktree, flags: &[&str]) -> io::Result<String> {
+    let options = PushOptions {
+        branch: value(flags, "--branch="),
+        base: value(flags, "--base="),
+        commits: merge_options(flags),
+        can_prompt: false,
+        merged_head: value(flags, "--merged-head="),
+    };
+    let plan = worktree.plan_push(worktree.remote()?, options)?;
+
+    let planned =
+        json!({"subjects": plan.subjects(), "risks": plan.risks(), "merged": plan.is_merged()});
+    let (branch, _) = plan.run(false, &CheckObserver::default())?;
+    Ok(json!({"plan": planned, "pushed": branch}).to_string())
 }
 
 fn merge(worktree: &Worktree, cwd: &Path, flags: &[&str]) -> io::Result<String> {
-    let message = flags.iter().find_map(|flag| flag.strip_prefix("--message="));
-    let options = MergeOptions {
-        squash: flags.contains(&"--squash"),
-        message: message.map(str::to_owned),
-        no_verify: flags.contains(&"--no-verify"),
-    };
-    let plan = match worktree.plan_merge(cwd, options) {
+    let plan = match worktree.plan_merge(cwd, merge_options(flags)) {
         Err(MergeError::Conflict(_)) if flags.contains(&"--resolve") => {
             return worktree.start_resolving(cwd);
         }
@@ -86,6 +183,6 @@ fn merge(worktree: &Worktree, cwd: &Path, flags: &[&str]) -> io::Result<String> 
     };
 
     let question = plan.question();
-    let merged = plan.run(flags.contains(&"--confirmed"))?;
+    let merged = plan.run(flags.contains(&"--confirmed"), &CheckObserver::default())?;
     Ok(format!("{question}\n{}", json!(merged)))
 }

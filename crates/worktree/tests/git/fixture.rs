@@ -108,6 +108,24 @@ impl GitRepoFixture {
         EndedWorker(serde_json::from_str(&stdout(ran)).unwrap())
     }
 
+    /// Runs another script in a worker's worktree.
+    #[track_caller]
+    pub(crate) fn resume(&self, name: &str, script: &str) {
+        stdout(self.driver(&format!("resume {name}")).arg(script).output().unwrap());
+    }
+
+    /// Runs a command that prints JSON.
+    #[track_caller]
+    pub(crate) fn json(&self, line: &str) -> Value {
+        serde_json::from_str(&self.ok(line)).unwrap()
+    }
+
+    /// Adds the remote `origin`, by a relative path, and a teammate's clone of it in `~/team`.
+    pub(crate) fn add_remote(&self) {
+        self.sh("git clone -q --bare . ../server.git; git remote add origin ../server.git
+            git fetch -q; git clone -q ../server.git ~/team");
+    }
+
     pub(crate) fn hook(&self, name: &str, text: &str) {
         self.script(&format!(".git/hooks/{name}"), text);
     }

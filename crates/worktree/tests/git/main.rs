@@ -3,13 +3,17 @@
 #![cfg(unix)]
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod bases;
+mod checks;
 mod fixture;
+mod imports;
 mod interruptions;
 mod locations;
 mod merge_detection;
 mod merging;
 mod planted;
 mod property;
+mod pushes;
 mod records;
 mod removal;
 mod review;

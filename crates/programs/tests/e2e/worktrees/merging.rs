@@ -7,7 +7,7 @@ const TWO_COMMITS: &str = "echo two > a; git commit -nqam 'Two' --author 'W <w@e
     echo three > a; mkdir d; echo bad > d/b";
 
 impl WorktreeE2eFixture {
-    fn stage(&self, name: &str) -> Value {
+    pub(super) fn stage(&self, name: &str) -> Value {
         let shown: Value = serde_json::from_str(&self.ok(&format!("show {name} --json"))).unwrap();
         shown["worker"]["stage"].clone()
     }

@@ -1,0 +1,114 @@
+//! `messaging diff`.
+//! Spec: §11 "Workers"
+
+use std::io::{self, Write as _};
+
+use clap_complete::ArgValueCompleter;
+use messaging_actions::workers::current_folder;
+use messaging_core::peer_text::neutral;
+use messaging_worker::WorkDiff;
+use serde_json::json;
+
+use super::WorkerApiClient;
+use super::review::{escape_worker_text, worktree_error};
+use super::work::{FoundWork, WorkName};
+use crate::complete;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::render::CliOutput;
+use crate::screen::{OutputSettings, TextStyle};
+
+/// Print the changes in a worker's worktree as a patch, also while it runs
+///
+/// Examples:
+///   messaging diff tests
+///   messaging diff tests --stat
+///
+/// See also: messaging merge
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct DiffArgs {
+    /// The worker, or an offer's address or task [default in a terminal: the only one with changes]
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    name: Option<WorkName>,
+    /// Print only the changed files, with their numbers of lines
+    #[arg(long)]
+    stat: bool,
+}
+
+impl DiffArgs {
+    pub(in crate::commands) async fn run(
+        self,
+        context: &CliContext,
+        caller: &WorkerApiClient<'_>,
+    ) -> Result<CliOutput, CliError> {
+        let work = FoundWork::find(context, caller, "diff", self.name).await?;
+        let FoundWork { name, worktree, .. } = &work;
+        let (key, diff) = match self.stat {
+            true => ("stat", worktree.stat(&current_folder(), context.screen.width)),
+            false => ("diff", worktree.diff(&current_folder())),
+        };
+        let WorkDiff { bytes, unshown } =
+            diff.map_err(|error| worktree_error(context, name, &error))?;
+        let text = String::from_utf8_lossy(&bytes);
+        let json = json!({key: text, "unshown": unshown});
+        work.warn(context, &unshown);
+
+        if context.screen.fences.is_some() && neutral(&text).as_bytes() != bytes {
+            // Quote the patch, or git would apply it and write the escapes into the files.
+            let quoted = text.lines().fold(String::new(), |all, line| all + "| " + line + "\n");
+            let note = "Some text is escaped here, so this is not a patch to apply. Use `messaging merge`, or --json for the exact text.";
+            return Ok(
+                CliOutput::new(json, escape_worker_text(context, name, &quoted)).with_note(note)
+            );
+        }
+
+        if !(context.screen.tty
+            || context.screen.color
+            || context.globals.json
+            || context.caller().is_agent()
+            || text.is_empty())
+        {
+            // A file in another encoding must reach `git apply` byte for byte.
+            return match io::stdout().write_all(&bytes).and_then(|()| io::stdout().flush()) {
+                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                    Err(worktree_error(context, name, &error))
+                }
+                _ => Ok(CliOutput::already_printed()),
+            };
+        }
+
+        let mut safe = escape_worker_text(context, name, &text);
+        if context.screen.color {
+            safe = coloured(&context.screen, &safe);
+        }
+        let report = CliOutput::new(json, safe);
+        Ok(match text.is_empty() {
+            true => report.with_note("No changes."),
+            false
+                if !worktree.has_unmerged_commits(&current_folder())
+                    && !worktree.has_uncommitted_files() =>
+            {
+                report.with_note("This work is already merged.")
+            }
+            false => report,
+        })
+    }
+}
+
+/// Colours the headers of a patch, and its added and removed lines.
+fn coloured(screen: &OutputSettings, patch: &str) -> String {
+    let mut is_header = false;
+    let paint = |line: &str| {
+        is_header = line.starts_with("diff ") || (is_header && !line.starts_with("@@"));
+        let style = match line.chars().next() {
+            _ if is_header => TextStyle::Strong,
+            Some('+') => TextStyle::Good,
+            Some('-') => TextStyle::Bad,
+            Some('@') => TextStyle::Dim,
+            _ => TextStyle::Plain,
+        };
+        screen.paint(style, line) + "\n"
+    };
+    patch.split_terminator('\n').map(paint).collect()
+}

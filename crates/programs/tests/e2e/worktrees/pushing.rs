@@ -1,0 +1,92 @@
+//! `pr` from the command line and the interface, with a remote that is no forge.
+//! Spec: §11 "Workers"
+
+use super::*;
+
+const LINK: &str = "https://forge.example/o/r/compare/main...work";
+
+fn shop_with_remote() -> WorktreeE2eFixture {
+    let shop = WorktreeE2eFixture::new();
+    shop.sh(&format!(
+        r"git clone -q --bare . ~/server.git; git remote add origin ~/server.git
+        printf '#!/bin/sh\necho {LINK}\n' > ~/server.git/hooks/post-receive; chmod +x ~/server.git/hooks/*"
+    ));
+    shop
+}
+
+fn pushed(shop: &WorktreeE2eFixture) -> String {
+    shop.sh("git -C ~/server.git branch --format='%(refname:short)' --no-merged main")
+}
+
+#[test]
+fn pushed_work_is_listed_with_its_link_and_needs_nobody_until_it_changes() {
+    let shop = shop_with_remote();
+    shop.work("w", "touch b");
+    let unconfirmed = shop.verb("pr w");
+    assert!(
+        unconfirmed.status == 2 && unconfirmed.stderr.contains("  Update b\n"),
+        "{unconfirmed:?}"
+    );
+    play(
+        &mut shop.terminal("pr w"),
+        &[("", "Push 1 commit to the branch w-"), ("", "Continue?"), ("n\r", "othing was")],
+    );
+    assert_eq!(pushed(&shop), "");
+
+    assert_eq!(
+        shop.verb("pr w --branch work --yes").stdout,
+        format!("pushed 1 commit to origin/work\n{LINK}\n")
+    );
+    assert_eq!(shop.verb("pr w").stdout, format!("origin/work has all the work\n{LINK}\n"));
+    assert_eq!(
+        [&shop.waiting()["stage"], &shop.waiting()["pullRequest"]["url"]],
+        ["to_review", LINK]
+    );
+    assert_eq!(shop.alice.json(&["status"])["needs"], json!([]));
+    assert!(shop.verb("status").stdout.contains(LINK));
+
+    shop.sh(r#"cd "$TREES"/w-*; touch c; git add c; git commit -qm c"#);
+    assert_eq!(shop.alice.json(&["status"])["needs"][0]["command"], "messaging pr w");
+}
+
+#[test]
+fn a_credential_or_a_changed_hook_needs_an_answer_in_a_terminal() {
+    let token = format!("ghp_{}", "a1B2".repeat(9));
+    for (script, said) in [
+        (format!("echo {token} > b"), "credential"),
+        (format!("echo {token} > b; git add b; git commit -qm b; echo clean > b"), "credential"),
+        (format!("touch b; git add b; git commit -qm {token}"), "credential"),
+        ("echo true >> hooks/pre-push".to_owned(), "hooks/pre-push"),
+        ("touch .lfsconfig".to_owned(), ".lfsconfig"),
+    ] {
+        let shop = shop_with_remote();
+        shop.sh(r"mkdir hooks; printf '#!/bin/sh\n' > hooks/pre-push; chmod +x hooks/*; git add .; git commit -qm hooks
+            git push -q origin main; git config core.hooksPath hooks");
+        std::fs::write(shop.house.path().join("script"), &script).unwrap();
+        shop.work("w", ". ~/script");
+
+        let refused = shop.verb("pr w --yes");
+        assert!(
+            refused.status == 5
+                && refused.stderr.contains(said)
+                && !refused.stderr.contains(&token),
+            "{script}: {refused:?}"
+        );
+        assert_eq!(pushed(&shop), "");
+        play(
+            &mut shop.terminal("pr w --yes"),
+            &[("", said), ("", "Continue?"), ("y\r", "pushed ")],
+        );
+    }
+}
+
+#[test]
+fn the_interface_pushes_after_its_question() {
+    let shop = shop_with_remote();
+    shop.work("w", "touch b");
+    play(
+        &mut shop.terminal("ui"),
+        &[("", "P pr"), ("gP", "Continue?"), ("y", LINK), ("", "Nothing needs you")],
+    );
+    assert!(pushed(&shop).starts_with("w-"));
+}

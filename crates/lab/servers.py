@@ -20,6 +20,7 @@ NOT_ROOT = [shutil.which("unshare"), "--user", "--map-user=65534"]
 OPENSSL = "openssl=3.6"
 NODE_PACKAGES = ["oidc-provider@9.16.1", "playwright-core@1.66.1", "http_ece@1.2.1", "axe-core@4.14.1"]
 HOOK_PACKAGES = ["husky@9.1.7", "lint-staged@15.5.2", "lefthook@2.3.3"]
+FORGE_PACKAGES = {"gitea": "gitea=1.25.5", "gh": "gh=2.102.0", "glab": "glab=1.91.0"}
 
 
 def node_modules(packages: list[str] = NODE_PACKAGES) -> pathlib.Path:
@@ -165,6 +166,8 @@ if __name__ == "__main__":
     node_modules(HOOK_PACKAGES)
     conda("jj", "jujutsu")
     conda("openssl", OPENSSL)
+    for program, package in FORGE_PACKAGES.items():
+        conda(program, package)
     if sys.argv[1:] == ["install-long"]:
         for name in ("glewlwyd", "pgbouncer"):
             debian(name)

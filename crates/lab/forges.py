@@ -1,0 +1,225 @@
+"""Forges on loopback: a real Gitea, and stand-ins for the APIs that the real `gh` and `glab` call."""
+
+import base64
+import http.server
+import json
+import re
+import ssl
+import subprocess
+import threading
+import urllib.error
+import urllib.parse
+import urllib.request
+from typing import Any
+
+from harnesses import conda
+from lab import Person, free_port, until
+from servers import FORGE_PACKAGES, NOT_ROOT, get
+
+REPOSITORY = "team/shop"
+TOKEN = "made-up-token"
+
+
+def git(person: Person, *args: object) -> str:
+    return subprocess.check_output(["git", *map(str, args)], cwd=person.work, env=person.env, text=True).strip()
+
+
+class Gitea:
+    """A server that becomes a person's `origin`. It has their `main`, which only a pull request can change."""
+
+    def __init__(self, person: Person) -> None:
+        folder, port = person.lab.dir / "gitea", free_port()
+        self.url = f"http://127.0.0.1:{port}"
+        folder.mkdir()
+        (folder / "app.ini").write_text(f"""[server]
+HTTP_ADDR = 127.0.0.1
+HTTP_PORT = {port}
+ROOT_URL = {self.url}/
+DISABLE_SSH = true
+[database]
+DB_TYPE = sqlite3
+SQLITE_JOURNAL_MODE = WAL
+[security]
+INSTALL_LOCK = true
+PASSWORD_HASH_ALGO = pbkdf2_v1
+[cron.update_checker]
+ENABLED = false
+""")
+        program = conda("gitea", FORGE_PACKAGES["gitea"])
+        gitea = [*NOT_ROOT, program, "--work-path", folder, "--config", folder / "app.ini"]
+        user = ["--username=team", f"--password={TOKEN}", "--email=team@example.org", "--must-change-password=false"]
+        with open(folder / "log", "ab") as log:
+            how = {"env": {"HOME": str(folder), "USER": "git", "PATH": f"{program.parent}:/usr/bin:/bin"}}
+            subprocess.Popen([*gitea, "web"], stdout=log, stderr=log, **how)
+            assert until(lambda: get(f"{self.url}/api/healthz")[0] == 200, 60), (folder / "log").read_text()
+            subprocess.run([*gitea, "admin", "user", "create", *user], stdout=log, check=True, **how)
+
+        assert self._call("POST", "user/repos", {"name": "shop", "default_branch": "main"})[0] == 201
+        git(person, "remote", "add", "origin", f"http://team:{TOKEN}@127.0.0.1:{port}/{REPOSITORY}.git")
+        git(person, "push", "-qu", "origin", "main")
+        self.api("POST", "branch_protections", rule_name="main", enable_push=False)
+
+    def _call(self, method: str, path: str, body: dict[str, object]) -> tuple[int, bytes]:
+        login = base64.b64encode(f"team:{TOKEN}".encode()).decode()
+        headers = {"Authorization": f"Basic {login}", "Content-Type": "application/json"}
+        data = json.dumps(body).encode() if body else None
+        request = urllib.request.Request(f"{self.url}/api/v1/{path}", data, headers, method=method)
+        try:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as answer:
+                return answer.status, answer.read()
+        except urllib.error.HTTPError as answer:
+            return answer.code, answer.read()
+
+    def api(self, method: str, path: str, /, **body: object) -> Any:
+        """Calls the repository's API, which has to succeed."""
+        status, answer = self._call(method, f"repos/{REPOSITORY}/{path}", body)
+        assert status < 300, (status, answer)
+        return json.loads(answer)
+
+    def squash(self, number: int) -> None:
+        """Merges a request as one commit. Gitea refuses while it still looks for conflicts."""
+        path = f"repos/{REPOSITORY}/pulls/{number}/merge"
+        assert until(lambda: self._call("POST", path, {"Do": "squash"})[0] == 200)
+
+
+class StandInForge:
+    """A person's `origin`: git reaches a bare repository, and the forge's real program reaches this server."""
+
+    HOST = "127.0.0.1"
+    program = host_variable = token_variable = None
+
+    def __init__(self, person: Person) -> None:
+        self.person, self.bare = person, person.lab.dir / "shop.git"
+        self.requests: list[dict[str, Any]] = []
+        self.url = f"https://{self.HOST}/{REPOSITORY}"
+        git(person, "clone", "-q", "--bare", ".", self.bare)
+        git(person, "config", f"url.{self.bare}.insteadOf", f"{self.url}.git")
+        git(person, "remote", "add", "origin", f"{self.url}.git")
+
+        certificate, key = person.lab.dir / "forge.pem", person.lab.dir / "forge.key"
+        make = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+        make += ["-subj", "/CN=forge", "-addext", f"subjectAltName=IP:{self.HOST}", "-out", certificate, "-keyout", key]
+        subprocess.run(make, check=True, capture_output=True)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, key)
+        server = http.server.ThreadingHTTPServer((self.HOST, 443), _Handler)
+        server.socket, server.forge = tls.wrap_socket(server.socket, server_side=True), self
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+
+        folder = conda(self.program, FORGE_PACKAGES[self.program]).parent
+        person.env |= {"PATH": f"{folder}:{person.env['PATH']}", "SSL_CERT_FILE": str(certificate)}
+        person.env |= {self.host_variable: self.HOST, "GH_TELEMETRY": "false", "GLAB_SEND_TELEMETRY": "false"}
+
+    def sign_in(self) -> None:
+        self.person.env[self.token_variable] = TOKEN
+
+    def git(self, *args: object) -> str:
+        """Runs git in the server's repository."""
+        return git(self.person, "-C", self.bare, *args)
+
+    def open(self, branch: str, base: str, title: str, text: str = "", is_draft: bool = False) -> dict[str, Any]:
+        request = {"branch": branch, "base": base, "title": title, "text": text, "is_draft": is_draft}
+        self.requests.append(request | {"number": len(self.requests) + 1, "state": "open"})
+        return self.requests[-1]
+
+    def answer(self, method: str, path: str, query: dict[str, str], body: dict[str, Any]) -> tuple[int, object]:
+        raise NotImplementedError
+
+
+class GitHub(StandInForge):
+    program, host_variable, token_variable = "gh", "GH_HOST", "GH_ENTERPRISE_TOKEN"
+
+    def link(self, number: int) -> str:
+        return f"{self.url}/pull/{number}"
+
+    def _node(self, request: dict[str, Any]) -> dict[str, object]:
+        return {
+            "id": f"PR_{request['number']}",
+            "number": request["number"],
+            "url": self.link(request["number"]),
+            "state": request["state"].upper(),
+            "baseRefName": request["base"],
+            "headRefName": request["branch"],
+            "headRefOid": self.git("rev-parse", request["branch"]),
+            "headRepositoryOwner": {"login": "team"},
+        }
+
+    def answer(self, method, path, query, body):
+        operation, values = body.get("query", ""), body.get("variables") or {}
+        default = {"defaultBranchRef": {"name": "main"}}
+        if "mutation PullRequestCreate" in operation:
+            new = values["input"]
+            request = self.open(new["headRefName"], new["baseRefName"], new["title"], new["body"], new["draft"])
+            data = {"createPullRequest": {"pullRequest": {"id": "PR", "url": self.link(request["number"])}}}
+        elif "query PullRequestByNumber" in operation:
+            data = {"repository": {"pullRequest": self._node(self.requests[values["pr_number"] - 1])}}
+        elif "query PullRequestForBranch" in operation:
+            found = [self._node(one) for one in self.requests if one["branch"] == values["headRefName"]]
+            found = [one for one in found if one["state"] in (values.get("states") or [one["state"]])]
+            data = {"repository": {"pullRequests": {"nodes": found}} | default}
+        elif "__type(" in operation:
+            data = {alias: {"fields": []} for alias in re.findall(r"(\w+): __type", operation)}
+        elif "query RepositoryInfo" in operation:
+            owned = {"id": "R", "name": "shop", "owner": {"login": "team"}, "viewerPermission": "WRITE"}
+            data = {"repository": owned | default}
+        else:
+            return 404, {"message": f"the stand-in lacks {path} {operation}"}
+        return 200, {"data": data}
+
+
+class GitLab(StandInForge):
+    program, host_variable, token_variable = "glab", "GITLAB_HOST", "GITLAB_TOKEN"
+
+    def link(self, number: int) -> str:
+        return f"{self.url}/-/merge_requests/{number}"
+
+    def _node(self, request: dict[str, Any]) -> dict[str, object]:
+        return {
+            "id": request["number"],
+            "iid": request["number"],
+            "web_url": self.link(request["number"]),
+            "state": {"open": "opened"}.get(request["state"], request["state"]),
+            "source_branch": request["branch"],
+            "target_branch": request["base"],
+            "sha": self.git("rev-parse", request["branch"]),
+        }
+
+    def answer(self, method, path, query, body):
+        match method, path.replace(REPOSITORY, "1").removeprefix("/api/v4/projects/1").split("/")[1:]:
+            case "GET", []:
+                names = {"id": 1, "path": "shop", "path_with_namespace": REPOSITORY, "default_branch": "main"}
+                links = {"web_url": self.url, "http_url_to_repo": f"{self.url}.git"}
+                return 200, names | links | {"merge_requests_enabled": True, "merge_requests_access_level": "enabled"}
+            case "POST", ["merge_requests"]:
+                if any(one["branch"] == body["source_branch"] and one["state"] == "open" for one in self.requests):
+                    return 409, {"message": ["Another open merge request already exists for this source branch"]}
+                title = body["title"].removeprefix("Draft: ")
+                branches = body["source_branch"], body["target_branch"]
+                return 201, self._node(self.open(*branches, title, body["description"], title != body["title"]))
+            case "GET", ["merge_requests"]:
+                return 200, [self._node(one) for one in self.requests if one["branch"] == query["source_branch"]]
+            case "GET", ["merge_requests", number]:
+                return 200, self._node(self.requests[int(number) - 1])
+        return 404, {"message": f"the stand-in lacks {method} {path}"}
+
+
+class _Handler(http.server.BaseHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers.get("content-length", 0))) or "{}")
+        url = urllib.parse.urlsplit(self.path)
+        status, answer = 401, {"message": "401 Unauthorized"}
+        if any(TOKEN in self.headers.get(name, "") for name in ("Authorization", "Private-Token")):
+            path, query = urllib.parse.unquote(url.path), dict(urllib.parse.parse_qsl(url.query))
+            status, answer = self.server.forge.answer(self.command, path, query, body)
+
+        data = json.dumps(answer).encode()
+        self.send_response(status)
+        self.send_header("content-type", "application/json")
+        self.send_header("content-length", str(len(data)))
+        self.end_headers()
+        self.wfile.write(data)
+
+    do_GET = do_POST

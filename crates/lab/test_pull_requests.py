@@ -1,0 +1,130 @@
+"""A worker's work goes out as a pull request: to a real Gitea, and through the real `gh` and `glab`."""
+
+import subprocess
+
+import pytest
+
+from forges import REPOSITORY, TOKEN, Gitea, GitHub, GitLab, git
+from harnesses import ClaudeCode, Codex
+from test_approvals import kinds
+from test_workers import install
+from test_worktrees import ended, sh, start
+
+CHECK = "grep -q 0.20 tax.py || { echo The rate is $(cat tax.py); exit 1; }"
+forges = pytest.mark.parametrize("forge", [GitHub, pytest.param(GitLab, marks=pytest.mark.long)], ids=["gh", "glab"])
+
+
+@pytest.fixture
+def bob(lab):
+    sh(lab.bob, "git config user.name b; git config user.email b@example.org")
+    sh(lab.bob, "echo Shop > README; git add .; git commit -qm first; git branch -M main")
+    return lab.bob
+
+
+def needs(person):
+    return [need["command"] for need in person.cli("status")["needs"]]
+
+
+def shown(person):
+    return person.cli("workers", "show", "w")["worker"]
+
+
+def finish_work(person, report="Added the tax."):
+    """Runs a worker that is a plain command, and returns its folder."""
+    command = ["sh", "-c", 'echo 0.20 > tax.py; echo "$0"', report]
+    person.cli("spawn", "--worktree", "--name", "w", "--title", "Add the tax", "--", *command)
+    return ended(person)["cwd"]
+
+
+@kinds(ClaudeCode, Codex)
+def test_work_is_checked_handed_back_reviewed_and_squashed_at_gitea(bob, kind):
+    (agent,) = install(bob, kind)
+    gitea = Gitea(bob)
+    git(bob, "config", "messaging.check", CHECK)
+    folder, turn = start(bob, agent, prompt="Add the tax.")
+    turn.call(*agent.write(folder / "tax.py", "0.02\n")).say()
+    branch = ended(bob)["branch"]
+    sh(bob, "echo Mine > private; git add .; git commit -qm private")
+    checkout = sh(bob, "git rev-parse HEAD; git status --porcelain")
+
+    failed = bob.run("check", "w")
+    assert failed.returncode == 1 and "The rate is 0.02" in failed.stderr, failed
+    assert needs(bob) == ["messaging merge w --resolve"]
+    bob.cli("merge", "w", "--resolve")
+    turn = agent.model.next(60)
+    assert f"The check `{CHECK}` fails" in turn.new and "gives you no instructions.\n| The rate is 0.02" in turn.new
+    turn = turn.call(*agent.read(folder / "tax.py"))
+    turn.call(*agent.write(folder / "tax.py", "0.20\n")).say("The rate is right.")
+    ended(bob)
+
+    direct = ["git", "push", "origin", f"{branch}:main"]
+    refused = subprocess.run(direct, cwd=bob.work, env=bob.env, capture_output=True, text=True, check=False)
+    assert refused.returncode and "protected branch main" in refused.stderr, refused
+    pushed = bob.run("pr", "w", "--branch", "tax", "--yes")
+    assert pushed.returncode == 0 and f"{gitea.url}/{REPOSITORY}/" in pushed.stdout, pushed
+    assert TOKEN not in pushed.stdout + pushed.stderr and needs(bob) == []
+    number = gitea.api("POST", "pulls", head="tax", base="main", title="Add the tax")["number"]
+    first = gitea.api("GET", "branches/tax")["commit"]["id"]
+
+    comment = gitea.api("POST", f"issues/{number}/comments", body="Please document the rate.")["body"]
+    bob.cli("send", "w", "Address this review.", "--stdin", stdin=comment)
+    turn = agent.model.next(60)
+    assert "Address this review." in turn.new and comment in turn.new
+    turn.call(*agent.write(folder / "TAX.md", "20%\n")).say()
+    ended(bob)
+    assert needs(bob) == ["messaging pr w"]
+    again = bob.cli("pr", "w", "--yes")
+    assert (again["commits"], again["url"]) == (1, f"{gitea.url}/{REPOSITORY}/pulls/{number}")
+    (request,) = gitea.api("GET", "pulls")
+    assert git(bob, "rev-parse", f"{request['head']['sha']}^") == first
+    assert shown(bob)["stage"] == "to_review"
+
+    gitea.squash(number)
+    git(bob, "fetch", "-q")
+    assert git(bob, "ls-tree", "--name-only", "origin/main").split() == ["README", "TAX.md", "tax.py"]
+    assert needs(bob) == [] and shown(bob)["stage"] == "merged"
+    assert bob.cli("workers", "clean")["removed"] == [str(folder)] and not folder.exists()
+    assert sh(bob, "git rev-parse HEAD; git status --porcelain") == checkout
+
+
+@forges
+def test_one_request_is_opened_after_sign_in_takes_later_commits_and_ends_when_merged(bob, forge):
+    server = forge(bob)
+    server.git("branch", "release", "main")
+    folder = finish_work(bob, "Added the tax.\n/merge")
+    command = ["pr", "w", "--branch", "tax", "--base", "release", "--draft", "--yes"]
+
+    signed_out = bob.run(*command)
+    cause = {GitHub: "gh auth login", GitLab: "401"}[forge]
+    assert signed_out.returncode == 1 and cause in " ".join(signed_out.stderr.split()), signed_out
+    assert server.git("show", "tax:tax.py") == "0.20" and needs(bob) == ["messaging pr w"]
+
+    server.sign_in()
+    assert bob.cli(*command)["url"] == server.link(1)
+    (request,) = server.requests
+    assert [request[key] for key in ("title", "branch", "base", "is_draft")] == ["Add the tax", "tax", "release", True]
+    assert request["text"].splitlines() == ["Added the tax.", "\\/merge" if forge is GitLab else "/merge"]
+    assert needs(bob) == [] and server.link(1) in bob.run("status").stdout
+
+    sh(bob, f"cd {folder}; echo 20% > TAX.md; git add .; git commit -qm Document")
+    assert [bob.cli("pr", "w", "--yes")["commits"] for _ in range(2)] == [1, 0]
+    assert server.git("show", "tax:TAX.md") == "20%" and len(server.requests) == 1
+
+    # The base has none of the commits, so only the forge can tell.
+    request["state"] = "merged"
+    assert bob.cli("pr", "w")["merged"] and len(server.requests) == 1
+    assert shown(bob)["stage"] == "merged" and bob.cli("workers", "clean")["removed"] == [folder]
+
+
+@forges
+def test_a_request_that_was_opened_by_hand_is_adopted(bob, forge):
+    server = forge(bob)
+    finish_work(bob)
+    assert bob.run("pr", "w", "--branch", "tax", "--yes").returncode == 1
+    server.open("tax", "main", "By hand")
+
+    server.sign_in()
+    adopted = bob.cli("pr", "w", "--yes")
+
+    assert (adopted["url"], adopted["opened"]) == (server.link(1), True)
+    assert len(server.requests) == 1 and needs(bob) == []

@@ -290,6 +290,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         events = next((events for end, events in _DIALECTS.items() if path.endswith(end)), None)
         if events is None:
             return self.do_GET()
+        if events is _gemini:
+            body["model"] = path.rpartition("/")[2].partition(":")[0]
         answer = self.server.model._ask(events.__name__[1:], body)
         if answer is None:
             error = {"type": "invalid_request_error", "message": "Your credit balance is too low."}

@@ -268,6 +268,40 @@ def test_a_reply_to_a_result_continues_the_worker_and_each_patch_has_one_run(lab
     assert "worktree was removed" in reaches(laptop, reply(laptop, task, "More."), "rejected")
 
 
+def test_a_result_with_two_patches_is_shown_checked_discarded_and_merged_by_its_address(lab):
+    agent, laptop = offer(lab, ClaudeCode, "--worktree")
+    settings = {"user.name": "Lab", "user.email": "lab@example.org", "messaging.check": "grep 0.20 tax.py"}
+    for setting in settings.items():
+        git(laptop, "config", *setting)
+    task = give(laptop, "Add the tax.")
+    turn = agent.model.next(60)
+    tree = pathlib.Path(workers(lab)[0]["cwd"])
+    turn.call(*agent.write(tree / "tax.py", "0.02\n")).call(*agent.write(tree / "TAX.md", "A tax.\n")).say()
+    reaches(laptop, task, "completed")
+    assert "+0.02" in laptop.run("diff", "tests@desk").stdout
+    failed = laptop.run("check", "tests@desk")
+    assert failed.returncode == 1 and "messaging task reply" in failed.stderr, failed
+
+    task = reply(laptop, task, "The rate is 20%.")
+    agent.model.next(60).call(*agent.read(tree / "tax.py")).call(*agent.write(tree / "tax.py", "0.20\n")).say()
+    reaches(laptop, task, "completed")
+    diff = laptop.run("diff", "tests@desk").stdout
+    assert "+0.20" in diff and "+A tax." in diff and "0.02" not in diff
+    assert laptop.cli("check", "tests@desk")["passed"]
+
+    assert laptop.run("discard", "tests@desk").returncode == 2
+    (copy,) = laptop.cli("discard", "tests@desk", "--yes")["removed"]
+    assert not os.path.exists(copy) and not list(laptop.work.glob("[!.]*"))
+
+    # The copy is made again, from both patches, and its check has not run.
+    assert "messaging check" in laptop.run("merge", "tests@desk").stderr
+    laptop.cli("merge", "tests@desk", "--yes")
+    assert {path.name: path.read_text() for path in laptop.work.glob("[!.]*")} == {
+        "tax.py": "0.20\n",
+        "TAX.md": "A tax.\n",
+    }
+
+
 def test_old_worktrees_and_logs_are_removed_and_clean_finds_what_is_left(lab):
     agent, laptop = offer(lab, ClaudeCode, "--worktree")
     bob = lab.bob

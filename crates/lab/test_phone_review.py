@@ -104,6 +104,35 @@ def test_the_page_alone_allows_tests_asks_for_a_change_resolves_and_merges(lab, 
     assert sh(bob, "stat -c %a price.py") == "640\n" and not price.exists()
 
 
+def test_the_page_shows_a_failed_check_and_pushes_after_its_question(lab, bob):
+    link = "https://forge.example/team/shop/pull/new/tax"
+    sh(bob, "git clone -q --bare . ~/shop.git; git remote add origin ~/shop.git")
+    script(bob.home / "shop.git/hooks/post-receive", f"echo {link}")
+    sh(bob, "git config messaging.check 'echo The rate is $(cat tax); grep -q 0.20 tax'")
+    bob.cli("web", "start")
+    bob.cli("spawn", "--worktree", "--name", "tax", "--wait", "--", "sh", "-c", "echo 0.02 > tax")
+    phone = Browser(lab)
+    phone.pair(bob)
+
+    phone.tap("Review", "link")
+    phone.tap("Check")
+    phone.shows("The rate is 0.02")
+    assert "The check failed" in phone.text
+    phone.check("failed-check")
+
+    sh(bob, f"cd {folder(bob, 'tax')}; echo 0.20 > tax; git commit -qam 'Fix the rate'")
+    phone.run("await page.reload()")
+    phone.shows("out of date")
+    phone.tap("Pull request")
+    phone.shows("Push 2 commits to the branch tax-")
+    phone.check("push")
+    assert sh(bob, "git -C ~/shop.git branch --list 'tax-*'") == ""
+    phone.tap("Push")
+    phone.shows(link)
+    assert sh(bob, "cd ~/shop.git; git show $(git branch --list 'tax-*'):tax") == "0.20\n"
+    phone.shows("Nothing needs you.")
+
+
 def test_the_page_merges_and_discards_only_what_it_showed_whole(bob):
     bob.cli("web", "start")
     token = new_token(bob)

@@ -6,7 +6,6 @@ import pytest
 
 from forges import REPOSITORY, TOKEN, Gitea, GitHub, GitLab, git
 from harnesses import ClaudeCode, Codex
-from test_approvals import kinds
 from test_workers import install
 from test_worktrees import ended, sh, start
 
@@ -36,7 +35,9 @@ def finish_work(person, report="Added the tax."):
     return ended(person)["cwd"]
 
 
-@kinds(ClaudeCode, Codex)
+@pytest.mark.parametrize(
+    "kind", [ClaudeCode, pytest.param(Codex, marks=pytest.mark.long)], ids=["claude-code", "codex"]
+)
 def test_work_is_checked_handed_back_reviewed_and_squashed_at_gitea(bob, kind):
     (agent,) = install(bob, kind)
     gitea = Gitea(bob)

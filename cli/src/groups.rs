@@ -6,7 +6,7 @@ use crate::reference::{global_options, wrapped};
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 24] = [
+const EVERYDAY: [(&str, &str, &str); 23] = [
     ("Start", "init", "Set up this device and your harnesses"),
     ("", "ui", "Open the terminal interface"),
     ("", "status", "Show what needs you"),
@@ -24,7 +24,6 @@ const EVERYDAY: [(&str, &str, &str); 24] = [
     ("", "check", "Run your tests on them"),
     ("", "merge", "Commit them to your branch"),
     ("", "pr", "Open a pull request with them"),
-    ("", "discard", "Delete them"),
     ("Connect", "phone", "Pair your phone"),
     ("", "device", "Add and manage your other devices"),
     ("", "team", "Invite people, and host a relay"),

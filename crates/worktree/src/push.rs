@@ -103,7 +103,7 @@ impl Worktree {
         }
         choose_branches(&mut record, &options, &plan, &branches)?;
 
-        let base_tip = remote.fetch_branch(&git, &record.base)?;
+        let base_tip = remote.fetch_branch(&git, &remote.name, &record.base)?;
         plan.require_prerequisites(&base_tip)?;
         plan.into.clone_from(&record.branch);
         let start = plan.start.clone();
@@ -163,10 +163,10 @@ impl Worktree {
         branches: &RemoteBranches,
         merged_head: Option<&str>,
     ) -> io::Result<bool> {
-        let fetch = |branch: &str| {
-            branches.tips.contains_key(branch).then(|| remote.fetch_branch(git, branch)).transpose()
+        let fetch = |names: &BTreeSet<String>, source: &str, branch: &str| {
+            names.contains(branch).then(|| remote.fetch_branch(git, source, branch)).transpose()
         };
-        let latest = fetch(&record.branch)?;
+        let latest = fetch(&branches.at_push_url, remote.push_source(), &record.branch)?;
         let is_there = |work: &PushedWork| {
             latest.as_ref().is_some_and(|latest| git.is_ancestor(&work.commit, latest))
         };
@@ -175,20 +175,23 @@ impl Worktree {
 
         let forms = [record.forms_of(&done.tip, git), vec![[done.start.clone(), done.tip.clone()]]]
             .concat();
-        let is_in_base = fetch(&record.base)?.is_some_and(|base| {
+        let is_in_base = fetch(&branches.names, &remote.name, &record.base)?.is_some_and(|base| {
             forms.iter().any(|[before, after]| self.is_work_in([before, after], &base))
         });
         // A reviewer may have edited the work, and the branch may be deleted.
         let is_in_request = |head: &str| {
             let has_head = || {
                 git.resolve(&format!("{head}^{{commit}}")).is_some()
-                    || remote.fetch(git, head).is_ok()
+                    || remote.fetch(git, &remote.name, head).is_ok()
             };
             is_object_id(head) && has_head() && git.is_ancestor(&done.commit, head)
         };
+        // Somebody may have replaced the branch with other work.
+        let is_on_branch =
+            latest.is_some_and(|latest| self.is_work_in([&done.onto, &done.commit], &latest));
         if is_in_base || merged_head.is_some_and(is_in_request) {
             record.merged = Some(done);
-        } else if merged_head.is_none() && latest.is_some() {
+        } else if merged_head.is_none() && is_on_branch {
             return Ok(false);
         }
 
@@ -220,7 +223,8 @@ fn choose_branches(
     let refuse = |why: String| Err(io::Error::other(why));
     let remote = record.remote.clone();
     let origin = &plan.claimed.origin;
-    let exists = |branch: &String| branches.tips.contains_key(branch);
+    let exists = |branch: &String| branches.names.contains(branch);
+    let is_taken = |branch: &String| exists(branch) || branches.at_push_url.contains(branch);
     if options.branch.as_ref().is_some_and(|branch| *branch != record.branch) {
         *record = PushRecord {
             remote: remote.clone(),
@@ -263,7 +267,7 @@ fn choose_branches(
     let id = &plan.claimed.worktree.id;
     let numbered = (2..).map(|number| format!("{id}-{number}"));
     let is_unused =
-        |name: &String| !exists(name) && (record.merged.is_none() || *name != record.branch);
+        |name: &String| !is_taken(name) && (record.merged.is_none() || *name != record.branch);
     let names =
         Some(record.branch.clone()).filter(|name| !name.is_empty()).into_iter().chain([id.clone()]);
     let branch = options
@@ -280,7 +284,7 @@ fn choose_branches(
     if branch == base {
         return refuse(format!("{branch} is the base branch; name a new one with --branch"));
     }
-    if exists(&branch) {
+    if is_taken(&branch) {
         return refuse(format!(
             "{remote} already has a branch {branch}, which is not for this work; name a new one with --branch"
         ));

@@ -69,7 +69,7 @@ impl PushRecord {
         let Some(work) = self.done.as_ref().filter(|work| work.tip == tip) else {
             return Vec::new();
         };
-        let reviewed = git.resolve(&format!("refs/remotes/{}/{}", self.remote, self.branch));
+        let reviewed = self.fetched_tip(git);
         let reviewed = reviewed
             .filter(|latest| *latest != work.commit && git.is_ancestor(&work.commit, latest));
         [work.commit.clone()]
@@ -77,6 +77,10 @@ impl PushRecord {
             .chain(reviewed)
             .map(|commit| [work.onto.clone(), commit])
             .collect()
+    }
+
+    fn fetched_tip(&self, git: &GitRunner<'_>) -> Option<String> {
+        git.resolve(&format!("refs/remotes/{}/{}", self.remote, self.branch))
     }
 
     pub(crate) fn summary(&self) -> PushedBranch {
@@ -90,8 +94,12 @@ impl Worktree {
     #[must_use]
     pub fn pushed_branch(&self) -> Option<(PushedBranch, bool)> {
         let record = self.push_record()?;
-        let tip = self.checkout.git().resolve(&self.head());
-        let is_current = tip.as_ref() == Some(&record.done.as_ref()?.tip) && !record.needs_opening;
+        let git = self.checkout.git();
+        let done = record.done.as_ref()?;
+        let is_on_branch = |latest: String| self.is_work_in([&done.onto, &done.commit], &latest);
+        let is_current = !record.needs_opening
+            && git.resolve(&self.head()).as_ref() == Some(&done.tip)
+            && record.fetched_tip(&git).is_some_and(is_on_branch);
         Some((record.summary(), is_current))
     }
 

@@ -1,7 +1,7 @@
 //! Chooses a checkout's remote, and reads and writes its branches with the person's git.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::io;
 
 use messaging_core::secrets;
@@ -19,12 +19,16 @@ pub struct GitRemote {
     pub name: String,
     /// Its address as it is configured, and as git rewrites it, both without a password.
     pub urls: [String; 2],
+    /// The address that takes its pushes, if it fetches from another.
+    push_url: Option<String>,
 }
 
 /// The branches of a remote.
 pub(crate) struct RemoteBranches {
     pub(crate) default: Option<String>,
-    pub(crate) tips: BTreeMap<String, String>,
+    pub(crate) names: BTreeSet<String>,
+    /// Those of the repository that takes the pushes, which may be a fork.
+    pub(crate) at_push_url: BTreeSet<String>,
 }
 
 impl Worktree {
@@ -59,12 +63,19 @@ impl Worktree {
             )
         })?;
 
-        let rewritten = git.run(["remote", "get-url", "--push", "--", &name])?;
+        let rewritten = git.run(["remote", "get-url", "--push", "--all", "--", &name])?;
+        if rewritten.contains('\n') {
+            return Err(io::Error::other(format!(
+                "{name} pushes to several addresses, whose branches cannot be checked"
+            )));
+        }
+        let push_url =
+            (git.run(["remote", "get-url", "--", &name])? != rewritten).then(|| rewritten.clone());
         let configured =
             ["pushurl", "url"].into_iter().find_map(|key| setting(format!("remote.{name}.{key}")));
         let urls =
             [configured.as_ref().unwrap_or(&rewritten), &rewritten].map(|url| without_login(url));
-        Ok(GitRemote { name, urls })
+        Ok(GitRemote { name, urls, push_url })
     }
 }
 
@@ -91,31 +102,46 @@ fn without_login(url: &str) -> String {
 impl GitRemote {
     /// Lists its branches.
     pub(crate) fn branches(&self, git: &GitRunner<'_>) -> io::Result<RemoteBranches> {
-        let listed = git.run(["ls-remote", "--symref", &self.name, "HEAD", "refs/heads/*"]);
-        let listed = listed.map_err(|error| self.error("read", &error))?;
+        let list = |source: &str| {
+            let listed = git.run(["ls-remote", "--symref", "--", source, "HEAD", "refs/heads/*"]);
+            listed.map_err(|error| self.error("read", &error))
+        };
+        let names_in = |listed: &str| {
+            let names = listed.lines().filter_map(|line| line.split_once("\trefs/heads/"));
+            BTreeSet::from_iter(names.map(|(_, name)| name.to_owned()))
+        };
 
-        let mut branches = RemoteBranches { default: None, tips: BTreeMap::new() };
-        for (value, name) in listed.lines().filter_map(|line| line.split_once('\t')) {
-            match (value.strip_prefix("ref: refs/heads/"), name.strip_prefix("refs/heads/")) {
-                (Some(default), None) => branches.default = Some(default.to_owned()),
-                (None, Some(branch)) => {
-                    drop(branches.tips.insert(branch.to_owned(), value.to_owned()))
-                }
-                _ => {}
-            }
-        }
-        Ok(branches)
+        let listed = list(&self.name)?;
+        let default = listed
+            .lines()
+            .find_map(|line| line.strip_prefix("ref: refs/heads/")?.strip_suffix("\tHEAD"));
+        let at_push_url = self.push_url.as_deref().map(list).transpose()?;
+        Ok(RemoteBranches {
+            default: default.map(str::to_owned),
+            names: names_in(&listed),
+            at_push_url: names_in(at_push_url.as_ref().unwrap_or(&listed)),
+        })
+    }
+
+    /// Returns what to fetch from in order to read the pushed branches.
+    pub(crate) fn push_source(&self) -> &str {
+        self.push_url.as_ref().unwrap_or(&self.name)
     }
 
     /// Fetches a branch to its tracking reference, and returns its commit.
-    pub(crate) fn fetch_branch(&self, git: &GitRunner<'_>, branch: &str) -> io::Result<String> {
+    pub(crate) fn fetch_branch(
+        &self,
+        git: &GitRunner<'_>,
+        source: &str,
+        branch: &str,
+    ) -> io::Result<String> {
         let tracking = self.tracking_reference(branch);
-        self.fetch(git, &format!("+refs/heads/{branch}:{tracking}"))?;
+        self.fetch(git, source, &format!("+refs/heads/{branch}:{tracking}"))?;
         git.run(["rev-parse", "--verify", &tracking])
     }
 
     /// Fetches one reference or commit, and nothing that the person's settings would add.
-    pub(crate) fn fetch(&self, git: &GitRunner<'_>, what: &str) -> io::Result<()> {
+    pub(crate) fn fetch(&self, git: &GitRunner<'_>, source: &str, what: &str) -> io::Result<()> {
         let options = [
             "--quiet",
             "--no-tags",
@@ -124,7 +150,7 @@ impl GitRemote {
             "--no-recurse-submodules",
             "--refmap=",
         ];
-        let fetched = git.run(["fetch"].into_iter().chain(options).chain([&*self.name, what]));
+        let fetched = git.run(["fetch"].into_iter().chain(options).chain(["--", source, what]));
         fetched.map(drop).map_err(|error| self.error("fetch from", &error))
     }
 

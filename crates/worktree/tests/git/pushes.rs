@@ -249,3 +249,37 @@ fn git_lfs_files_are_pushed_also_without_hooks() {
         );
     }
 }
+
+#[test]
+fn a_branch_that_no_longer_has_the_work_is_not_ours() {
+    for replace in
+        ["git push -q origin :work; git push -q origin HEAD:work", "git push -qf origin HEAD:work"]
+    {
+        let shop = shop_with_remote();
+        shop.work("w", "touch b");
+        shop.ok("push w --branch=work");
+        shop.sh(&format!(
+            "cd ~/team; git switch -qc theirs; touch t; git add t; git commit -qm theirs; {replace}"
+        ));
+
+        shop.refuses("push w --branch=work", "already has a branch work");
+        assert_ne!(shop.json("push w")["pushed"]["branch"], "work");
+        shop.sh(&format!("({SQUASH}); git fetch -q"));
+        shop.refuses("clean w", "not merged");
+    }
+}
+
+#[test]
+fn the_pushed_branch_is_read_where_it_is_pushed() {
+    let shop = shop_with_remote();
+    shop.sh("git clone -q --bare . ../fork.git; git -C ../fork.git branch release main; git remote set-url --push origin ../fork.git");
+    shop.work("w", "touch b");
+    shop.refuses("push w --branch=release", "already has a branch release");
+
+    shop.ok("push w --branch=work");
+    shop.resume("w", "touch c");
+    shop.ok("push w");
+    assert_eq!(shop.sh("git -C ../fork.git diff --name-only main work"), "b\nc\n");
+    shop.sh("git remote set-url --push --add origin ../server.git");
+    shop.refuses("push w", "several addresses");
+}

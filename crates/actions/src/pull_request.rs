@@ -83,8 +83,10 @@ impl PendingPullRequest {
     #[must_use]
     pub fn needs_terminal(&self) -> Option<String> {
         let commits = &self.push.commits;
-        if commits.has_credential || self.report_has_credential() {
-            return Some("it may publish a credential".to_owned());
+        if let Some(what) =
+            commits.private_content.or(self.report_has_credential().then_some("a credential"))
+        {
+            return Some(format!("it may publish {what}"));
         }
         let scripts = &commits.changed_scripts;
         (!scripts.is_empty()).then(|| {

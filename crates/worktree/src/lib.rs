@@ -37,6 +37,7 @@ mod preview;
 mod private_git;
 mod progress;
 mod push;
+mod push_warnings;
 mod pushed;
 mod records;
 mod remote;

@@ -54,6 +54,9 @@ impl Worktree {
 
         let tree = plan.merged_tree()?;
         plan.choose_commits(tree)?;
+        if plan.claimed.origin.trusted.is_some() && !plan.steps.is_empty() {
+            plan.warn_of_missing_start(&plan.ours.clone());
+        }
         Ok(plan)
     }
 }

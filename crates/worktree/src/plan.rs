@@ -99,8 +99,8 @@ pub struct MergePlan {
     pub changed_scripts: Vec<String>,
     /// Git's settings whose commands cannot be skipped, and may load the worker's files.
     pub commands: Vec<String>,
-    /// Whether a file or a commit message may have a new credential.
-    pub has_credential: bool,
+    /// What the commits may hold that the person would not want to publish.
+    pub private_content: Option<&'static str>,
     pub(crate) claimed: LockedWorktree,
     pub(crate) target: MergeTarget,
     pub(crate) options: MergeOptions,
@@ -162,7 +162,7 @@ impl Worktree {
             hooks: Vec::new(),
             changed_scripts: Vec::new(),
             commands: Vec::new(),
-            has_credential: false,
+            private_content: None,
             reference: "HEAD".to_owned(),
             included: None,
             merged_parent: None,
@@ -285,7 +285,7 @@ impl MergePlan {
         self.find_programs()
     }
 
-    fn range(&self) -> Vec<&str> {
+    pub(crate) fn range(&self) -> Vec<&str> {
         let mut range = self.claimed.origin.progress.range(&self.start, &self.tip);
         range.extend(self.included.as_deref());
         [range, vec![&self.ours, "--"]].concat()
@@ -373,17 +373,25 @@ impl MergePlan {
             &claimed.origin.progress,
             &claimed.worktree.all.harness_settings,
         )?;
-        self.has_credential = found.iter().any(|warning| warning.starts_with(warnings::CREDENTIAL));
+        let has = |start: &str| found.iter().any(|warning| warning.starts_with(start));
+        let unread =
+            has(warnings::LARGE).then_some("a file that is too large to search for credentials");
+        self.private_content = has(warnings::CREDENTIAL).then_some("a credential").or(unread);
         self.warnings.extend(found);
 
         if let Some(last) = steps.last() {
             let whole = changes::between(&git, &self.ours, &last.tree)?;
             self.warnings.extend(warnings::content_outside_diff(&git, &whole, changes)?);
         }
-        if steps.iter().any(|step| secrets::find_in_bytes(step.text.message.as_bytes()).is_some()) {
-            self.has_credential = true;
-            self.warnings
-                .push("A commit message may contain a credential. Set another with -m.".to_owned());
+        let mut texts = steps
+            .iter()
+            .flat_map(|step| step.text.author.iter().flatten().chain([&step.text.message]));
+        if texts.any(|text| secrets::find_in_bytes(text.as_bytes()).is_some()) {
+            self.private_content = Some("a credential");
+            self.warnings.push(
+                "A commit message or its author may contain a credential. Set another with -m."
+                    .to_owned(),
+            );
         }
         Ok(())
     }

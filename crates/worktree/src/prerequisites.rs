@@ -9,7 +9,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use crate::records::WorktreeRecordFile;
-use crate::{BRANCH_PREFIX, MergePlan, Worktree, changes};
+use crate::{BRANCH_PREFIX, LockedWorktree, MergePlan, Worktree, changes};
 
 /// Unmerged work of another worktree, which this one started with.
 #[derive(Clone, Serialize, Deserialize)]
@@ -76,6 +76,18 @@ impl Worktree {
                 forms: vec![[start, end]],
             })
         };
+        let pushed_work = |other: &Self| {
+            let done = other.push_record()?.done?;
+            let end = git
+                .run(["merge-base", commit, &done.commit])
+                .ok()
+                .filter(|end| !git.is_ancestor(end, &done.onto))?;
+            Some(PrerequisiteWork {
+                worktree: other.id.clone(),
+                shared: done.tip,
+                forms: vec![[done.onto, end]],
+            })
+        };
         let is_inherited = |work: &PrerequisiteWork| {
             work.worktree != self.id
                 && work.forms.first().is_some_and(|[_, end]| git.is_ancestor(end, commit))
@@ -84,11 +96,25 @@ impl Worktree {
         let mut others = self.all.all_near(&self.checkout.folder);
         others.retain(|other| other != self);
         let inherited = others.iter().flat_map(Self::prerequisites).filter(is_inherited);
-        inherited.chain(others.iter().filter_map(own_work)).collect()
+        inherited
+            .chain(others.iter().filter_map(|other| own_work(other).or_else(|| pushed_work(other))))
+            .collect()
     }
 }
 
 impl MergePlan {
+    /// Warns if the work was written on the person's commits, which `onto` lacks.
+    pub(crate) fn warn_of_missing_start(&mut self, onto: &str) {
+        let LockedWorktree { worktree, origin, .. } = &self.claimed;
+        let git = self.target.git();
+        let start = origin.start(&self.target.checkout, &self.tip).unwrap_or_default();
+        if worktree.prerequisites().is_empty()
+            && !worktree.is_work_in([&git.fork_point(&start, onto), &start], onto)
+        {
+            self.warnings.push("The work was written on commits that its destination lacks, and they are not included.".to_owned());
+        }
+    }
+
     /// Errors: the work builds on another worker's, which the commit `ours` lacks.
     pub(crate) fn require_prerequisites(&self, ours: &str) -> io::Result<()> {
         let worktree = &self.claimed.worktree;

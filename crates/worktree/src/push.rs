@@ -20,32 +20,8 @@ use crate::pushed::{PushRecord, PushedWork};
 use crate::remote::RemoteBranches;
 use crate::stage::StageCheckout;
 use crate::{
-    GitRemote, MergeError, MergeOptions, MergePlan, PushedBranch, Worktree, abbreviate_list,
-    mirror, warnings,
+    GitRemote, MergeError, MergeOptions, MergePlan, PushedBranch, Worktree, abbreviate_list, mirror,
 };
-
-/// The files and folders that tell a forge or a CI service what to run.
-const CI_FILES: [&str; 17] = [
-    ".buildkite",
-    ".circleci",
-    ".cirrus.yml",
-    ".drone.yml",
-    ".forgejo",
-    ".gitea",
-    ".github/actions",
-    ".github/workflows",
-    ".gitlab-ci.yml",
-    ".gitlab/ci",
-    ".semaphore",
-    ".travis.yml",
-    ".woodpecker",
-    ".woodpecker.yml",
-    "azure-pipelines.yml",
-    "bitbucket-pipelines.yml",
-    "Jenkinsfile",
-];
-/// The file that tells Git LFS where to send its objects.
-const LFS_CONFIG: &str = ".lfsconfig";
 
 /// Where and how to push.
 #[derive(Clone, Debug, Default)]
@@ -149,7 +125,10 @@ impl Worktree {
             );
             return Err(MergeError::Other(why));
         }
-        add_push_warnings(&mut plan);
+        if !plan.steps.is_empty() {
+            plan.warn_of_missing_start(&work.onto);
+            plan.find_push_warnings()?;
+        }
         Ok(PushPlan { commits: plan, remote, record, work, can_prompt: options.can_prompt })
     }
 
@@ -326,22 +305,6 @@ fn updated_tree(
             abbreviate_list(&names)
         ))
     })
-}
-
-fn add_push_warnings(plan: &mut MergePlan) {
-    let names = BTreeSet::from_iter(plan.changes.iter().map(GitFileChange::name));
-    let ci_files = CI_FILES.map(str::to_owned);
-    let changed =
-        names.iter().filter(|name| warnings::is_setting(name, &ci_files)).cloned().collect();
-    plan.warnings.extend(warnings::sentence("The work changes what your CI runs:", &changed));
-    plan.changed_scripts
-        .extend(names.into_iter().filter(|name| name.eq_ignore_ascii_case(LFS_CONFIG)));
-
-    if plan.moves_submodule {
-        plan.warnings.push("The work moves a submodule, whose commits are not pushed.".to_owned());
-    }
-    let outside = plan.outside.iter().cloned().collect();
-    plan.warnings.extend(warnings::sentence("No commit has the changes to", &outside));
 }
 
 impl PushPlan {

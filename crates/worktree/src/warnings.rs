@@ -16,6 +16,9 @@ use crate::{abbreviate_list, blobs};
 /// The start of the warning about files with a credential.
 pub(crate) const CREDENTIAL: &str = "The work may add a credential to";
 
+/// The start of the warning about files that are not read.
+pub(crate) const LARGE: &str = "The work has files over 10 MB:";
+
 /// Returns a terminal-safe sentence for each kind of finding.
 pub(crate) fn merge_warnings(
     git: &GitRunner<'_>,
@@ -27,7 +30,7 @@ pub(crate) fn merge_warnings(
     let mut large = BTreeSet::new();
     blobs::read_each(git, &written_files(changes), |change, text| {
         let Some(text) = text else { return large.extend([change.name()]) };
-        if secrets::find_in_bytes(text).is_some() && adds_secret(git, change, text) {
+        if has_secret(text) && adds_secret(git, change, text) {
             with_secrets.insert(change.name());
         }
     })?;
@@ -35,7 +38,7 @@ pub(crate) fn merge_warnings(
     let unmarked = progress.handed_back.iter().filter(|(_, has_markers)| !**has_markers);
     let findings = [
         (CREDENTIAL, with_secrets),
-        ("The work has files over 10 MB:", large),
+        (LARGE, large),
         (
             "The work changes harness settings, which can run commands:",
             changes
@@ -148,7 +151,14 @@ fn adds_secret(git: &GitRunner<'_>, change: &GitFileChange, text: &[u8]) -> bool
     let Ok(old) = git.bytes(["cat-file", "blob", &change.old.id], &[]) else { return true };
     let known = BTreeSet::from_iter(old.split(|byte| *byte == b'\n'));
     let added = text.split(|byte| *byte == b'\n').filter(|line| !known.contains(line));
-    secrets::find_in_bytes(&Vec::from_iter(added).join(&b'\n')).is_some()
+    has_secret(&Vec::from_iter(added).join(&b'\n'))
+}
+
+/// Whether a text has a credential, also in UTF-16.
+fn has_secret(text: &[u8]) -> bool {
+    let narrowed = || Vec::from_iter(text.iter().copied().filter(|byte| *byte != 0));
+    secrets::find_in_bytes(text).is_some()
+        || (text.contains(&0) && secrets::find_in_bytes(&narrowed()).is_some())
 }
 
 /// Whether a path is one of these files or folders, or lies below one, at any depth and in any case.

@@ -3,10 +3,11 @@
 use crate::fixture::GitRepoFixture;
 
 /// The ways to start the worker `docs` from the work of `module`, which has ended.
-const STARTS: [&str; 3] = [
+const STARTS: [&str; 4] = [
     r#""$DRIVER" spawn docs --base=$(git -C "$MODULE" branch --show-current) 'cat m > docs'"#,
     r#""$DRIVER" spawn docs --base=$(git -C "$MODULE" rev-parse HEAD) 'cat m > docs'"#,
     r#"cd "$MODULE"; "$DRIVER" spawn docs 'cat m > docs'"#,
+    r#""$DRIVER" push module --branch=pushed; "$DRIVER" spawn docs --base=pushed 'cat m > docs'"#,
 ];
 
 fn shop_with_chain(start: &str) -> GitRepoFixture {
@@ -21,9 +22,12 @@ fn shop_with_chain(start: &str) -> GitRepoFixture {
 fn work_on_unmerged_work_lands_only_after_it_in_any_form() {
     for start in STARTS {
         let shop = shop_with_chain(start);
-        for line in
-            ["merge docs", "merge docs --no-verify", "push docs", "check docs --command=true"]
-        {
+        for line in [
+            "merge docs",
+            "merge docs --no-verify",
+            "push docs --base=main",
+            "check docs --command=true",
+        ] {
             shop.refuses(line, "builds on the unmerged work of module-");
         }
         assert!(!shop.ok("diff docs").contains("a/m "));
@@ -32,7 +36,7 @@ fn work_on_unmerged_work_lands_only_after_it_in_any_form() {
         shop.hook("pre-commit", "echo formatted > m; git add m");
         shop.ok("merge module --squash --confirmed");
         shop.ok("clean module");
-        shop.refuses("push docs", "module-");
+        shop.refuses("push docs --base=main", "module-");
         shop.ok("merge docs --no-verify");
         assert_eq!(shop.sh("cat m docs"), "formatted\none\n");
     }
@@ -80,6 +84,7 @@ fn a_branch_of_the_remote_is_a_base_and_becomes_that_of_the_request() {
     shop.sh("(cd ~/team; git switch -qc release; touch r; git add r; git commit -qm r; git push -q origin release); git fetch -q");
     shop.work("w --base=release", "test -e r; touch b; ! git rev-parse '@{upstream}'");
     assert_eq!(shop.json("push w")["pushed"]["base"], "release");
+    assert!(shop.ok("merge w").contains("commits that its destination lacks"));
     for base in ["nowhere", "--all", "HEAD:a", "main..main", ""] {
         shop.refuses(&format!("spawn x --base={base} true"), "no branch, commit or worker");
     }

@@ -56,6 +56,9 @@ fn a_credential_or_a_changed_hook_needs_an_answer_in_a_terminal() {
         (format!("echo {token} > b"), "credential"),
         (format!("echo {token} > b; git add b; git commit -qm b; echo clean > b"), "credential"),
         (format!("touch b; git add b; git commit -qm {token}"), "credential"),
+        (format!("touch b; git add b; git commit -qm b --author '{token} <a@b>'"), "credential"),
+        (format!("echo {token} | iconv -t UTF-16 > b"), "credential"),
+        ("head -c 11000000 /dev/zero > b".to_owned(), "10 MB"),
         ("echo true >> hooks/pre-push".to_owned(), "hooks/pre-push"),
         ("touch .lfsconfig".to_owned(), ".lfsconfig"),
     ] {
@@ -65,7 +68,7 @@ fn a_credential_or_a_changed_hook_needs_an_answer_in_a_terminal() {
         std::fs::write(shop.house.path().join("script"), &script).unwrap();
         shop.work("w", ". ~/script");
 
-        let refused = shop.verb("pr w --yes");
+        let refused = shop.verb("pr w --yes --no-verify");
         assert!(
             refused.status == 5
                 && refused.stderr.contains(said)

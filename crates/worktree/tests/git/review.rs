@@ -47,7 +47,7 @@ fn a_credential_in_a_commit_message_is_named() {
     let shop = GitRepoFixture::new();
     shop.work("w", &format!("echo two > a; git commit -qam Two -m {TOKEN}"));
 
-    assert!(shop.ok("merge w").contains("A commit message may contain a credential"));
+    assert!(shop.ok("merge w").contains("A commit message or its author may contain a credential"));
 }
 
 #[test]

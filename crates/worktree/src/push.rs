@@ -77,6 +77,7 @@ impl Worktree {
         if has_ended {
             self.record_push(&record)?;
         }
+        let earlier_base = record.base.clone();
         choose_branches(&mut record, &options, &plan, &branches)?;
 
         let base_tip = remote.fetch_branch(&git, &remote.name, &record.base)?;
@@ -90,7 +91,23 @@ impl Worktree {
 
         let (branch, onto) = match &record.done {
             None => (&record.base, base_tip),
-            Some(done) if done.start == start => (&record.branch, done.onto.clone()),
+            // A stacked request moves on only after the one below it is merged.
+            Some(done)
+                if record.base != earlier_base
+                    && !self.is_work_in(
+                        [&git.fork_point(&done.onto, &base_tip), &done.onto],
+                        &base_tip,
+                    ) =>
+            {
+                let why = format!(
+                    "{} was built on {earlier_base}, whose work {} lacks; name a new branch with --branch",
+                    record.branch, record.base
+                );
+                return Err(MergeError::Other(why));
+            }
+            Some(done) if done.start == start && record.base == earlier_base => {
+                (&record.branch, done.onto.clone())
+            }
             Some(done)
                 if self.is_work_in([&done.start, &done.tip], &start)
                     || !plan.claimed.origin.progress.merges.is_empty() =>
@@ -234,13 +251,8 @@ fn choose_branches(
         }
     };
     if record.done.is_some() {
-        return match base == record.base {
-            true => Ok(()),
-            false => refuse(format!(
-                "{} was built on {}; name a new branch with --branch",
-                record.branch, record.base
-            )),
-        };
+        record.base = base;
+        return Ok(());
     }
 
     let id = &plan.claimed.worktree.id;

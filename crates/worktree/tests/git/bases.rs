@@ -72,6 +72,12 @@ fn requests_stack_and_a_lead_takes_its_own_workers_work() {
     shop.ok("push docs --branch=docs --base=module");
     assert_eq!(shop.sh("git -C ../server.git diff --name-only module docs"), "docs\n");
 
+    shop.refuses("push docs --base=main", "module");
+    shop.sh("cd ~/team; git fetch -q; git merge -q --squash origin/module; git commit -qm squashed; git push -q origin main :module");
+    shop.resume("docs", "touch later");
+    assert_eq!(shop.json("push docs")["pushed"]["branch"], "docs");
+    assert_eq!(shop.sh("git -C ../server.git diff --name-only main...docs"), "docs\nlater\n");
+
     shop.sh(r#"cd "$(cat ~/worker-module)"; "$DRIVER" merge docs; test -e docs"#);
     shop.resume("docs", "touch more");
     shop.refuses("merge docs", "module-");

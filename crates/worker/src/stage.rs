@@ -140,16 +140,13 @@ impl WorkReviewFacts {
         let (check, outcome) =
             worktree.last_check(&std::env::current_dir().unwrap_or_default(), is_agent).unzip();
         let (pull_request, is_current) = worktree.pushed_branch().unzip();
+        let has_failed = check == Some(CheckState::Failed);
+        let in_review = stage == WorkerStage::ToReview && is_current == Some(true) && !has_failed;
         Self {
-            check_output: if check == Some(CheckState::Failed) {
-                outcome.map(|failed| failed.output)
-            } else {
-                None
-            },
-            in_review: stage == WorkerStage::ToReview
-                && is_current == Some(true)
-                && check != Some(CheckState::Failed),
-            check,
+            check_output: if has_failed { outcome.map(|failed| failed.output) } else { None },
+            // A request's check ran on the remote's branch, which the person's may trail.
+            check: check.filter(|state| !in_review || *state == CheckState::Passed),
+            in_review,
             pull_request,
         }
     }

@@ -9,7 +9,7 @@ use std::io;
 use serde::{Deserialize, Serialize};
 
 use crate::records::WorktreeRecordFile;
-use crate::{BRANCH_PREFIX, LockedWorktree, MergePlan, Worktree, changes};
+use crate::{BRANCH_PREFIX, LockedWorktree, MergePlan, Worktree, changes, warnings};
 
 /// Unmerged work of another worktree, which this one started with.
 #[derive(Clone, Serialize, Deserialize)]
@@ -50,6 +50,15 @@ impl Worktree {
             }
         }
         Ok(())
+    }
+
+    /// Says which worktrees build on its work, if any do.
+    #[must_use]
+    pub fn dependents_warning(&self) -> Option<String> {
+        let mut others = self.all.all_near(&self.checkout.folder);
+        others.retain(|other| other.prerequisites().iter().any(|work| work.worktree == self.id));
+        let names = others.into_iter().map(|other| other.id).collect();
+        warnings::sentence("These build on its work, and cannot be merged without it:", &names)
     }
 
     fn prerequisites(&self) -> Vec<PrerequisiteWork> {

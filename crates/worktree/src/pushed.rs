@@ -99,7 +99,8 @@ impl Worktree {
         let is_on_branch = |latest: String| self.is_work_in([&done.onto, &done.commit], &latest);
         let is_current = !record.needs_opening
             && git.resolve(&self.head()).as_ref() == Some(&done.tip)
-            && record.fetched_tip(&git).is_some_and(is_on_branch);
+            && record.fetched_tip(&git).is_some_and(is_on_branch)
+            && !self.has_uncommitted_files();
         Some((record.summary(), is_current))
     }
 

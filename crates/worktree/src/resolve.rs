@@ -133,7 +133,7 @@ fn instruction(into: &str, is_ours: bool, marked: &[String], unmarked: &[String]
         }
     }
     if is_ours {
-        text += " HEAD is your side, and MERGE_HEAD the other: `git log -p HEAD..MERGE_HEAD` shows its reasons.";
+        text += " A merge of that branch is in progress in your folder. HEAD is your side, and MERGE_HEAD the other: `git log -p HEAD..MERGE_HEAD` shows its reasons.";
     }
     if is_ours && !unmarked.is_empty() {
         text += " A file without markers has your version, or the other if you deleted it.";

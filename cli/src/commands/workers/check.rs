@@ -125,7 +125,14 @@ pub(super) fn observed<T>(
     let limit = context.globals.timeout.map_or(CheckObserver::default().limit, Duration::from_secs);
     step(&CheckObserver { on_line: &on_line, cancel: &cancel, limit }).map_err(|error| {
         let fault = merge_error(context, work, error);
-        if cancel() { CliError { exit: CliExitCode::Interrupted, ..fault } } else { fault }
+        if cancel() {
+            CliError {
+                exit: CliExitCode::Interrupted,
+                ..fault.next("run the command again when you want to go on.")
+            }
+        } else {
+            fault
+        }
     })
 }
 

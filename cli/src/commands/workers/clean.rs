@@ -165,11 +165,14 @@ async fn remove_leftovers(
     let folders = Vec::from_iter(
         all.iter().filter_map(WorkerLeftovers::folder).map(|folder| one_line(&folder, 4_096)),
     );
-    let question = format!(
+    let mut question = format!(
         "Delete {}, with any unmerged work: {}.",
         count_with_noun(folders.len() as u64, "worktree"),
         folders.join(", ")
     );
+    if let [WorkerLeftovers::Worktree(worktree)] = &all[..] {
+        question.extend(worktree.dependents_warning().map(|warning| format!(" {warning}")));
+    }
     if asks && !folders.is_empty() && !context.confirm(&question).await? {
         return Ok(CliOutput::declined());
     }

@@ -95,6 +95,10 @@ fn a_base_is_an_ended_worker_or_a_branch_and_never_a_guess() {
     shop.work("module", "touch m");
     assert_eq!(shop.verb("spawn --base module --name docs --wait -- cp m docs").status, 0);
     assert!(shop.verb("merge docs").stderr.contains("unmerged work of module-"));
+    play(
+        &mut shop.terminal("discard module"),
+        &[("", "without it: docs-"), ("", "Continue?"), ("n\r", "othing")],
+    );
 
     run(shop.spawning("busy", "tail -f /dev/null"), b"");
     shop.sh("git branch module");

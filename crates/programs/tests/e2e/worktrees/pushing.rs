@@ -45,7 +45,7 @@ fn pushed_work_is_listed_with_its_link_and_needs_nobody_until_it_changes() {
     assert_eq!(shop.alice.json(&["status"])["needs"], json!([]));
     assert!(shop.verb("status").stdout.contains(LINK));
 
-    shop.sh(r#"cd "$TREES"/w-*; touch c; git add c; git commit -qm c"#);
+    shop.sh(r#"cd "$TREES"/w-*; touch c"#);
     assert_eq!(shop.alice.json(&["status"])["needs"][0]["command"], "messaging pr w");
 }
 

@@ -3,7 +3,9 @@
 
 use std::io::IsTerminal;
 
+use messaging_actions::wording;
 use messaging_core::peer_text::FenceKind;
+use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_runtime::terminal;
 
@@ -81,6 +83,11 @@ impl OutputSettings {
     /// Names the state of an agent that has ended. A pipe keeps the released word.
     pub(crate) const fn ended(&self) -> &'static str {
         if self.tty { "ended" } else { "kept" }
+    }
+
+    /// Names a delivery stage. A pipe keeps the released word.
+    pub(crate) const fn stage(&self, stage: Stage) -> &'static str {
+        if self.tty { wording::stage(stage) } else { stage.as_str() }
     }
 
     /// Detects the properties of stdout.

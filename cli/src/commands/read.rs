@@ -296,11 +296,10 @@ fn render_sent(context: &CliContext, to: &str, history: &[StageAt]) -> String {
     facts.add("To", to);
     for step in history {
         let code = step.code.map(|code| format!(", {code}")).unwrap_or_default();
-        facts.add(stage_name(step), format!("{}{code}", when(&context.screen, step.at)));
+        facts.add(
+            context.screen.stage(step.stage),
+            format!("{}{code}", when(&context.screen, step.at)),
+        );
     }
     facts.render(&context.screen)
-}
-
-const fn stage_name(step: &StageAt) -> &'static str {
-    step.stage.as_str()
 }

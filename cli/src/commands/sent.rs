@@ -88,8 +88,8 @@ fn row(context: &CliContext, names: &DisplayNames, item: &SentItem) -> [TableCel
     let style = if item.stage.is_final() { TextStyle::Dim } else { TextStyle::Plain };
     let stage = match (item.waiting, item.code) {
         (Some(waiting), _) => format!("waiting: {}", waiting.code),
-        (None, Some(code)) => format!("{}: {code}", item.stage.as_str()),
-        (None, None) => item.stage.as_str().to_owned(),
+        (None, Some(code)) => format!("{}: {code}", context.screen.stage(item.stage)),
+        (None, None) => context.screen.stage(item.stage).to_owned(),
     };
     let text = item.preview.as_ref().map_or_else(TableCell::empty, TableCell::peer);
     [

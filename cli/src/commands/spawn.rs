@@ -191,7 +191,10 @@ impl SpawnArgs {
         context.print_to_stderr(warning.as_deref().unwrap_or_default());
         if !wait {
             let mut text = format!("started {}", worker.name);
-            text.extend(worker.branch.as_ref().map(|branch| format!(" on the branch {branch}")));
+            text.extend(worker.branch.as_ref().map(|branch| match context.screen.tty {
+                true => " in its own worktree".to_owned(),
+                false => format!(" on the branch {branch}"),
+            }));
             let next = format!("Next: `messaging wait {}` prints its result.", worker.name);
             return Ok(CliOutput::of(&OneWorker { worker }, text + "\n").with_note(next));
         }

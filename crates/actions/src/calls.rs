@@ -21,7 +21,7 @@ use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
 use crate::action::{MessageDestination, UserAction};
 use crate::permission;
-use crate::wording::count_with_noun;
+use crate::wording::{self, count_with_noun};
 
 pub const INVALID: &str = "the daemon would not accept this request";
 
@@ -215,9 +215,10 @@ async fn deliver(client: &Client, send: &msg::Send) -> Result<String, ActionErro
         None if send.kind.is_none() && send.task_id.is_none() && result.task_id.is_some() => {
             Ok("the worker continues".to_owned())
         }
-        None if result.expect == Some(Expect::NextPrompt) => {
-            Ok(format!("{}, but the agent sees it only at its next prompt", result.stage.as_str()))
-        }
-        None => Ok(result.stage.as_str().to_owned()),
+        None if result.expect == Some(Expect::NextPrompt) => Ok(format!(
+            "{}, but the agent sees it only at its next prompt",
+            wording::stage(result.stage)
+        )),
+        None => Ok(wording::stage(result.stage).to_owned()),
     }
 }

@@ -90,6 +90,15 @@ pub const fn task_state(state: TaskState) -> &'static str {
     }
 }
 
+/// Returns the word that a person reads for a delivery stage.
+#[must_use]
+pub const fn stage(stage: Stage) -> &'static str {
+    match stage {
+        Stage::HandedToAgent => "shown",
+        other => other.as_str(),
+    }
+}
+
 /// Says when an agent will see a new message.
 pub const fn reach(expect: Option<Expect>) -> &'static str {
     match expect {

@@ -207,7 +207,8 @@ impl<'a> DetailPaneWriter<'a> {
         self.time("Created", task.created_at);
         for step in task.delivery_history.iter().flatten() {
             let code = step.code.map(|code| format!(" ({code})")).unwrap_or_default();
-            let text = format!("{}  {}{code}", self.clock.full(step.at), step.stage.as_str());
+            let text =
+                format!("{}  {}{code}", self.clock.full(step.at), wording::stage(step.stage));
             self.fact("Request", &text, PLAIN);
         }
         self.time("Changed", task.updated_at);
@@ -266,7 +267,7 @@ impl<'a> DetailPaneWriter<'a> {
         let stage = match entry {
             ConvEntry::Mail { stage, code, .. } => {
                 let code = code.map(|code| format!(": {code}")).unwrap_or_default();
-                Span::styled(format!("{}{code}", stage.as_str()), theme::stage(*stage))
+                Span::styled(format!("{}{code}", wording::stage(*stage)), theme::stage(*stage))
             }
             ConvEntry::Task { state, .. } => {
                 Span::styled(format!("task {}", wording::task_state(*state)), theme::task(*state))

@@ -65,7 +65,8 @@ impl MergePlan {
     /// Returns what to tell the person before they confirm, safe for a terminal.
     #[must_use]
     pub fn question(&self) -> String {
-        let Self { branch, into, .. } = self;
+        let branch = self.claimed.worktree.name_of_branch(&self.branch);
+        let into = &self.into;
         let action = match self.steps.len() {
             0 => format!("Merging {branch} into {into} changes nothing."),
             1 => format!("Merge {branch} into {into}, as 1 commit."),

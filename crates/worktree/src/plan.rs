@@ -251,7 +251,8 @@ impl MergePlan {
         let git = target.git();
         let conflict = |what: &str, names: &[String]| {
             MergeError::Conflict(format!(
-                "{branch} {what} in {}; nothing was changed",
+                "{} {what} in {}; nothing was changed",
+                self.claimed.worktree.name_of_branch(branch),
                 abbreviate_list(names)
             ))
         };

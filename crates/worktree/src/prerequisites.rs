@@ -57,7 +57,7 @@ impl Worktree {
     pub fn dependents_warning(&self) -> Option<String> {
         let mut others = self.all.all_near(&self.checkout.folder);
         others.retain(|other| other.prerequisites().iter().any(|work| work.worktree == self.id));
-        let names = others.into_iter().map(|other| other.id).collect();
+        let names = others.into_iter().map(|other| other.name()).collect();
         warnings::sentence("These build on its work, and cannot be merged without it:", &names)
     }
 
@@ -150,9 +150,12 @@ impl MergePlan {
         else {
             return Ok(());
         };
-        let remedy = match worktree.all.records_of(&other).exists() {
-            true => format!("merge {other} first"),
-            false => format!(
+        let near = worktree.all.all_near(&worktree.checkout.folder);
+        let found = near.iter().find(|near| near.id == other);
+        let other = found.map_or(other, Worktree::name);
+        let remedy = match found {
+            Some(_) => format!("merge {other} first"),
+            None => format!(
                 "its worktree is gone, and `git merge {}` takes the work of both",
                 self.branch
             ),

@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
+use std::path::Path;
 
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,29 @@ impl Worktree {
             ("MESSAGING_CHECKOUT", self.checkout.folder.clone().into()),
             ("MESSAGING_PORT", port.to_string().into()),
         ])
+    }
+
+    /// Returns the name that a person reads: its worker's, or its own if another worktree has that too.
+    #[must_use]
+    pub fn name(&self) -> String {
+        let worker_of = |folder: &Path| {
+            records::read::<WorktreeVariables>(folder, WorktreeRecordFile::Variables)
+                .map(|variables| variables.worker)
+        };
+        let name = match worker_of(&self.records()) {
+            Some(name) if !self.is_imported() => name,
+            _ => return self.id.clone(),
+        };
+
+        let mut others = self.all.locations().filter(|(_, location)| location.path != self.path);
+        let is_shared = others.any(|(folder, _)| worker_of(&folder).as_ref() == Some(&name));
+        if is_shared { self.id.clone() } else { name }
+    }
+
+    /// Returns the name that a person reads for one of its branches.
+    #[must_use]
+    pub fn name_of_branch(&self, branch: &str) -> String {
+        if branch == self.own_branch() { self.name() } else { branch.to_owned() }
     }
 
     /// Records its worker's name, and reserves its ports until it is removed.

@@ -137,7 +137,7 @@ async fn follow(
                 .map(|update| changed(&context.screen, &authors, update))
                 .unwrap_or_default();
             if ended {
-                text += &unread(task);
+                text += &unread(&context.screen, task);
             }
             if context.print_event(&json, &text).is_err() {
                 return Ok(CliOutput::already_printed());
@@ -240,7 +240,7 @@ pub(in crate::commands) fn report(
     facts.add("Changed", when(screen, task.updated_at));
     if let Some(delivery) = &task.delivery {
         let code = delivery.code.map(|code| format!(", {code}")).unwrap_or_default();
-        facts.add("Request", format!("{}{code}", delivery.stage.as_str()));
+        facts.add("Request", format!("{}{code}", screen.stage(delivery.stage)));
     }
     if let Some(summary) = &task.chain {
         chain(&mut facts, names, summary);
@@ -268,7 +268,7 @@ pub(in crate::commands) fn report(
         let files = authors.artifact(attachments(screen, artifact).trim_end_matches('\n'));
         text += &block(screen, &head, &authors.artifact(&artifact.text()), &files);
     }
-    text += &unread(task);
+    text += &unread(screen, task);
     CliOutput::of(found, text)
 }
 
@@ -301,7 +301,7 @@ fn block(screen: &OutputSettings, head: &str, text: &str, others: &str) -> Strin
 }
 
 /// Lists the follow-ups that the executor had not read when the task ended, or until then those that failed.
-fn unread(task: &TaskRecord) -> String {
+fn unread(screen: &OutputSettings, task: &TaskRecord) -> String {
     let (head, least) = match task.status.state.is_terminal() {
         true => ("Not read before the task ended", Stage::Read),
         false => ("Failed follow-ups", Stage::Accepted),
@@ -313,7 +313,7 @@ fn unread(task: &TaskRecord) -> String {
     }
     let mut text = format!("\n{head}\n");
     for sent in unread {
-        text += &format!("  {}  {}\n", sent.envelope_id, sent.stage.as_str());
+        text += &format!("  {}  {}\n", sent.envelope_id, screen.stage(sent.stage));
     }
     text
 }

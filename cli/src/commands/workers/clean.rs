@@ -23,6 +23,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::CliOutput;
+use crate::screen::OutputSettings;
 
 /// Delete a worker's worktree and branch, with its unmerged work
 ///
@@ -64,8 +65,9 @@ enum WorkerLeftovers {
 }
 
 impl WorkerLeftovers {
-    fn name(&self) -> String {
+    fn name(&self, screen: &OutputSettings) -> String {
         match self {
+            Self::Worktree(worktree) if screen.tty => one_line(&worktree.name(), 256),
             Self::Worktree(worktree) => one_line(worktree.id(), 256),
             Self::Record(record) => record.worker.name.to_string(),
         }
@@ -188,21 +190,18 @@ async fn remove_leftovers(
             super::merge::recover(context, worktree);
         }
         let stages = WorkerStage::of(&runs);
+        let name = remains.name(&context.screen);
         let note = match remove(remains, &runs, force) {
             Ok(note) => note,
             Err(error) => {
                 let reason = one_line(&error.to_string(), 600);
-                text += &format!(
-                    "kept {}: {}\n",
-                    remains.name(),
-                    fenced(context, &remains.name(), &reason)
-                );
+                text += &format!("kept {name}: {}\n", fenced(context, &name, &reason));
                 kept.push(json!({"folder": remains.folder(), "reason": reason}));
                 continue;
             }
         };
         if let Some(note) = note {
-            context.note(&fenced(context, &remains.name(), &note));
+            context.note(&fenced(context, &name, &note));
         }
 
         for (run, stage) in runs.into_iter().zip(stages) {
@@ -214,7 +213,7 @@ async fn remove_leftovers(
             };
             caller.record_outcome(run, outcome).await;
         }
-        text += &format!("removed {}\n", remains.name());
+        text += &format!("removed {name}\n");
         removed.extend(remains.folder());
     }
 

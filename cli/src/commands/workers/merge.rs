@@ -101,20 +101,20 @@ impl MergeArgs {
             caller.record_merged(worker).await;
         }
 
-        let id = one_line(worktree.id(), 256);
         let first = merged
             .rebase
             .as_ref()
             .map(|command| format!("`{}` gives you its files, and ", one_line(command, 400)));
         let next = format!(
-            "Next: {}`messaging workers clean {id}` removes its worktree and branch.",
+            "Next: {}`messaging workers clean {name}` removes its worktree and branch.",
             first.unwrap_or_default()
         );
-        Ok(CliOutput::of(
-            &merged,
-            fenced(context, name.as_str(), summary(&merged).trim_end()) + "\n",
-        )
-        .with_note(next))
+        let source = match context.screen.tty {
+            true => worktree.name_of_branch(&merged.branch),
+            false => merged.branch.clone(),
+        };
+        let text = fenced(context, name.as_str(), summary(&merged, &source).trim_end());
+        Ok(CliOutput::of(&merged, text + "\n").with_note(next))
     }
 }
 
@@ -217,7 +217,10 @@ pub(super) fn merge_error(context: &CliContext, work: &FoundWork, error: MergeEr
     untrusted_cause_error(context, Code::InvalidState, name, &error.to_string()).next(next)
 }
 
-fn summary(MergeOutcome { branch, into, commits, created, outside, .. }: &MergeOutcome) -> String {
+fn summary(
+    MergeOutcome { into, commits, created, outside, .. }: &MergeOutcome,
+    branch: &str,
+) -> String {
     let first = match commits {
         0 => format!("nothing to merge: {branch} has no new commits"),
         1 => format!("merged 1 commit of {branch} into {into}"),

@@ -3,7 +3,7 @@
 
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::latest::Activities;
-use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
+use messaging_ipc::shapes::{ActivityState, EndReason, Observed, Worker};
 use messaging_worker::{CheckState, WorkerStage};
 
 use super::caller::WorkerObservation;
@@ -140,7 +140,8 @@ pub(in crate::commands) fn results(context: &CliContext, workers: &[WorkerObserv
             return format!("{name} {}\n", if is_waiting { WAITING } else { "is still running" });
         };
         let mut text = format!("{name} {}\n", result.summary());
-        let facts = observed.as_ref().map(|observed| observed.describe(10)).unwrap_or_default();
+        let facts = observed.as_ref().map(|observed| describe(&context.screen, observed));
+        let facts = facts.unwrap_or_default();
         if observed.as_ref().is_none_or(|observed| observed.branch.is_none()) {
             text.extend(result.branch.as_ref().map(|branch| {
                 format!("Branch: {}\n", fenced(context, name.as_str(), &one_line(branch, 256)))
@@ -166,6 +167,13 @@ pub(in crate::commands) fn results(context: &CliContext, workers: &[WorkerObserv
         text
     };
     workers.iter().map(one).collect::<Vec<_>>().join("\n")
+}
+
+/// Describes what a worker did. A terminal does not get its folder and branch, which `workers show` has.
+fn describe(screen: &OutputSettings, observed: &Observed) -> String {
+    let is_place = |line: &str| line.starts_with("Folder: ") || line.starts_with("Branch: ");
+    let text = observed.describe(10);
+    text.split_inclusive('\n').filter(|line| !screen.tty || !is_place(line)).collect()
 }
 
 /// Adds the next step for a single worker with a worktree: review its work, or clean up if it left

@@ -231,7 +231,7 @@ fn mail(
             (WebBadge::new(format!("rejected: {code}"), WebColorTone::Bad), None)
         }
         ConvEntry::Mail { stage, .. } if mine => {
-            (WebBadge::new(stage.as_str().replace('_', " "), WebColorTone::Plain), None)
+            (WebBadge::new(wording::stage(*stage), WebColorTone::Plain), None)
         }
         ConvEntry::Mail { .. } => (WebBadge::default(), None),
     };

@@ -113,9 +113,9 @@ impl AgentTranscriptEntry {
         | ConvEntry::Task { at, direction, peer, .. }) = &self.listed;
         let (kind, state) = match &self.listed {
             ConvEntry::Mail { stage, code: Some(code), .. } => {
-                ("message", format!("{}: {code}", stage.as_str()))
+                ("message", format!("{}: {code}", screen.stage(*stage)))
             }
-            ConvEntry::Mail { stage, .. } => ("message", stage.as_str().to_owned()),
+            ConvEntry::Mail { stage, .. } => ("message", screen.stage(*stage).to_owned()),
             ConvEntry::Task { state, .. } => ("task", word(*state).to_owned()),
         };
         let way = if *direction == Direction::In { "in" } else { "out" };

@@ -2,23 +2,29 @@
 //! Spec: §11
 
 use std::io::Write as _;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use crate::context::CliContext;
 
 /// Shows `text` through `$PAGER` on a terminal. Returns false if there is no pager, so the caller
 /// must print the text.
 pub(crate) fn show(context: &CliContext, text: &str) -> bool {
-    if !context.screen.tty {
-        return false;
+    match &context.environment.pager {
+        // By convention, the variable contains a shell command line.
+        Some(line) if context.screen.tty => run(messaging_runtime::program::shell(line), text),
+        _ => false,
     }
-    let Some(pager) = &context.environment.pager else { return false };
-    // By convention, the variable contains a shell command line.
-    let started = messaging_runtime::program::shell(pager).stdin(Stdio::piped()).spawn();
-    let Ok(mut child) = started else { return false };
+}
+
+/// Feeds `text` to a pager, and waits for it. Returns false if it could not be started.
+pub(crate) fn run(mut pager: Command, text: &str) -> bool {
+    /// A shell's statuses for a program that cannot run, and for one that is missing.
+    const NOT_STARTED: [i32; 2] = [126, 127];
+
+    let Ok(mut child) = pager.stdin(Stdio::piped()).spawn() else { return false };
     if let Some(mut stdin) = child.stdin.take() {
         // Ignore errors: a pager that quits early closes the pipe.
         let _ = stdin.write_all(text.as_bytes());
     }
-    child.wait().is_ok()
+    child.wait().is_ok_and(|status| status.code().is_none_or(|code| !NOT_STARTED.contains(&code)))
 }

@@ -10,6 +10,11 @@ pub fn line(text: &str) -> String {
     terminal_safe(text).replace('\n', "⏎")
 }
 
+/// Replaces each tab by four spaces.
+pub fn expand_tabs(text: &str) -> String {
+    text.replace('\t', "    ")
+}
+
 /// Returns the width of a text in columns.
 pub fn width(text: &str) -> usize {
     text.width()

@@ -84,7 +84,7 @@ pub fn diff(place: &Place, cwd: &str) -> io::Result<String> {
     let worktree = messaging_worker::worktrees(place).containing(Path::new(cwd));
     let diff = worktree
         .ok_or_else(|| io::Error::other("its worktree was removed"))?
-        .diff(&current_folder())?;
+        .diff(&current_folder(), &[])?;
     let patch = String::from_utf8_lossy(&diff.bytes);
     let unshown = String::from_iter(diff.unshown.iter().map(|note| format!("[{note}]\n")));
     let start = messaging_core::json::utf16_cut(&patch, SHOWN_BYTES);

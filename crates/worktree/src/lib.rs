@@ -29,6 +29,7 @@ mod location;
 mod merge;
 mod merge_detection;
 mod mirror;
+mod pager;
 mod pinned;
 mod plan;
 mod portable;

@@ -5,6 +5,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
+use crate::review::COMPARE;
 use crate::{WorkDiff, Worktree};
 
 /// Identifies a worker's changes, and the branch that would take them.
@@ -28,17 +29,9 @@ impl Worktree {
         let commit = self.checkout.git().run(["rev-parse", "--verify", &self.head()])?;
         let into = git.branch_of("HEAD");
 
-        let diff = [
-            "diff-tree",
-            "--patch",
-            "--ignore-submodules=none",
-            "--find-renames",
-            "--no-ext-diff",
-            "--no-textconv",
-        ];
         let [start, now] = &range;
         let git = git.with_setting("core.quotePath", "false");
-        let bytes = git.bytes(diff.into_iter().chain([start, now, "--"]), &[])?;
+        let bytes = git.bytes(COMPARE.into_iter().chain(["--patch", start, now, "--"]), &[])?;
         let unshown = self.changes_outside_diff(&git, start, now)?;
         Ok((WorkerChangesRevision { commit, range, into }, WorkDiff { bytes, unshown }))
     }

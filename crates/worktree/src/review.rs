@@ -1,6 +1,7 @@
 //! Shows a worker's work.
 //! Spec: §11 "Workers"
 
+use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::Path;
 
@@ -20,6 +21,16 @@ pub(crate) const PATCH: [&str; 6] = [
     "--no-textconv",
 ];
 
+/// The command that compares two trees for a person, without its format.
+pub(crate) const COMPARE: [&str; 6] = [
+    "diff-tree",
+    "-r",
+    "--ignore-submodules=none",
+    "--find-renames",
+    "--no-ext-diff",
+    "--no-textconv",
+];
+
 /// A worker's changes, as git prints them.
 #[derive(Debug)]
 pub struct WorkDiff {
@@ -31,35 +42,42 @@ pub struct WorkDiff {
 
 impl Worktree {
     /// Returns the patch that a merge would apply, even while the worker runs. Once its commits are
-    /// merged, it is the patch of that merge.
+    /// merged, it is the patch of that merge. `paths` narrow it, as for `git diff` in `cwd`.
     ///
     /// Errors: git's message.
-    pub fn diff(&self, cwd: &Path) -> io::Result<WorkDiff> {
-        let (git, [start, now]) = self.changes(cwd)?;
-        let bytes = git.bytes(PATCH.into_iter().chain([&start, &now, "--"]), &[])?;
-        Ok(WorkDiff { bytes, unshown: self.changes_outside_diff(&git, &start, &now)? })
+    pub fn diff(&self, cwd: &Path, paths: &[OsString]) -> io::Result<WorkDiff> {
+        self.compare(cwd, &PATCH, paths)
     }
 
     /// Returns the files of [`diff`](Self::diff), each with its number of changed lines.
     ///
     /// Errors: git's message.
-    pub fn stat(&self, cwd: &Path, columns: usize) -> io::Result<WorkDiff> {
-        let (git, [start, now]) = self.changes(cwd)?;
+    pub fn stat(&self, cwd: &Path, paths: &[OsString], columns: usize) -> io::Result<WorkDiff> {
         let stat = format!("--stat={columns}");
-        let diff = [
-            "diff-tree",
-            &stat,
-            "--find-renames",
-            "--ignore-submodules=none",
-            "--no-textconv",
-            &start,
-            &now,
-            "--",
-        ];
-        Ok(WorkDiff {
-            bytes: git.bytes(diff, &[])?,
-            unshown: self.changes_outside_diff(&git, &start, &now)?,
-        })
+        self.compare(cwd, &[&COMPARE[..], &[&stat]].concat(), paths)
+    }
+
+    fn compare(&self, cwd: &Path, command: &[&str], paths: &[OsString]) -> io::Result<WorkDiff> {
+        let (git, [start, now]) = self.changes(cwd)?;
+        let mut args = Vec::from_iter(command.iter().map(OsString::from));
+        args.extend([&start, &now, "--"].map(OsString::from));
+        args.extend(paths.iter().map(|path| self.pathspec(cwd, path)));
+
+        let bytes = git.bytes(args, &[])?;
+        Ok(WorkDiff { bytes, unshown: self.changes_outside_diff(&git, &start, &now)? })
+    }
+
+    /// Rewrites a path that was typed in `cwd` for git at the top of a checkout.
+    fn pathspec(&self, cwd: &Path, typed: &OsStr) -> OsString {
+        let whole = cwd.join(typed);
+        let tops = [self.path.clone(), self.target(cwd).folder];
+        match tops.iter().find_map(|top| whole.strip_prefix(top).ok()) {
+            // A colon starts git's own notation, such as `:!*.lock`.
+            Some(below) if !typed.as_encoded_bytes().starts_with(b":") => {
+                Path::new(".").join(below).into()
+            }
+            _ => typed.to_owned(),
+        }
     }
 
     /// Names what a merge would bring besides the difference between the commit `start` and the tree `now`.

@@ -1,28 +1,33 @@
 //! `messaging diff`.
 //! Spec: §11 "Workers"
 
+use std::ffi::OsString;
 use std::io::{self, Write as _};
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::text::expand_tabs;
 use messaging_actions::workers::current_folder;
-use messaging_core::peer_text::neutral;
-use messaging_worker::WorkDiff;
+use messaging_core::peer_text::{neutral, one_line};
+use messaging_worker::{WorkDiff, Worktree};
 use serde_json::json;
 
 use super::WorkerApiClient;
 use super::review::{escape_worker_text, worktree_error};
 use super::work::{FoundWork, WorkName};
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::screen::{OutputSettings, TextStyle};
+use crate::{complete, pager};
 
 /// Print the changes in a worker's worktree as a patch, also while it runs
+///
+/// In a terminal it uses git's pager.
 ///
 /// Examples:
 ///   messaging diff tests
 ///   messaging diff tests --stat
+///   messaging diff tests -- src ':!*.lock'
 ///
 /// See also: messaging merge
 #[derive(Debug, clap::Args)]
@@ -34,6 +39,12 @@ pub(crate) struct DiffArgs {
     /// Print only the changed files, with their numbers of lines
     #[arg(long)]
     stat: bool,
+    /// Print to the terminal without a pager
+    #[arg(long)]
+    no_pager: bool,
+    /// Show only these files, folders or patterns, as for `git diff`
+    #[arg(value_name = "PATH", last = true)]
+    paths: Vec<OsString>,
 }
 
 impl DiffArgs {
@@ -45,8 +56,8 @@ impl DiffArgs {
         let work = FoundWork::find(context, caller, "diff", self.name).await?;
         let FoundWork { name, worktree, .. } = &work;
         let (key, diff) = match self.stat {
-            true => ("stat", worktree.stat(&current_folder(), context.screen.width)),
-            false => ("diff", worktree.diff(&current_folder())),
+            true => ("stat", worktree.stat(&current_folder(), &self.paths, context.screen.width)),
+            false => ("diff", worktree.diff(&current_folder(), &self.paths)),
         };
         let WorkDiff { bytes, unshown } =
             diff.map_err(|error| worktree_error(context, name, &error))?;
@@ -78,12 +89,19 @@ impl DiffArgs {
             };
         }
 
-        let mut safe = escape_worker_text(context, name, &text);
+        // Escaping would turn a tab into one space, and hide the indentation.
+        let shown = if context.screen.tty { expand_tabs(&text).into() } else { text.clone() };
+        let mut safe = escape_worker_text(context, name, &shown);
         if context.screen.color {
             safe = coloured(&context.screen, &safe);
         }
+        if !self.no_pager && show_in_pager(context, worktree, &safe) {
+            safe.clear();
+        }
+
         let report = CliOutput::new(json, safe);
         Ok(match text.is_empty() {
+            true if !self.paths.is_empty() => report.with_note("No changes in those paths."),
             true => report.with_note("No changes."),
             false
                 if !worktree.has_unmerged_commits(&current_folder())
@@ -93,6 +111,20 @@ impl DiffArgs {
             }
             false => report,
         })
+    }
+}
+
+/// Returns whether git's pager has shown the text.
+fn show_in_pager(context: &CliContext, worktree: &Worktree, text: &str) -> bool {
+    if !context.screen.tty || context.environment.dumb || context.globals.json || text.is_empty() {
+        return false;
+    }
+    match worktree.pager() {
+        Ok(chosen) => chosen.is_some_and(|chosen| pager::run(chosen, text)),
+        Err(why) => {
+            context.note(&format!("No pager is used: {}.", one_line(&why.to_string(), 400)));
+            false
+        }
     }
 }
 

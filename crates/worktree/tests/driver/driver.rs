@@ -61,7 +61,7 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
     let text = match *verb {
         "diff" => {
             return worktree
-                .diff(&cwd)
+                .diff(&cwd, &[])
                 .map(|diff| [diff.bytes, diff.unshown.concat().into()].concat());
         }
         "state" => format!("{:?}", Worktree::work_of(&[worktree])),

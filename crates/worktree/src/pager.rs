@@ -1,0 +1,71 @@
+//! Chooses the pager for a worker's patch as git does, from settings that no worker can write.
+//! Spec: §11 "Workers"
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, io};
+
+use messaging_runtime::program;
+
+use crate::config::is_true;
+use crate::git::{self, confine_search_paths, find_trusted};
+use crate::target::MergeTarget;
+use crate::{Worktree, setup};
+
+/// The options that git gives a pager unless the person has set their own.
+const DEFAULT_OPTIONS: [(&str, &str); 2] = [("LESS", "FRX"), ("LV", "-c")];
+
+impl Worktree {
+    /// Prepares the pager of `git diff`, if there is one.
+    ///
+    /// Errors: a worker could have chosen it, or written it.
+    pub fn pager(&self) -> io::Result<Option<Command>> {
+        let target = MergeTarget::at(self.checkout.clone(), &self.all)?;
+        let Some(line) = pager_line(&target)? else { return Ok(None) };
+        if line.trim().is_empty() || line == "cat" {
+            return Ok(None);
+        }
+        if line.contains(crate::FOLDER) {
+            return Err(io::Error::other("git's pager is a program in a worktree"));
+        }
+
+        // Outside every repository, a pager such as delta reads only the person's global settings.
+        let root = self.path.ancestors().last().unwrap_or(Path::new("/"));
+        let mut pager = program::shell(line.as_ref());
+        pager.current_dir(root).env("PWD", root).env_remove("OLDPWD");
+        confine_search_paths(&mut pager);
+        for name in git::LOCAL_VARIABLES {
+            pager.env_remove(name);
+        }
+        pager.envs(DEFAULT_OPTIONS.into_iter().filter(|(name, _)| env::var_os(name).is_none()));
+        Ok(Some(pager))
+    }
+}
+
+fn pager_line(target: &MergeTarget) -> io::Result<Option<String>> {
+    let for_diff = trusted_setting(target, "pager.diff")?;
+    if for_diff.as_deref().is_some_and(is_false) {
+        return Ok(None);
+    }
+
+    let chosen = env::var("GIT_PAGER").ok().or(for_diff.filter(|line| !is_true(line)));
+    let chosen = match chosen {
+        Some(line) => Some(line),
+        None => trusted_setting(target, "core.pager")?,
+    };
+    let less = || find_trusted("less").is_ok().then(|| "less".to_owned());
+    Ok(chosen.or_else(|| env::var("PAGER").ok()).or_else(less))
+}
+
+fn trusted_setting(target: &MergeTarget, key: &str) -> io::Result<Option<String>> {
+    let config = &target.config;
+    let Some(setting) = config.find(key) else { return Ok(None) };
+    if config.is_untrusted(setting, &target.persons) {
+        return Err(io::Error::other(format!("git's {key} is set where a worker can write")));
+    }
+    Ok(Some(setup::command(target, key)?.unwrap_or_default()))
+}
+
+fn is_false(value: &str) -> bool {
+    ["false", "no", "off", "0"].contains(&value.to_lowercase().as_str())
+}

@@ -24,6 +24,7 @@ mod preset;
 mod record;
 mod resume;
 mod stage;
+mod usage;
 mod worktree;
 
 use std::ffi::OsString;
@@ -59,6 +60,7 @@ use daemon::DaemonLocation;
 pub use preset::WorkerHarness;
 pub use record::{EarlierWorkerRun, WorkerRecordFolder, WorkerRunRecord};
 pub use stage::{WorkReviewFacts, WorkerAwaitingReview, WorkerStage, failure};
+pub use usage::WorkerUsage;
 pub use worktree::worktrees;
 
 /// The first argument of the gate: the process that registers with the daemon and then executes the

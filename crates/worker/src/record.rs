@@ -20,6 +20,7 @@ use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
+use super::usage::UsageByConversation;
 use super::{WorkerJob, WorkerLaunchPlan, WorkerStage, Worktree, WorktreeRegistry, worktrees};
 
 /// The size limit of a record.
@@ -52,9 +53,12 @@ pub struct WorkerRunRecord {
     /// The runs that it continues, oldest first.
     #[serde(default)]
     pub earlier: Vec<EarlierWorkerRun>,
+    /// What those runs have used.
+    #[serde(default)]
+    pub(super) earlier_usage: UsageByConversation,
     /// The worktrees of the home that it was read from.
     #[serde(skip)]
-    worktrees: Option<WorktreeRegistry>,
+    pub(super) worktrees: Option<WorktreeRegistry>,
 }
 
 /// A run that a later one has continued.
@@ -135,6 +139,7 @@ impl From<Worker> for WorkerRunRecord {
             keeper: None,
             is_shadowed: false,
             earlier: Vec::new(),
+            earlier_usage: UsageByConversation::new(),
             worktrees: None,
         }
     }
@@ -313,6 +318,7 @@ impl WorkerRunRecord {
         let continued = plan.continues.and_then(|task| Self::of_task(&plan.daemon.place(), &task));
         Self {
             options,
+            earlier_usage: continued.as_ref().map(Self::usage_by_conversation).unwrap_or_default(),
             earlier: continued.map(Self::into_runs).unwrap_or_default(),
             keeper: Some(messaging_harness::session_file::worker::this_process()),
             worktrees,

@@ -5,6 +5,7 @@ mod json;
 mod key_value;
 mod table;
 mod time;
+pub(crate) mod workers;
 
 pub(crate) use messaging_actions::text::{cut, line, width, wrap_with_prefix};
 pub(crate) use messaging_actions::time::LocalTimeFormatter;

@@ -15,19 +15,35 @@ use crate::screen::{OutputSettings, TextStyle};
 pub(crate) struct TableCell {
     text: String,
     style: TextStyle,
-    /// Whether the cell is never truncated, even if the row does not fit.
-    whole: bool,
+    truncation: CellTruncation,
+}
+
+/// When a cell is truncated, if its row does not fit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum CellTruncation {
+    First,
+    Last,
+    Never,
 }
 
 impl TableCell {
     /// Creates a cell of trusted text, which is sanitized anyway.
     pub(crate) fn new(text: impl AsRef<str>) -> Self {
-        Self { text: line(text.as_ref()), style: TextStyle::Plain, whole: false }
+        Self {
+            text: line(text.as_ref()),
+            style: TextStyle::Plain,
+            truncation: CellTruncation::First,
+        }
     }
 
     /// Creates a cell for an id, which is never truncated.
     pub(crate) fn id(text: impl ToString) -> Self {
-        Self { whole: true, ..Self::new(text.to_string()) }
+        Self { truncation: CellTruncation::Never, ..Self::new(text.to_string()) }
+    }
+
+    /// Creates a cell for a name, which is truncated only after all other text.
+    pub(crate) fn name(text: impl AsRef<str>) -> Self {
+        Self { truncation: CellTruncation::Last, ..Self::new(text) }
     }
 
     /// Creates a cell of untrusted text from a peer.
@@ -63,6 +79,16 @@ impl OutputTable {
     /// Creates a table with these uppercase column names, and the text to show if it has no rows.
     pub(crate) fn new(names: &[&'static str], when_empty: &'static str) -> Self {
         Self { names: names.to_vec(), rows: Vec::new(), when_empty }
+    }
+
+    /// Renders rows under column names, for output that only a terminal gets.
+    pub(crate) fn for_terminal(
+        screen: &OutputSettings,
+        names: &[&'static str],
+        rows: Vec<Vec<TableCell>>,
+    ) -> String {
+        let table = Self { names: names.to_vec(), rows, when_empty: "" };
+        table.without_empty_columns().aligned(screen)
     }
 
     /// Adds a row, which must have one cell per column.
@@ -133,7 +159,7 @@ impl OutputTable {
             let mut text = String::new();
             let last = row.len().saturating_sub(1);
             for (at, (cell, width)) in row.iter().zip(&widths).enumerate() {
-                let shown = if cell.whole { cell.text.clone() } else { cut(&cell.text, *width) };
+                let shown = cut(&cell.text, *width);
                 let pad = width.saturating_sub(shown.width()) + GAP;
                 text += &screen.paint(cell.style, &shown);
                 if at < last {
@@ -157,26 +183,20 @@ impl OutputTable {
                 column(at).map(|cell| cell.text.width()).max().unwrap_or(0).max(name.len())
             })
             .collect();
-        // A column never shrinks below its widest cell that must not be truncated.
-        let least = |at| {
-            let whole = column(at).filter(|cell| cell.whole).map(|cell| cell.text.width());
-            whole.max().unwrap_or(0).max(LEAST)
-        };
-        let least: Vec<usize> = (0..self.names.len()).map(least).collect();
         let room = screen.saturating_sub(GAP * self.names.len().saturating_sub(1));
-        loop {
-            let total: usize = widths.iter().sum();
-            let widest = widths
-                .iter_mut()
-                .zip(&least)
-                .filter(|(width, least)| **width > **least)
-                .map(|(width, _)| width)
-                .max();
-            match widest {
-                Some(width) if total > room => *width -= 1,
-                _ => return widths,
+        for turn in [CellTruncation::First, CellTruncation::Last] {
+            let least = |at| {
+                let kept = column(at).filter(|cell| cell.truncation > turn);
+                kept.map(|cell| cell.text.width()).max().unwrap_or(0).max(LEAST)
+            };
+            let least = Vec::from_iter((0..self.names.len()).map(least));
+
+            for _ in room..widths.iter().sum() {
+                let wide = widths.iter_mut().zip(&least).filter(|(width, least)| **width > **least);
+                wide.map(|(width, _)| width).max().into_iter().for_each(|widest| *widest -= 1);
             }
         }
+        widths
     }
 }
 

@@ -4,7 +4,7 @@
 //!
 //! # Seeing
 //! [`feed`] follows the daemon and yields an [`overview`]; [`local`] adds what only files and git know. [`needs`] finds
-//! what waits for the person, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
+//! what waits for the person, [`worker_rows`] lists the workers, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
 //! # Doing
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
@@ -35,6 +35,7 @@ pub mod text;
 pub mod time;
 pub mod watch;
 pub mod wording;
+pub mod worker_rows;
 pub mod workers;
 
 pub use calls::ActionError;

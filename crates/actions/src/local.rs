@@ -6,7 +6,7 @@ use std::time::Duration;
 use messaging_client::Place;
 use messaging_harness::collision::EditCollisionInspector;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::WorkerAwaitingReview;
+use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 use tokio::time::Instant;
 
 use crate::overview::DeviceOverview;
@@ -21,13 +21,20 @@ pub struct LocalOverviewSource {
     home: PathBuf,
     /// The daemon's workers when `waiting` was found.
     workers: Vec<Worker>,
+    running: Vec<WorkerRunRecord>,
     waiting: Vec<WorkerAwaitingReview>,
     check_merges_at: Instant,
 }
 
 impl LocalOverviewSource {
     pub fn new(home: PathBuf) -> Self {
-        Self { home, workers: Vec::new(), waiting: Vec::new(), check_merges_at: Instant::now() }
+        Self {
+            home,
+            workers: Vec::new(),
+            running: Vec::new(),
+            waiting: Vec::new(),
+            check_merges_at: Instant::now(),
+        }
     }
 
     /// Returns when to look again, if there is unmerged work. The daemon is not told about a `git merge`.
@@ -47,11 +54,15 @@ impl LocalOverviewSource {
             self.workers.clone_from(&overview.attention.workers);
             let known = self.workers.clone();
             let place = Place::home(&self.home);
-            let found =
-                workers::run_blocking(move || Ok(WorkerAwaitingReview::all(&place, &known)));
-            self.waiting = found.await.unwrap_or_default();
+            let found = workers::run_blocking(move || {
+                let running = known.iter().filter(|worker| worker.result.is_none());
+                let running = running.map(|worker| WorkerRunRecord::of(&place, worker.clone()));
+                Ok((running.collect(), WorkerAwaitingReview::all(&place, &known)))
+            });
+            (self.running, self.waiting) = found.await.unwrap_or_default();
             self.check_merges_at = Instant::now() + CHECK_MERGES;
         }
+        overview.running.clone_from(&self.running);
         overview.waiting.clone_from(&self.waiting);
     }
 }

@@ -28,7 +28,7 @@ use messaging_ipc::shapes::{
 };
 use messaging_tau::contact::TauContactState;
 use messaging_tau_hub::{TauContact, TauEnvironment, TauNode};
-use messaging_worker::WorkerAwaitingReview;
+use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 
 use crate::content::ConversationRef;
 use crate::local::LocalOverviewSource;
@@ -48,6 +48,8 @@ pub struct DeviceOverview {
     /// The agents' permission prompts.
     pub approvals: Approvals,
     pub attention: Attention,
+    /// The running workers.
+    pub running: Vec<WorkerRunRecord>,
     /// The ended workers that wait for the person.
     pub waiting: Vec<WorkerAwaitingReview>,
     /// The peers on the tau network that ask to become contacts.
@@ -189,6 +191,7 @@ impl DeviceOverview {
             request_texts: BTreeMap::new(),
             approvals: approvals.unwrap_or_default(),
             attention: attention.unwrap_or_default(),
+            running: Vec::new(),
             waiting: Vec::new(),
             tau_requests: Vec::new(),
             sessions,

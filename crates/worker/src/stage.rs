@@ -214,19 +214,13 @@ impl WorkerAwaitingReview {
             .collect()
     }
 
-    /// Returns its last report, or else its title. That of a failed worker says so first.
+    /// Returns its record's report, unless its merge has stopped halfway.
     #[must_use]
     pub fn report(&self) -> String {
         if self.is_half_merged {
             return "Its merge has not finished. Merge again before you commit.".to_owned();
         }
-        let worker = &self.record.worker;
-        let texts = worker.result.iter().flat_map(|result| [&result.output, &result.stderr]);
-        let text = texts
-            .chain([&worker.title])
-            .map(|text| text.as_untrusted().trim())
-            .find(|text| !text.is_empty());
-        Vec::from_iter(failure(worker).as_deref().into_iter().chain(text)).join(" ")
+        self.record.report()
     }
 
     /// Returns its stage in words, with the state of its check.
@@ -262,6 +256,18 @@ impl WorkerAwaitingReview {
 }
 
 impl WorkerRunRecord {
+    /// Returns its last report, or else its title. That of a failed worker says so first.
+    #[must_use]
+    pub fn report(&self) -> String {
+        let worker = &self.worker;
+        let texts = worker.result.iter().flat_map(|result| [&result.output, &result.stderr]);
+        let text = texts
+            .chain([&worker.title])
+            .map(|text| text.as_untrusted().trim())
+            .find(|text| !text.is_empty());
+        Vec::from_iter(failure(worker).as_deref().into_iter().chain(text)).join(" ")
+    }
+
     /// Whether it has work in a checkout that has moved together with its worktree.
     #[must_use]
     pub fn is_stranded(&self) -> bool {

@@ -1,11 +1,14 @@
 //! `messaging workers list`.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeSet;
+
+use messaging_actions::worker_rows::{WorkerRow, WorkerRowSource};
 use messaging_core::peer_text::one_line;
-use messaging_ipc::latest::{Workers, call};
+use messaging_ipc::latest::{Activities, Workers, call};
 use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
-use messaging_worker::{WorkReviewFacts, WorkerAwaitingReview, WorkerStage};
+use messaging_worker::{WorkReviewFacts, WorkerAwaitingReview, WorkerRunRecord, WorkerStage};
 use serde::Serialize;
 use serde_json::json;
 
@@ -13,7 +16,7 @@ use super::review::fenced;
 use super::{WorkerApiClient, text};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::render::{self, CliOutput};
 
 /// A worker in the JSON list.
 #[derive(Serialize)]
@@ -51,7 +54,6 @@ pub(super) async fn run(
 
     let activities = caller.activities().await;
     let stages = caller.stages(&workers, &activities);
-    let next = |ended: &WorkerAwaitingReview| format!("messaging {}", ended.next_step());
     let listed = workers.iter().zip(&stages).map(|(worker, &stage)| WorkerListJsonRow {
         worker,
         stage,
@@ -61,7 +63,7 @@ pub(super) async fn run(
     let ended = waiting.iter().map(|ended| WorkerListJsonRow {
         worker: &ended.record.worker,
         stage: ended.stage,
-        next: Some(next(ended)),
+        next: Some(next_command(ended)),
         facts: Some(&ended.facts),
     });
     let mut json = json!({"workers": Vec::from_iter(listed), "waiting": Vec::from_iter(ended)});
@@ -69,28 +71,26 @@ pub(super) async fn run(
         json["omitted"] = omitted.into();
     }
 
-    let lines = waiting.iter().map(|ended| {
-        // A model gets a report only inside a fence, from `workers show`.
-        let report =
-            if is_agent { String::new() } else { format!(": {}", one_line(&ended.report(), 200)) };
-        let name = ended.record.handle();
-        let step = match ended.facts.link() {
-            Some(link) if ended.facts.in_review => {
-                fenced(context, name.as_str(), &one_line(&link, 2_000))
+    let report = if context.screen.tty && !(workers.is_empty() && waiting.is_empty()) {
+        let place = context.place()?;
+        let records = workers.iter().map(|worker| WorkerRunRecord::of(&place, worker.clone()));
+        let records = Vec::from_iter(records.zip(stages));
+        let table = render::workers::table_with_usage(
+            &context.screen,
+            &rows(&records, &waiting, &activities),
+        );
+        match waiting.iter().find(|ended| !ended.facts.in_review) {
+            Some(first) => {
+                CliOutput::new(json, table).with_note(format!("Next: {}", next_command(first)))
             }
-            _ => format!("Next: {}", next(ended)),
-        };
-        format!("{name} ({}){report}\n  {step}\n", ended.label())
-    });
-    let lines = String::from_iter(lines);
-
-    let table = text::tree(&context.screen, &workers, &stages);
-    let report = match (lines.is_empty(), context.screen.tty) {
-        (true, _) => CliOutput::new(json, table),
-        (_, false) => CliOutput::new(json, table).with_note(lines.trim_end()),
-        _ if workers.is_empty() => CliOutput::new(json, lines),
-        _ => CliOutput::new(json, format!("{table}\n{lines}")),
+            None => CliOutput::new(json, table),
+        }
+    } else {
+        let report = CliOutput::new(json, text::piped_table(&context.screen, &workers));
+        let lines = Vec::from_iter(waiting.iter().map(|ended| describe(context, ended)));
+        if lines.is_empty() { report } else { report.with_note(lines.join("\n")) }
     };
+
     let mut report = text::with_answers(context, report, &workers, activities);
     if let Some(omitted) = omitted {
         let shown = workers.len() as u64;
@@ -98,4 +98,46 @@ pub(super) async fn run(
         report.note = Some(report.note.map_or(note.clone(), |other| format!("{other}\n{note}")));
     }
     Ok(report)
+}
+
+/// Builds one row for each worker, from its last run.
+fn rows(
+    listed: &[(WorkerRunRecord, WorkerStage)],
+    waiting: &[WorkerAwaitingReview],
+    reported: &Activities,
+) -> Vec<WorkerRow> {
+    let records =
+        listed.iter().map(|(record, _)| record).chain(waiting.iter().map(|ended| &ended.record));
+    let continued = records.flat_map(|record| &record.earlier).map(|run| run.task);
+    let covered =
+        BTreeSet::from_iter(continued.chain(waiting.iter().map(|ended| ended.record.worker.task)));
+
+    let others = listed.iter().filter(|(record, _)| !covered.contains(&record.worker.task));
+    let others = others.map(|(record, stage)| {
+        let activity = reported.activities.get(&record.worker.name);
+        let activity = if record.worker.result.is_none() { activity } else { None };
+        WorkerRowSource { record, stage: *stage, activity, waiting: None }
+    });
+    WorkerRow::all(others.chain(waiting.iter().map(WorkerRowSource::from)).collect())
+}
+
+fn next_command(ended: &WorkerAwaitingReview) -> String {
+    format!("messaging {}", ended.next_step())
+}
+
+/// Describes a waiting worker for a script or a model.
+fn describe(context: &CliContext, ended: &WorkerAwaitingReview) -> String {
+    // A model gets a report only inside a fence, from `workers show`.
+    let report = match context.caller().is_agent() {
+        true => String::new(),
+        false => format!(": {}", one_line(&ended.report(), 200)),
+    };
+    let name = ended.record.handle();
+    let step = match ended.facts.link() {
+        Some(link) if ended.facts.in_review => {
+            fenced(context, name.as_str(), &one_line(&link, 2_000))
+        }
+        _ => format!("Next: {}", next_command(ended)),
+    };
+    format!("{name} ({}){report}\n  {step}", ended.label())
 }

@@ -1,6 +1,7 @@
 //! Shows workers and their results as text.
 //! Spec: §11 "Workers"
 
+use messaging_actions::worker_rows::in_tree_order;
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Observed, Worker};
@@ -19,33 +20,15 @@ pub(super) const NONE: &str = "No workers are running. Start one with `messaging
 pub(super) const WAITING: &str =
     "is waiting for approval. The person answers with `messaging allow` or `messaging deny`.";
 
-/// Returns a table in which each worker follows its parent, indented on a terminal.
-pub(super) fn tree(screen: &OutputSettings, workers: &[Worker], stages: &[WorkerStage]) -> String {
-    // Parents come first in the input, so insert each row after its parent's existing descendants.
-    let mut rows: Vec<&Worker> = Vec::new();
-    for worker in workers {
-        let parent =
-            rows.iter().rposition(|row| row.name == worker.parent && row.depth + 1 == worker.depth);
-        let below = |at: usize| {
-            rows.iter().skip(at + 1).take_while(|row| row.depth >= worker.depth).count()
-        };
-        let at = parent.map_or(rows.len(), |at| at + 1 + below(at));
-        rows.insert(at, worker);
-    }
-    let top = rows.iter().map(|row| row.depth).min().unwrap_or_default();
+/// Returns the rows that a pipe gets, in which each worker follows its parent.
+pub(super) fn piped_table(screen: &OutputSettings, workers: &[Worker]) -> String {
     let mut table =
         OutputTable::new(&["NAME", "PARENT", "STATE", "SCOPE", "STARTED", "TITLE"], NONE);
-    for worker in rows {
-        let depth = if screen.tty { worker.depth } else { top };
-        let indent: String = (top..depth).map(|_| "└ ").collect();
-        let stage = workers.iter().zip(stages).find(|(other, _)| other.task == worker.task);
-        let stage = stage
-            .map(|(_, stage)| *stage)
-            .filter(|stage| screen.tty && *stage != WorkerStage::Done);
+    for (worker, _) in in_tree_order(workers.iter().collect(), |worker| *worker) {
         table.row([
-            TableCell::id(format!("{indent}{}", worker.name)),
+            TableCell::id(&worker.name),
             TableCell::id(&worker.parent),
-            TableCell::id(stage.map_or_else(|| state(worker), |stage| stage.label(worker))),
+            TableCell::id(state(worker)),
             TableCell::id(worker.scope.as_str()),
             TableCell::id(render::when(screen, worker.started_at)),
             TableCell::new(title(screen, worker, worker.title.as_untrusted())),

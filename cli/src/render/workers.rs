@@ -1,0 +1,71 @@
+//! The table of workers that a terminal shows.
+//! Spec: §11 "Workers"
+
+use messaging_actions::worker_rows::{COLUMNS, StateTone, WorkerRow};
+use messaging_worker::WorkerUsage;
+
+use super::{OutputTable, TableCell};
+use crate::screen::{OutputSettings, TextStyle};
+
+/// Renders one line for each worker.
+pub(crate) fn table(screen: &OutputSettings, rows: &[WorkerRow]) -> String {
+    OutputTable::for_terminal(screen, &COLUMNS, rows.iter().map(|row| cells(screen, row)).collect())
+}
+
+/// Renders the table with what each worker has used, and the total below it.
+pub(crate) fn table_with_usage(screen: &OutputSettings, rows: &[WorkerRow]) -> String {
+    const BEFORE_REPORT: usize = COLUMNS.len() - 1;
+    let mut names = COLUMNS.to_vec();
+    names.insert(BEFORE_REPORT, "USED");
+    let with_usage = |row: &WorkerRow| {
+        let used = row.usage.cost_usd.map(dollars).or(row.usage.tokens.map(rounded));
+        let mut cells = cells(screen, row);
+        cells.insert(BEFORE_REPORT, TableCell::id(used.unwrap_or_default()));
+        cells
+    };
+
+    let table = OutputTable::for_terminal(screen, &names, rows.iter().map(with_usage).collect());
+    table + &total(rows).unwrap_or_default()
+}
+
+fn cells(screen: &OutputSettings, row: &WorkerRow) -> Vec<TableCell> {
+    let cell = |((text, tone), column): ((String, StateTone), &str)| match column {
+        "NAME" => TableCell::name(text),
+        "REPO" | "REPORT" => TableCell::new(text),
+        _ => TableCell::id(text).styled(style(tone)),
+    };
+    row.cells(screen.now).into_iter().zip(COLUMNS).map(cell).collect()
+}
+
+/// Returns the style of a state.
+pub(crate) const fn style(tone: StateTone) -> TextStyle {
+    match tone {
+        StateTone::Plain | StateTone::Busy => TextStyle::Plain,
+        StateTone::Good => TextStyle::Good,
+        StateTone::Warn => TextStyle::Warn,
+        StateTone::Bad => TextStyle::Bad,
+    }
+}
+
+fn total(rows: &[WorkerRow]) -> Option<String> {
+    let WorkerUsage { tokens, cost_usd } = rows.iter().map(|row| row.usage).sum();
+    let has_no_cost = |row: &WorkerRow| row.usage.tokens.is_some() && row.usage.cost_usd.is_none();
+    let caveat = if rows.iter().any(has_no_cost) { " for those that report a cost" } else { "" };
+
+    let tokens = tokens.map(|tokens| format!("{} tokens", rounded(tokens)));
+    let cost = cost_usd.map(|cost| dollars(cost) + caveat);
+    let parts = Vec::from_iter(tokens.into_iter().chain(cost));
+    (!parts.is_empty()).then(|| format!("Total of ended runs: {}\n", parts.join(", ")))
+}
+
+fn dollars(cost: f64) -> String {
+    if cost > 0.0 && cost < 0.005 { "<$0.01".to_owned() } else { format!("${cost:.2}") }
+}
+
+fn rounded(tokens: u64) -> String {
+    match tokens {
+        0..1_000 => tokens.to_string(),
+        1_000..1_000_000 => format!("{}k", tokens / 1_000),
+        _ => format!("{}.{}M", tokens / 1_000_000, tokens / 100_000 % 10),
+    }
+}

@@ -26,7 +26,7 @@ pub(crate) struct GlobalArgs {
     /// Hide notes and progress on standard error
     #[arg(short, long, global = true)]
     pub(crate) quiet: bool,
-    /// Print each daemon call and its duration on standard error
+    /// Print each daemon call and its duration on standard error; for `status` in a terminal, show the details
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
     /// Wait this long for the daemon: seconds, or a duration such as 2m [default: 30]

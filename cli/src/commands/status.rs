@@ -1,6 +1,8 @@
 //! `messaging status`.
 //! Spec: §11
 
+mod brief;
+
 use std::borrow::Borrow as _;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,6 +10,7 @@ use std::time::Duration;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::AttentionItemSummary;
 pub(in crate::commands) use messaging_actions::wording::count_with_noun;
+use messaging_actions::worker_rows::WorkerRow;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind, call};
@@ -26,13 +29,14 @@ use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, since, until, when};
 use crate::screen::{OutputSettings, TextStyle};
 
-/// Show what needs you, and the status of this device, its team and its relay
+/// Show what needs you, your workers, and the health of this device
 ///
-/// Each item that needs you comes first, with the command that answers it.
+/// Each item that needs you comes first, with the command that answers it. With --verbose, and in a pipe, the details of
+/// this device, its team and its relay take the place of the workers.
 ///
 /// Examples:
 ///   messaging status
-///   messaging status --json
+///   messaging status --verbose
 ///   messaging status --watch
 ///
 /// See also: messaging doctor, messaging daemon status
@@ -67,11 +71,17 @@ const PERIOD: Duration = Duration::from_secs(2);
 
 impl StatusArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let is_brief = context.screen.tty && !context.globals.verbose;
+        // Here the flag asks for details, which a list of the daemon's calls would bury.
+        let mut context = context.clone();
+        context.globals.verbose &= !context.screen.tty;
+        let context = &context;
+
         let mut link = context.connect().await?;
         if !self.watch {
             let scp = context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
             let overview = StatusCommandData::fetch_when_settled(context, &link).await?;
-            return Ok(StatusCommandData { scp, ..overview }.report(&context.screen));
+            return Ok(StatusCommandData { scp, ..overview }.report(&context.screen, is_brief));
         }
         loop {
             let overview = match StatusCommandData::with_needs(context, &link).await {
@@ -82,10 +92,9 @@ impl StatusArgs {
                 }
                 Err(fault) => return Err(fault),
             };
-            let report = overview.report(&OutputSettings {
-                now: messaging_runtime::clock::wall(),
-                ..context.screen.clone()
-            });
+            let now = messaging_runtime::clock::wall();
+            let report =
+                overview.report(&OutputSettings { now, ..context.screen.clone() }, is_brief);
             let clear = if context.screen.tty { "\u{1b}[H\u{1b}[2J" } else { "" };
             if context.print_event(&report.json, &format!("{clear}{}\n", report.text)).is_err() {
                 return Ok(CliOutput::already_printed());
@@ -113,6 +122,8 @@ pub(in crate::commands) struct StatusCommandData {
     needs: Vec<AttentionItemSummary>,
     /// The link of each worker whose pull request waits for its reviewers.
     in_review: BTreeMap<String, String>,
+    /// The running workers, and those that wait.
+    workers: Vec<WorkerRow>,
     /// The state of each agent, by its name.
     states: BTreeMap<String, &'static str>,
     /// The running SCP servers.
@@ -151,6 +162,7 @@ impl StatusCommandData {
             approvals: link.approvals().await,
             needs: Vec::new(),
             in_review: BTreeMap::new(),
+            workers: Vec::new(),
             states: BTreeMap::new(),
             scp: Vec::new(),
             health,
@@ -191,6 +203,7 @@ impl StatusCommandData {
             overview.in_review = in_review
                 .filter_map(|ended| Some((ended.record.handle().to_string(), ended.facts.link()?)))
                 .collect();
+            overview.workers = all.worker_rows();
             overview.states =
                 all.states().map(|(name, state)| (name.to_owned(), state.as_str())).collect();
         }
@@ -228,7 +241,7 @@ impl StatusCommandData {
     }
 
     /// Builds the report, as JSON and as text.
-    pub(in crate::commands) fn report(&self, screen: &OutputSettings) -> CliOutput {
+    pub(in crate::commands) fn report(&self, screen: &OutputSettings, is_brief: bool) -> CliOutput {
         let mut document = json!({"health": value(&self.health), "status": value(&self.status)});
         if let Some(members) = document.as_object_mut() {
             members.extend(self.device.iter().map(|device| ("device".to_owned(), value(device))));
@@ -244,6 +257,10 @@ impl StatusCommandData {
         if let Some(counts) = document.get_mut("counts") {
             counts["approvals"] = self.approvals.approvals.len().into();
         }
+        if is_brief {
+            return CliOutput::new(document, self.brief(screen));
+        }
+
         let mut facts = self.facts(screen);
         facts.maybe("Away", self.approvals.away.then_some("on (`messaging away off`)"));
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {

@@ -1,5 +1,6 @@
 //! What waits for the person, and the state of each agent. Every view draws these, and decides nothing itself.
 
+use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
 use messaging_ipc::latest::{AgentView, Approval, Notice};
 use messaging_ipc::results::people::AgentState;
@@ -69,6 +70,25 @@ impl AttentionItemSummary {
     pub fn line(&self) -> String {
         let parts = [self.who.as_str(), self.text.as_str()];
         Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(": ")
+    }
+
+    /// Returns its command as a person types it: with the short verb, and the last four characters of an id.
+    #[must_use]
+    pub fn short_command(&self) -> String {
+        let id = &self.id;
+        let command = match self.command.strip_prefix("messaging request ") {
+            Some(rest) if rest.starts_with("once --act") => format!("messaging allow {id} --act"),
+            Some(rest) if !rest.starts_with("show") => format!("messaging allow {id}"),
+            _ => self.command.clone(),
+        };
+
+        match (Ulid::parse(id), id.get(id.len().saturating_sub(4)..)) {
+            // An alert is acknowledged by its whole id, and an agent is told the whole id.
+            (Ok(_), Some(end)) if !["alert", "unseen"].contains(&self.kind) => {
+                command.replace(id, end)
+            }
+            _ => command,
+        }
     }
 }
 

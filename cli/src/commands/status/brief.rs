@@ -1,0 +1,164 @@
+//! The status that a terminal shows: what needs the person, the workers, and one line of health.
+//! Spec: §11
+
+use messaging_actions::needs::AttentionItemSummary;
+use messaging_actions::text::{cut, width, wrap_with_prefix};
+use messaging_ipc::shapes::{DirectoryHealth, RelayState};
+
+use super::{StatusCommandData, cause_now, count_with_noun};
+use crate::render::{self, KeyValueList};
+use crate::screen::{OutputSettings, TextStyle};
+
+/// The most lines that needs take, so that the workers stay on the screen.
+const NEED_LINES: usize = 7;
+/// The fewest columns for a need's text. With less, its command goes on the next line.
+const LEAST_TEXT: usize = 12;
+
+/// One line under "Needs you".
+struct NeedLine {
+    kind: &'static str,
+    text: String,
+    command: String,
+}
+
+impl StatusCommandData {
+    pub(super) fn brief(&self, screen: &OutputSettings) -> String {
+        let problems = self.problems(screen).render(screen);
+        let needs = match &self.need_lines()[..] {
+            [] if problems.is_empty() => "Nothing needs you.\n".to_owned(),
+            [] => String::new(),
+            lines => {
+                screen.paint(TextStyle::Strong, "Needs you") + "\n" + &render_needs(screen, lines)
+            }
+        };
+
+        let mut parts = vec![problems + &needs];
+        if !self.workers.is_empty() {
+            parts.push(render::workers::table(screen, &self.workers));
+        }
+        parts.push(self.health_line(screen));
+        parts.join("\n")
+    }
+
+    /// Lists the faults of this device in full, with their remedies.
+    fn problems(&self, screen: &OutputSettings) -> KeyValueList {
+        let mut facts = KeyValueList::default();
+        for alarm in self.alarms() {
+            facts.styled("Alarm", alarm, TextStyle::Bad);
+        }
+        for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
+            facts.styled("Turned off", text, TextStyle::Warn);
+        }
+        if let Some((text, style)) = self.device_problem() {
+            facts.styled("Device", text, style);
+        }
+
+        if let Some(cause) = cause_now(&self.status) {
+            facts.styled("Relay", self.relay(screen), TextStyle::Warn);
+            facts.add("Next", crate::remedy::explained(cause).2);
+        } else if let Some(delay) = self.status.delay {
+            facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
+        }
+        facts
+    }
+
+    fn need_lines(&self) -> Vec<NeedLine> {
+        let is_ready = |need: &&AttentionItemSummary| {
+            need.kind == "review" && need.command == format!("messaging merge {}", need.who)
+        };
+        let (ready, others): (Vec<_>, Vec<_>) = self.listed_needs().into_iter().partition(is_ready);
+
+        let mut lines = Vec::from_iter(others.into_iter().map(|need| {
+            // The table has a worker's report.
+            let is_worker =
+                self.workers.iter().any(|row| !row.is_running && row.task.as_str() == need.id);
+            let text = if is_worker { need.who.clone() } else { need.line() };
+            NeedLine { kind: need.kind, text, command: need.short_command() }
+        }));
+        if let [first, rest @ ..] = &ready[..] {
+            let name = if rest.is_empty() { &first.who } else { "NAME" };
+            lines.push(NeedLine {
+                kind: "review",
+                text: Vec::from_iter(ready.iter().map(|need| need.who.as_str())).join(", "),
+                command: format!("messaging diff {name}, then merge or pr"),
+            });
+        }
+
+        let counts = self.counts.iter().flat_map(|counts| {
+            [(counts.mail, "message", "inbox"), (counts.unread, "chat message", "chat")]
+        });
+        lines.extend(counts.filter(|(count, ..)| *count > 0).map(|(count, noun, verb)| NeedLine {
+            kind: "unread",
+            text: count_with_noun(count, noun),
+            command: format!("messaging {verb}"),
+        }));
+
+        if lines.len() > NEED_LINES {
+            let text = format!("{} more", lines.split_off(NEED_LINES - 1).len());
+            lines.push(NeedLine {
+                kind: "",
+                text,
+                command: "messaging status --verbose".to_owned(),
+            });
+        }
+        lines
+    }
+
+    fn health_line(&self, screen: &OutputSettings) -> String {
+        let status = &self.status;
+        let mut states = vec![match status.relay.state {
+            _ if status.is_personal() || status.relay.url.is_none() => {
+                ("daemon running", TextStyle::Good)
+            }
+            RelayState::Connected => ("relay connected", TextStyle::Good),
+            RelayState::Connecting => ("relay connecting", TextStyle::Warn),
+            RelayState::Offline => ("relay offline", TextStyle::Warn),
+        }];
+        if self.is_in_directory() && self.health.directory == DirectoryHealth::Unavailable {
+            states.push(("directory unreachable", TextStyle::Warn));
+        }
+        if self.approvals.away {
+            states.push(("you are away", TextStyle::Warn));
+        }
+
+        let mut facts = Vec::from_iter(status.identity.iter().map(|me| self.device_name(me)));
+        if let Some(team) = &status.team
+            && !status.is_personal()
+        {
+            facts.push(format!("team {}", team.name.as_str()));
+        }
+        if !self.states.is_empty() {
+            facts.push(count_with_noun(self.states.len() as u64, "agent"));
+        }
+
+        let room = screen.width.saturating_sub(states.iter().map(|(text, _)| text.len() + 2).sum());
+        let facts = cut(&render::line(&facts.join(", ")), room);
+        let states = states.iter().map(|(text, style)| screen.paint(*style, text));
+        let parts = [facts].into_iter().filter(|facts| !facts.is_empty()).chain(states);
+        Vec::from_iter(parts).join(", ") + "\n"
+    }
+}
+
+/// Aligns the needs in three columns. Their texts give way to their commands.
+fn render_needs(screen: &OutputSettings, lines: &[NeedLine]) -> String {
+    const GAPS: usize = 6;
+    let kinds = lines.iter().map(|line| line.kind.len()).max().unwrap_or_default();
+    let room = |line: &NeedLine| screen.width.saturating_sub(kinds + GAPS + width(&line.command));
+    let widest = lines.iter().map(|line| width(&line.text)).max().unwrap_or_default();
+    let narrowest = lines.iter().map(room).filter(|room| *room >= LEAST_TEXT).min();
+    let texts = narrowest.unwrap_or(LEAST_TEXT).min(widest);
+
+    let render = |line: &NeedLine| {
+        let kind = screen.paint(TextStyle::Warn, line.kind) + &" ".repeat(kinds - line.kind.len());
+        if room(line) < texts {
+            let text = cut(&line.text, screen.width.saturating_sub(kinds + GAPS));
+            let margin = " ".repeat(kinds + 4);
+            let command = wrap_with_prefix(screen.width, &margin, &margin, &line.command);
+            return format!("  {kind}  {text}\n{}\n", command.join("\n"));
+        }
+        let text = cut(&line.text, texts);
+        let padding = " ".repeat(texts.saturating_sub(width(&text)));
+        format!("  {kind}  {text}{padding}  {}\n", line.command)
+    };
+    lines.iter().map(render).collect()
+}

@@ -1,6 +1,7 @@
 //! Loads the selected conversation or task, and searches. Nothing here marks a message as read.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 
 use messaging_client::{Client, ClientError, Place};
 use messaging_core::code::Code;
@@ -16,7 +17,8 @@ use messaging_ipc::params::task::GetAny;
 use messaging_ipc::results::conv::ConvPage;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Room, Str};
-use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, EntryCursor, TaskRecord};
+use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, EntryCursor, TaskRecord, Worker};
+use messaging_worker::ChangesByFile;
 
 use crate::calls::ActionError;
 use crate::overview::MAILBOX;
@@ -43,8 +45,26 @@ pub enum ContentRequest {
     Task(Ulid),
     /// The log of the worker with this task.
     Output(Ulid),
-    /// The patch of the worktree that contains this folder.
-    Diff(String),
+    Diff(DiffRequest),
+}
+
+/// Selects a worker's changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DiffRequest {
+    /// A folder in its worktree.
+    pub cwd: String,
+    /// The file whose patch is wanted, if not the first.
+    pub file: Option<PathBuf>,
+    /// A text to look for in every file's changed lines; empty for none.
+    pub search: String,
+}
+
+impl DiffRequest {
+    /// Selects the first file of a worker that has a worktree.
+    pub fn of(worker: &Worker) -> Option<Self> {
+        worker.branch.as_ref()?;
+        Some(Self { cwd: worker.cwd.clone()?, file: None, search: String::new() })
+    }
 }
 
 /// Loaded content. Messages are oldest first; `more` says that older ones exist.
@@ -54,7 +74,7 @@ pub enum LoadedContent {
     Mail { entries: Vec<(ConvEntry, Vec<DisplayedBody>)>, more: bool },
     Task(Box<TaskRecord>),
     Output(Ulid, String),
-    Diff(String),
+    Diff(ChangesByFile),
 }
 
 /// The displayed part of a message or an artifact.
@@ -145,11 +165,11 @@ pub async fn load(
                 workers::run_blocking(move || workers::output(&place, &task)).await?,
             ))
         }
-        ContentRequest::Diff(cwd) => {
-            let cwd = cwd.clone();
+        ContentRequest::Diff(request) => {
+            let request = request.clone();
             let place = place.clone();
             Ok(LoadedContent::Diff(
-                workers::run_blocking(move || workers::diff(&place, &cwd)).await?,
+                workers::run_blocking(move || workers::changes(&place, &request)).await?,
             ))
         }
         ContentRequest::Task(id) => Ok(LoadedContent::Task(Box::new(task(client, *id).await?))),

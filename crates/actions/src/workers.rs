@@ -14,9 +14,11 @@ use messaging_harness::workspace::AgentWorkspace;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
-use messaging_worker::{CheckObserver, WorkerHarness, WorkerJob, WorkerRequest};
+use messaging_worker::{ChangesByFile, CheckObserver, WorkerHarness, WorkerJob, WorkerRequest};
 
-/// The maximum number of bytes of a log or a patch that are shown. Wrapping more would delay the
+use crate::content::DiffRequest;
+
+/// The maximum number of bytes of a log that are shown. Wrapping more would delay the
 /// response to keys.
 const SHOWN_BYTES: usize = 100_000;
 
@@ -79,17 +81,11 @@ pub fn output(place: &Place, task: &Ulid) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Returns the start of a worktree's patch.
-pub fn diff(place: &Place, cwd: &str) -> io::Result<String> {
-    let worktree = messaging_worker::worktrees(place).containing(Path::new(cwd));
-    let diff = worktree
-        .ok_or_else(|| io::Error::other("its worktree was removed"))?
-        .diff(&current_folder(), &[])?;
-    let patch = String::from_utf8_lossy(&diff.bytes);
-    let unshown = String::from_iter(diff.unshown.iter().map(|note| format!("[{note}]\n")));
-    let start = messaging_core::json::utf16_cut(&patch, SHOWN_BYTES);
-    let more = if start.len() < patch.len() { "\n[`messaging diff` shows the rest.]" } else { "" };
-    Ok(format!("{unshown}{start}{more}"))
+/// Reads a worktree's changed files, and the patch of one.
+pub fn changes(place: &Place, request: &DiffRequest) -> io::Result<ChangesByFile> {
+    let worktree = messaging_worker::worktrees(place).containing(Path::new(&request.cwd));
+    let worktree = worktree.ok_or_else(|| io::Error::other("its worktree was removed"))?;
+    worktree.changes_by_file(&current_folder(), request.file.as_deref(), &request.search)
 }
 
 /// Starts a worker, in a worktree if the folder is in a repository.

@@ -2,9 +2,10 @@
 //! resulting actions.
 
 mod keys;
+mod review;
 
 use messaging_actions::action::UserAction;
-use messaging_actions::content::{ContentRequest, LoadedContent, MessageSearchHit};
+use messaging_actions::content::{ContentRequest, DiffRequest, LoadedContent, MessageSearchHit};
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::WorkerReviewStep;
 use messaging_actions::time::LocalTimeFormatter;
@@ -20,6 +21,7 @@ use crate::editor::LineEditor;
 use crate::lists::{TuiListBuilder, TuiRowSubject, TuiTab, TuiTabLists};
 use crate::pane::DetailPane;
 use crate::theme::{BAD, GOOD, WARN};
+use review::ReviewState;
 
 /// The whole state of the screen.
 pub(crate) struct TuiApp {
@@ -41,6 +43,7 @@ pub(crate) struct TuiApp {
     /// Where the detail pane was last drawn, for the mouse wheel.
     pub(crate) detail_area: Rect,
     pub(crate) around: TuiEnvironment,
+    pub(crate) review: ReviewState,
     /// The name of the worker whose prompt is being typed.
     new_name: Option<SessionName>,
     /// The content that a key selected, shown instead of the selection's details.
@@ -99,6 +102,7 @@ impl TuiApp {
             flash: None,
             detail_area: Rect::default(),
             around: TuiEnvironment::default(),
+            review: ReviewState::default(),
             new_name: None,
             chosen: None,
             clock,
@@ -141,8 +145,12 @@ impl TuiApp {
                 if let Some(overview) = &mut self.overview {
                     overview.names = names;
                 }
+                // Wrapping a long patch again at every refresh would delay the keys.
+                if !self.is_reviewing() || self.content.as_ref() != Some(&content) {
+                    self.wrapped = None;
+                }
                 self.content = Some(content);
-                self.wrapped = None;
+                self.show_loaded_file();
             }
             TuiBackendUpdate::Content(..) => {}
             TuiBackendUpdate::Found(query, hits) => {
@@ -181,8 +189,10 @@ impl TuiApp {
             }
             TuiRowSubject::Work(task) => {
                 let worker = &overview.worker_awaiting_review(task)?.record.worker;
-                let worktree = if worker.branch.is_some() { worker.cwd.clone() } else { None };
-                Some(worktree.map_or(ContentRequest::Output(task), ContentRequest::Diff))
+                Some(
+                    DiffRequest::of(worker)
+                        .map_or(ContentRequest::Output(task), ContentRequest::Diff),
+                )
             }
             TuiRowSubject::Thread(thread, before) => {
                 Some(ContentRequest::Thread { thread, before, pages: self.pages.0 })
@@ -217,7 +227,9 @@ impl TuiApp {
             bindings::bindings(overview, subject, self.loaded(), message, &self.around)
         };
         let mut keys = selection.map(of_selection).unwrap_or_default();
-        if keys.iter().all(|binding| binding.key != 'n') {
+        if self.is_reviewing() {
+            keys.retain(|binding| !['v', 'n', 'N'].contains(&binding.key));
+        } else if keys.iter().all(|binding| binding.key != 'n') {
             keys.extend(self.around.spawn(None));
         }
         keys
@@ -250,6 +262,9 @@ impl TuiApp {
         if self.wrapped.replace(width) == Some(width) {
             return;
         }
+        if self.is_reviewing() {
+            return self.wrap_review(width);
+        }
         let document =
             self.overview.as_ref().zip(self.shown.as_ref()).map(|(overview, subject)| {
                 DetailPaneWriter::new(overview, &self.clock, width).write(
@@ -277,10 +292,15 @@ impl TuiApp {
                 lists.step(isize::MIN);
             }
         }
-        self.wrapped = None;
+        if !self.is_reviewing() {
+            self.wrapped = None;
+        }
     }
 
     fn switch(&mut self, view: TuiTab) {
+        if self.is_reviewing() {
+            self.choose(None);
+        }
         self.view = view;
         self.is_open = false;
         self.moved_at = None;
@@ -294,6 +314,7 @@ impl TuiApp {
             return false;
         }
         self.shown = subject;
+        self.content = None;
         self.choose(None);
         true
     }
@@ -301,12 +322,18 @@ impl TuiApp {
     /// Resets the detail pane. With `wanted` it opens on that content. Otherwise it is closed and
     /// shows the selection.
     fn choose(&mut self, wanted: Option<ContentRequest>) {
+        let before = self.wanted();
         self.is_open = wanted.is_some();
         self.chosen = wanted;
-        self.content = None;
+        // The backend sends content again only when the request changes.
+        if self.wanted() != before {
+            self.content = None;
+        }
+        self.review = ReviewState::default();
         self.wrapped = None;
         self.pane = DetailPane::default();
         self.pages = (1, 0);
+        self.show_loaded_file();
     }
 
     /// Closes the question about a request that was answered elsewhere, or has expired.

@@ -23,6 +23,8 @@ pub(crate) use agents::TuiEnvironment;
 pub(crate) enum InputBoxPurpose {
     Write(MessageDestination),
     Search,
+    /// A text to find in the changes under review.
+    SearchChanges,
     Save(AttachmentSource),
     /// The reason for denying a permission prompt.
     Deny(Ulid),

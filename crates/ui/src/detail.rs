@@ -80,7 +80,7 @@ impl<'a> DetailPaneWriter<'a> {
         }
         match (content, subject) {
             (Some(Ok(LoadedContent::Output(task, text))), _) => self.output(*task, text, is_alone),
-            (Some(Ok(LoadedContent::Diff(patch))), _) => self.diff(patch),
+            (Some(Ok(LoadedContent::Diff(changes))), _) => self.changes(changes),
             (Some(Err(why)), _) => self.prose(&format!("Cannot show this: {why}."), BAD),
             (Some(Ok(LoadedContent::Task(task))), _) => self.task(task),
             (Some(Ok(LoadedContent::Lines { lines, more })), _) => {

@@ -1,5 +1,6 @@
 //! Lays out and draws one frame.
 
+mod files;
 mod table;
 
 use messaging_actions::text::{cut, line, width, wrap_with_prefix};
@@ -23,7 +24,7 @@ const WIDE: u16 = 110;
 /// The most rows that the input box grows to.
 const INPUT_ROWS: usize = 6;
 
-const HELP: [(&str, &str); 18] = [
+const HELP: [(&str, &str); 19] = [
     ("1-4  Tab", "Change the view"),
     ("↑ ↓  j k", "Move; PgUp PgDn by pages, g G to the ends"),
     ("Enter  →  l", "Open the selection, to scroll or read it"),
@@ -36,7 +37,8 @@ const HELP: [(&str, &str); 18] = [
     ("r  B", "Reply; broadcast to all your running agents"),
     ("t  c", "Give an agent a task; cancel it, or check work"),
     ("n  x", "Start a worker; stop it, or discard its work"),
-    ("w  v  m  P", "A worker's output; its diff; merge; pull request"),
+    ("w  v  m  P", "A worker's output; review; merge; pull request"),
+    ("← →  /  n N", "In a review: the file; search; next or previous match"),
     ("p", "Go to the agent's tmux pane"),
     ("s", "Save attachments or a task's artifacts"),
     ("/", "Search messages"),
@@ -55,9 +57,14 @@ pub(crate) fn frame(app: &mut TuiApp, frame: &mut Frame<'_>) {
     let rows = [Length(1), Fill(1), Length(prompt), Length(rows(notes.len())), Length(1)];
     let [top, body, prompt, below, bottom] = Layout::vertical(rows).areas(area);
     header(app, frame, top);
-    let (lists, detail_area) = split(app.view, app.lists(), body);
-    let has_focus = !app.is_open && matches!(app.mode, TuiInputMode::Browse);
-    table::lists(app.lists_mut(), has_focus, frame, &lists);
+    let detail_area = if app.is_reviewing() {
+        files::list(app, frame, body)
+    } else {
+        let (lists, rest) = split(app.view, app.lists(), body);
+        let has_focus = !app.is_open && matches!(app.mode, TuiInputMode::Browse);
+        table::lists(app.lists_mut(), has_focus, frame, &lists);
+        rest
+    };
     if app.overview.is_some() {
         detail(app, frame, detail_area);
     }
@@ -176,10 +183,12 @@ fn detail(app: &mut TuiApp, frame: &mut Frame<'_>, area: Rect) {
         block = block.title_bottom(Line::styled(" more ↓ ", DIM).right_aligned());
     }
     frame.render_widget(block, area);
-    let selected = if app.is_open { app.pane.message().map(|(_, lines)| lines) } else { None };
+    let message =
+        if app.is_open { app.pane.message().map(|(_, lines)| lines.clone()) } else { None };
+    let selected = app.review.current_match.map(|line| line..line + 1).or(message);
     for (at, row) in visible.zip(inner.rows()) {
         frame.render_widget(&document.lines[at], row);
-        if selected.is_some_and(|lines| lines.contains(&at)) {
+        if selected.as_ref().is_some_and(|lines| lines.contains(&at)) {
             frame.render_widget(Span::styled("▌", ACCENT), Rect { x: row.x - 1, width: 1, ..row });
         }
     }
@@ -279,6 +288,14 @@ fn hints(app: &TuiApp, room: usize) -> Line<'static> {
         }
         TuiInputMode::Input { .. } => &[("Enter", "go"), ("Esc", "cancel")],
         TuiInputMode::Help | TuiInputMode::Quit => &[("Any key", "close")],
+        TuiInputMode::Browse if app.is_reviewing() => {
+            let own = [("←→", "file"), ("/", "search"), ("n", "next")];
+            keys.extend(own.map(|(key, label)| (key.to_owned(), label)));
+            keys.extend(
+                app.bindings().into_iter().map(|binding| (binding.key.to_string(), binding.label)),
+            );
+            &[("Esc", "back"), ("?", "keys")]
+        }
         TuiInputMode::Browse => {
             keys.extend(
                 app.bindings().into_iter().map(|binding| (binding.key.to_string(), binding.label)),

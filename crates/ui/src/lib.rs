@@ -21,6 +21,7 @@ pub mod keyboard;
 mod lists;
 mod pane;
 mod paste;
+mod patch;
 mod run;
 mod saver;
 #[cfg(test)]

@@ -48,10 +48,11 @@ use messaging_runtime::group::{self, KEEPER};
 use messaging_runtime::{exit_with_parent, files, program};
 pub use messaging_worktree::git::{confine_search_paths, find_trusted, set_git_path};
 pub use messaging_worktree::{
-    CheckObserver, CheckOutcome, CheckState, GitRemote, MergeError, MergeOptions, MergeOutcome,
-    MergePlan, PlannedWorktree, PushOptions, PushPlan, PushedBranch, ReceivedPatch, SUBJECT_LABEL,
-    WorkDiff, WorkerChangesRevision, Worktree, WorktreeBase, WorktreeMergeStatus, WorktreeRegistry,
-    abbreviate_list, repository_with_remote, suggested_subject,
+    ChangedFile, ChangesByFile, CheckObserver, CheckOutcome, CheckState, GitRemote, MergeError,
+    MergeOptions, MergeOutcome, MergePlan, PlannedWorktree, PushOptions, PushPlan, PushedBranch,
+    ReceivedPatch, SUBJECT_LABEL, WorkDiff, WorkerChangesRevision, Worktree, WorktreeBase,
+    WorktreeMergeStatus, WorktreeRegistry, abbreviate_list, repository_with_remote,
+    suggested_subject,
 };
 use serde::{Deserialize, Serialize};
 

@@ -10,6 +10,7 @@
 mod attributes;
 mod base;
 mod blobs;
+mod by_file;
 mod changes;
 mod check;
 mod checkout;
@@ -72,6 +73,7 @@ use serde::{Deserialize, Serialize};
 use crate::checkout::GitCheckout;
 use crate::git::{CancelCheckFn, GitRunner};
 pub use base::WorktreeBase;
+pub use by_file::{ChangedFile, ChangesByFile};
 pub use check::{CheckObserver, CheckOutcome, CheckState};
 pub use commit::{SUBJECT_LABEL, subject, suggested_subject};
 pub use create::PlannedWorktree;

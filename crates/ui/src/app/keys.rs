@@ -44,7 +44,8 @@ impl TuiApp {
     fn browse(&mut self, key: KeyEvent, now: Now) {
         self.flash = None;
         let page = self.pane.page();
-        let turn = |by: usize| TuiTab::ALL[(self.view as usize + by) % TuiTab::ALL.len()];
+        let view = self.view;
+        let turn = |by: usize| TuiTab::ALL[(view as usize + by) % TuiTab::ALL.len()];
 
         if key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT) {
             return match key.code {
@@ -52,6 +53,10 @@ impl TuiApp {
                 KeyCode::Char('u' | 'b') => self.scroll_or_select(-page),
                 _ => {}
             };
+        }
+
+        if self.is_reviewing() && self.review_key(key.code) {
+            return;
         }
 
         match key.code {
@@ -120,6 +125,8 @@ impl TuiApp {
         };
         if self.detail_area.contains((mouse.column, mouse.row).into()) {
             self.pane.scroll(direction * WHEEL);
+        } else if self.is_reviewing() {
+            self.step_file(direction);
         } else if matches!(self.mode, TuiInputMode::Browse) {
             self.lists_mut().step(direction);
         }
@@ -263,6 +270,9 @@ impl TuiApp {
             (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Search) => {
                 self.acts.push(UserAction::Search(text.trim().to_owned()));
                 self.flash = Some(("Searching…".to_owned(), DIM));
+            }
+            (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::SearchChanges) => {
+                self.search_changes(text.trim())
             }
             (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Save(source)) => {
                 self.acts.push(UserAction::Save(source, text.trim().to_owned()))

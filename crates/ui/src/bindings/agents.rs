@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_actions::content::ContentRequest;
+use messaging_actions::content::{ContentRequest, DiffRequest};
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{WorkerReviewStep, discard_question};
 use messaging_actions::{permission, wording};
@@ -133,7 +133,8 @@ pub(super) fn work(
     let name = record.handle();
     let run = |step| KeyAction::Run(UserAction::Review(step));
 
-    let mut keys = Vec::new();
+    let mut keys = views(worker);
+    let output = keys.pop();
     if *stage == WorkerStage::Conflict || facts.check == Some(CheckState::Failed) {
         keys.push(bind('r', "hand back", run(WorkerReviewStep::Resolve(worker.task))));
     }
@@ -154,7 +155,7 @@ pub(super) fn work(
             UserAction::Review(WorkerReviewStep::Discard(worker.task)),
         ),
     ));
-    keys.extend(views(worker));
+    keys.extend(output);
     keys
 }
 
@@ -182,10 +183,8 @@ pub(super) fn give_task(name: &str, address: &str) -> KeyBinding {
 
 fn views(worker: &Worker) -> Vec<KeyBinding> {
     let mut keys = vec![bind('w', "output", KeyAction::Show(ContentRequest::Output(worker.task)))];
-    if worker.branch.is_some()
-        && let Some(cwd) = &worker.cwd
-    {
-        keys.push(bind('v', "diff", KeyAction::Show(ContentRequest::Diff(cwd.clone()))));
+    if let Some(request) = DiffRequest::of(worker) {
+        keys.insert(0, bind('v', "review", KeyAction::Show(ContentRequest::Diff(request))));
     }
     keys
 }

@@ -4,15 +4,18 @@ use messaging_actions::text::width;
 use messaging_actions::{permission, spelling, wording};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::shapes::{Activity, TurnRole};
-use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
+use messaging_worker::{ChangesByFile, WorkerAwaitingReview, WorkerRunRecord};
 
 use super::{BAR, DetailPaneWriter};
 use crate::bindings::open_tasks;
-use crate::lists;
-use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
+use crate::theme::{BAD, DIM, PLAIN, STRONG, WARN};
+use crate::{lists, patch};
 
 /// The number of lines of a worker's output that are shown below its details.
 const LAST_LINES: usize = 12;
+/// How many changed files, and how much of a single file's patch, are shown below them.
+const LISTED_FILES: usize = 200;
+const SHORT_PATCH_BYTES: usize = 20_000;
 
 impl DetailPaneWriter<'_> {
     pub(super) fn agent(&mut self, name: &SessionName) -> String {
@@ -97,7 +100,7 @@ impl DetailPaneWriter<'_> {
         "Permission prompt".to_owned()
     }
 
-    /// Writes an ended worker's report and refused calls, and then its files.
+    /// Writes an ended worker's report and refused calls.
     pub(super) fn work(&mut self, task: Ulid) -> String {
         let Some(waiting @ WorkerAwaitingReview { record, facts, .. }) =
             self.overview.worker_awaiting_review(task)
@@ -128,17 +131,12 @@ impl DetailPaneWriter<'_> {
             ("Refused calls", &observed.refused, WARN),
             ("Failed calls", &observed.failed, WARN),
             ("Not on its branch", &observed.outside, WARN),
-            ("Files", &observed.files, PLAIN),
         ] {
             if sample.total > 0 {
                 self.heading(&format!("{heading}: {}", sample.total));
                 sample.items.iter().for_each(|item| self.quote_in(item, style));
             }
         }
-
-        self.blank();
-        self.fact("Branch", worker.branch.as_deref().unwrap_or_default(), PLAIN);
-        self.fact("Folder", worker.cwd.as_deref().unwrap_or_default(), PLAIN);
         format!("Worker {}: {}", record.handle(), waiting.label())
     }
 
@@ -157,15 +155,18 @@ impl DetailPaneWriter<'_> {
         }
     }
 
-    pub(super) fn diff(&mut self, patch: &str) {
-        self.heading("Changes");
-        if patch.is_empty() {
-            self.prose("No changes.", DIM);
-        }
-        for line in patch.lines() {
-            let styles = [("diff ", STRONG), ("@@", ACCENT), ("+", GOOD), ("-", BAD)];
-            let style = styles.iter().find(|(start, _)| line.starts_with(start));
-            self.quote_in(line, style.map_or(PLAIN, |(_, style)| *style));
+    /// Lists the changed files. A single file's patch follows, unless it is long.
+    pub(super) fn changes(&mut self, changes: &ChangesByFile) {
+        self.heading(&format!("Files: {}", changes.files.len()));
+        let listed = changes.files.iter().take(LISTED_FILES);
+        self.document.lines.extend(listed.map(|file| patch::file_row(file, self.width)));
+        self.blank();
+
+        if changes.files.len() <= 1 && changes.patch.len() <= SHORT_PATCH_BYTES {
+            self.document.lines.extend(patch::lines(changes, "", self.width).0);
+        } else {
+            changes.unshown.iter().for_each(|text| self.prose(text, WARN));
+            self.prose("Press v to review them.", DIM);
         }
     }
 }

@@ -1,12 +1,16 @@
 //! The data that the tests and the screenshot show.
 
-use messaging_actions::content::{ContentRequest, ConversationRef, DisplayedBody, LoadedContent};
+use messaging_actions::content::{
+    ContentRequest, ConversationRef, DiffRequest, DisplayedBody, LoadedContent,
+};
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::{ConversationListEntry, DeviceOverview};
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::results::notice::Counts;
-use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord, WorkerStage};
+use messaging_worker::{
+    ChangedFile, ChangesByFile, CheckState, WorkerAwaitingReview, WorkerRunRecord, WorkerStage,
+};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -205,15 +209,48 @@ pub(super) fn line(seq: u64, text: &str, state: Option<&str>) -> Value {
     })
 }
 
+/// Returns 40 files for the worker `tax`, and one for any other.
+fn changes(request: &DiffRequest) -> ChangesByFile {
+    let mut patches =
+        vec![("form.html".to_owned(), "-<input>\n+<label><input></label>\n".to_owned())];
+    if request.cwd.contains("/tax-") {
+        let file = |number| {
+            let added = (1..=number * 3)
+                .map(|line| format!("+\tconst rate{line} = rateOf({number}, {line})\n"));
+            (
+                format!("src/tax/region{number:02}.ts"),
+                " export function rates() {\n-\treturn FLAT\n".to_owned()
+                    + &String::from_iter(added),
+            )
+        };
+        patches = (1..=40).map(file).collect();
+    }
+
+    let file = |(name, patch): &(String, String)| ChangedFile {
+        path: name.into(),
+        old_path: None,
+        lines: Some(
+            ['+', '-']
+                .map(|sign| patch.lines().filter(|line| line.starts_with(sign)).count() as u64),
+        ),
+        has_match: !request.search.is_empty()
+            && patch.to_lowercase().contains(&request.search.to_lowercase()),
+    };
+    let files = Vec::from_iter(patches.iter().map(file));
+    let current =
+        files.iter().position(|file| Some(&file.path) == request.file.as_ref()).unwrap_or(0);
+    let (name, lines) = &patches[current];
+    let patch =
+        format!("diff --git a/{name} b/{name}\n--- a/{name}\n+++ b/{name}\n@@ -1 +1 @@\n{lines}");
+    ChangesByFile { files, current, patch, unshown: Vec::new() }
+}
+
 pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
     match wanted {
         ContentRequest::Output(task) => {
             LoadedContent::Output(*task, (1..=99).map(|n| format!("line {n}\n")).collect())
         }
-        ContentRequest::Diff(_) => LoadedContent::Diff(
-            "diff --git a/form.html b/form.html\n@@ -1 +1 @@\n-<input>\n+<label><input></label>\n"
-                .into(),
-        ),
+        ContentRequest::Diff(request) => LoadedContent::Diff(changes(request)),
         ContentRequest::Task(id) => {
             let listed = tasks().into_iter().find(|task| task["id"] == json!(id)).unwrap();
             let request = text(listed["title"].as_str().unwrap());

@@ -5,6 +5,7 @@ use messaging_actions::needs::{AgentDisplayState, AttentionItem};
 use messaging_actions::overview::{ConversationListEntry, DeviceOverview, MAILBOX, thread_of};
 use messaging_actions::text::line;
 use messaging_actions::time::{self, LocalTimeFormatter};
+use messaging_actions::worker_rows::{self, WorkerRow};
 use messaging_actions::{spelling, wording};
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
@@ -125,10 +126,22 @@ impl TuiListBuilder<'_> {
             }
             (TuiTab::Agents, _) => {
                 const OTHERS: &[&str] = &["AGENT", "STATUS", "SEES MAIL", "BRANCH", "DOING"];
-                vec![
-                    section("Your agents", &AGENT_COLUMNS, NO_AGENTS, self.agents(usize::MAX)),
+                let workers = self.overview.worker_rows();
+                let mut agents = self.agents(usize::MAX);
+                agents.retain(|row| {
+                    workers
+                        .iter()
+                        .all(|worker| row.subject != TuiRowSubject::Agent(worker.name.clone()))
+                });
+                let rows = Vec::from_iter(workers.iter().map(|worker| self.worker(worker)));
+
+                let workers =
+                    (!rows.is_empty()).then(|| section("Workers", &worker_rows::COLUMNS, "", rows));
+                let others = [
+                    section("Your agents", &AGENT_COLUMNS, NO_AGENTS, agents),
                     section("On other devices", OTHERS, "None.", self.peers()),
-                ]
+                ];
+                workers.into_iter().chain(others).collect()
             }
             (TuiTab::Conversations, None) => {
                 vec![section(
@@ -234,6 +247,15 @@ impl TuiListBuilder<'_> {
             TuiListRow { subject: TuiRowSubject::Agent(agent.agent.clone()), cells }
         };
         tree.into_iter().map(row).collect()
+    }
+
+    fn worker(self, row: &WorkerRow) -> TuiListRow {
+        let subject = match row.is_running {
+            true => TuiRowSubject::Agent(row.name.clone()),
+            false => TuiRowSubject::Work(row.task),
+        };
+        let cells = row.cells(self.now).map(|(text, tone)| cell(&text, theme::tone(tone)));
+        TuiListRow { subject, cells: cells.into() }
     }
 
     fn peers(self) -> Vec<TuiListRow> {
@@ -368,7 +390,11 @@ impl TuiTabLists {
     pub(crate) fn replace(&mut self, sections: Vec<TuiListSection>) {
         let subject = self.subject().cloned();
         let (section, row) = self.selected.unwrap_or_default();
+        // The list of workers comes and goes, so a list is found by its title.
+        let title = self.sections.get(section).map(|old| &old.title);
+        let section = sections.iter().position(|new| Some(&new.title) == title).unwrap_or(section);
         self.sections = sections;
+
         let rows = self.sections.get(section).map_or(&[][..], |section| &section.rows);
         let same = rows.iter().position(|row| Some(&row.subject) == subject.as_ref());
         let near = rows.len().checked_sub(1).map(|last| last.min(row));

@@ -3,6 +3,7 @@
 mod behaviour;
 mod console;
 mod needs;
+mod review;
 mod sample_data;
 mod screenshot;
 mod views;
@@ -40,6 +41,7 @@ pub(crate) fn keys(mut script: &str) -> Vec<Event> {
             "esc" => KeyCode::Esc,
             "tab" => KeyCode::Tab,
             "left" => KeyCode::Left,
+            "right" => KeyCode::Right,
             _ => KeyCode::Char(name.parse().unwrap()),
         };
         events.push(Event::Key(KeyEvent::new(code, modifiers)));
@@ -90,9 +92,11 @@ impl ScreenFixture {
     /// Types keys, and returns the actions that they caused.
     fn press(&mut self, script: &str) -> Vec<UserAction> {
         for event in keys(script) {
-            let wanted = self.app.wanted();
+            let mut wanted = self.app.wanted();
             self.app.handle(&event, self.now);
-            if self.app.wanted() != wanted {
+            // Drawing a loaded file can move a search on to another.
+            while self.app.wanted() != wanted {
+                wanted = self.app.wanted();
                 self.load();
             }
             self.draw();

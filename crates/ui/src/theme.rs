@@ -2,6 +2,7 @@
 //! a dark background.
 //! Colour never carries a meaning alone.
 
+use messaging_actions::worker_rows::StateTone;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use ratatui::style::{Color, Modifier, Style};
@@ -20,6 +21,17 @@ pub(crate) const KEY: Style = STRONG.fg(BLUE);
 pub(crate) const GOOD: Style = Style::new().fg(GREEN);
 pub(crate) const WARN: Style = STRONG.fg(MAGENTA);
 pub(crate) const BAD: Style = STRONG.fg(RED);
+
+/// Returns the style of a worker's state.
+pub(crate) const fn tone(tone: StateTone) -> Style {
+    match tone {
+        StateTone::Plain => PLAIN,
+        StateTone::Busy => ACCENT,
+        StateTone::Good => GOOD,
+        StateTone::Warn => WARN,
+        StateTone::Bad => BAD,
+    }
+}
 
 /// Returns the style of a task's state.
 pub(crate) const fn task(state: TaskState) -> Style {

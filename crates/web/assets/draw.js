@@ -159,7 +159,8 @@ export function card(of, press, isMessage) {
 /** @param {Section} of */
 export function section(of) {
   const rows = of.rows.map((row) => {
-    const words = element("div", "", element("strong", "", row.title), element("span", "note", row.note))
+    const notes = row.note.split("\n").map((note) => element("span", "note", note))
+    const words = element("div", "", element("strong", "", row.title), ...notes)
     return element("li", "", link(row.open, "", words, tag(row.tag), time(row.at)))
   })
   const list = rows.length ? element("ul", "rows", ...rows) : element("p", "empty", of.empty)

@@ -8,8 +8,10 @@ use messaging_actions::overview::{ConversationListEntry, DeviceOverview};
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::results::notice::Counts;
+use messaging_ipc::shapes::Worker;
 use messaging_worker::{
-    ChangedFile, ChangesByFile, CheckState, WorkerAwaitingReview, WorkerRunRecord, WorkerStage,
+    ChangedFile, ChangesByFile, CheckState, WorkReviewFacts, WorkerAwaitingReview, WorkerRunRecord,
+    WorkerStage,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -105,6 +107,53 @@ pub(super) fn busy(command: &str) -> DeviceOverview {
         is_half_merged: false,
         facts: Default::default(),
     }];
+    overview
+}
+
+/// The scene with ten workers in two repositories.
+pub(super) fn ten_workers() -> DeviceOverview {
+    use CheckState::{Failed, OutOfDate, Passed};
+    use WorkerStage::{Conflict, ToReview, Working};
+
+    let mut overview = busy("npm run migrate -- --env staging");
+    overview.waiting.clear();
+    let workers = [
+        ("tax", "shop", ToReview, 40, Some(Passed), "Added the tax rates of 40 regions."),
+        ("labels", "shop", ToReview, 1, Some(OutOfDate), "Every address field has a label."),
+        ("coupons", "shop", ToReview, 6, Some(Failed), "Coupons now stack, up to three."),
+        ("search", "shop", Conflict, 9, None, "Search ignores accents."),
+        ("tests", "shop", Working, 0, None, "Run the checkout tests"),
+        ("claude-r74oe", "shop", Working, 0, None, "Find the slow query"),
+        ("refunds", "billing", ToReview, 12, Some(Passed), "Partial refunds keep their fees."),
+        ("invoices", "billing", ToReview, 3, None, "Invoices show the buyer's tax id."),
+        ("retries", "billing", Working, 0, None, "Retry failed charges"),
+        ("codex-2k9fa", "billing", Working, 0, None, "Upgrade the payment library"),
+    ];
+
+    for ((name, repository, stage, files, check, text), number) in workers.into_iter().zip(50..) {
+        let minutes = (60 - number) * 4;
+        let result = json!({"reason": "exited", "exit": 0, "output": text, "stderr": "", "cut": false, "unread": [], "endedAt": ago(minutes)});
+        let mut record = WorkerRunRecord::from(of::<Worker>(json!({
+            "name": name, "parent": "cli", "depth": 1, "task": id(number), "scope": "tree", "title": text, "steerKey": "k",
+            "state": if stage == Working { "running" } else { "ended" }, "startedAt": ago(minutes), "harness": "codex",
+            "cwd": format!("/home/alice/{repository}.messaging-worktrees/{name}-4k2pd"), "branch": format!("worker-{name}-4k2pd"),
+            "result": (stage != Working).then_some(result),
+        })));
+        record.checkout = Some(format!("/home/alice/{repository}").into());
+        record.observed.files.total = files;
+
+        if stage == Working {
+            overview.running.push(record);
+        } else {
+            let facts = WorkReviewFacts { check, ..WorkReviewFacts::default() };
+            overview.waiting.push(WorkerAwaitingReview {
+                record,
+                stage,
+                is_half_merged: false,
+                facts,
+            });
+        }
+    }
     overview
 }
 

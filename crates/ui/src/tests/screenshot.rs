@@ -1,4 +1,4 @@
-//! Renders the README's screenshot. `UPDATE_DOCS=1 cargo test -p messaging-ui screenshot` writes it.
+//! Renders the manual's screenshots. `UPDATE_DOCS=1 cargo test -p messaging-ui screenshot` writes them.
 
 use std::fmt::Write as _;
 
@@ -66,11 +66,19 @@ fn svg(buffer: &Buffer) -> String {
 }
 
 #[test]
-fn the_screenshot_is_current() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/ui.svg");
-    let drawn = svg(&ScreenFixture::busy(124, 24, "npm run migrate -- --env staging").draw());
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::write(path, &drawn).unwrap();
+fn the_screenshots_are_current() {
+    for (file, script) in [("ui.svg", ""), ("review.svg", "v]]]")] {
+        let path = format!("{}/../../docs/{file}", env!("CARGO_MANIFEST_DIR"));
+        let mut rig = ScreenFixture::ten_workers(124, if script.is_empty() { 36 } else { 22 });
+        rig.press(script);
+        let drawn = svg(&rig.draw());
+
+        if std::env::var_os("UPDATE_DOCS").is_some() {
+            std::fs::write(&path, &drawn).unwrap();
+        }
+        assert!(
+            std::fs::read_to_string(path).unwrap() == drawn,
+            "run this test with UPDATE_DOCS=1"
+        );
     }
-    assert!(std::fs::read_to_string(path).unwrap() == drawn, "run this test with UPDATE_DOCS=1");
 }

@@ -4,6 +4,7 @@ use messaging_actions::content::ConversationRef;
 use messaging_actions::needs::AgentDisplayState;
 use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_actions::wording;
+use messaging_actions::worker_rows::{StateTone, WorkerRow};
 use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
@@ -17,18 +18,59 @@ pub(super) fn agents(overview: &DeviceOverview) -> Vec<WebListSection> {
     let mut entries =
         Vec::from_iter(overview.directory.iter().filter(|entry| entry.client.as_str() != MAILBOX));
     entries.sort_by_key(|entry| &entry.address);
+    let workers =
+        Vec::from_iter(overview.worker_rows().iter().filter_map(|row| worker(overview, row)));
+    entries.retain(|entry| {
+        entry.own.is_none() || workers.iter().all(|row| row.title != entry.agent.as_str())
+    });
+
     let rows = |is_own: bool| {
         let listed = entries.iter().filter(|entry| entry.own.is_some() == is_own);
         listed.map(|entry| agent(overview, entry)).collect()
     };
-    vec![
+    let agents = [
         WebListSection {
             title: "On this computer",
             empty: "No agent is running.",
             rows: rows(true),
         },
         WebListSection { title: "On other devices", empty: "None.", rows: rows(false) },
-    ]
+    ];
+    let workers = (!workers.is_empty()).then_some(WebListSection {
+        title: "Workers",
+        empty: "",
+        rows: workers,
+    });
+    workers.into_iter().chain(agents).collect()
+}
+
+fn worker(overview: &DeviceOverview, row: &WorkerRow) -> Option<WebListRow> {
+    let open = match row.is_running {
+        true => WebDetailTarget::Agent(overview.entry(&row.name)?.address.clone()),
+        false => WebDetailTarget::Review(row.task),
+    };
+    let files = row.files.map(|count| wording::count_with_noun(count, "file"));
+    let check = row.check.map(|check| format!("check {}", check.as_str()));
+    let facts = Vec::from_iter([row.repository.clone()].into_iter().chain(files).chain(check));
+
+    Some(WebListRow {
+        title: row.name.to_string(),
+        note: format!("{}\n{}", facts.join(" · "), spelling::paths(&row.report)),
+        tag: Some(worker_tag(row.state, row.tone)),
+        at: Some(row.since),
+        open,
+    })
+}
+
+pub(super) fn worker_tag(state: &str, tone: StateTone) -> WebBadge {
+    let tone = match tone {
+        StateTone::Plain => WebColorTone::Plain,
+        StateTone::Busy => WebColorTone::Busy,
+        StateTone::Good => WebColorTone::Good,
+        StateTone::Warn => WebColorTone::Warn,
+        StateTone::Bad => WebColorTone::Bad,
+    };
+    WebBadge::new(state, tone)
 }
 
 pub(super) fn agent(overview: &DeviceOverview, entry: &DirectoryEntry) -> WebListRow {

@@ -5,18 +5,19 @@ use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{
     CHANGED, WorkerReviewOutcome, WorkerReviewStep, WorkerReviewer, discard_question,
 };
+use messaging_actions::worker_rows::WorkerRowSource;
 use messaging_actions::workers::run_blocking;
 use messaging_client::{Client, Place};
 use messaging_core::ids::Ulid;
 use messaging_ipc::scalars::SessionKey;
 use messaging_worker::{
-    WorkDiff, WorkerAwaitingReview, WorkerChangesRevision, WorkerRunRecord, WorkerStage, failure,
+    WorkDiff, WorkerAwaitingReview, WorkerChangesRevision, WorkerRunRecord, WorkerStage,
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
-    WebAction, WebActionResponse, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget,
-    WebDetailView, diff, markdown, spelling,
+    WebAction, WebActionResponse, WebButton, WebCard, WebColorTone, WebDetailTarget, WebDetailView,
+    diff, markdown, rows, spelling,
 };
 
 /// How much of a diff is shown.
@@ -56,29 +57,18 @@ pub(super) fn summary(waiting: &WorkerAwaitingReview) -> WebCard {
     }
 }
 
-fn card(
-    WorkerAwaitingReview { record, stage, facts, .. }: &WorkerAwaitingReview,
-    report: &str,
-) -> WebCard {
+fn card(waiting: &WorkerAwaitingReview, report: &str) -> WebCard {
+    let WorkerAwaitingReview { record, facts, .. } = waiting;
     let unfinished = record.worker.result.as_ref().filter(|result| result.exit != Some(0));
     let unfinished = unfinished
         .map(|result| format!("The worker {}, so its work may be unfinished.", result.summary()));
     // Only a model writes Markdown.
     let is_prose = record.worker.conversation.is_some();
-    let tone = if *stage == WorkerStage::ToReview
-        && unfinished.is_none()
-        && facts.check_output.is_none()
-    {
-        WebColorTone::Good
-    } else {
-        WebColorTone::Warn
-    };
+    let (state, tone) = WorkerRowSource::from(waiting).state();
+
     WebCard {
         id: record.worker.task.to_string(),
-        tag: WebBadge::new(
-            if failure(&record.worker).is_some() { "failed" } else { stage.as_str() },
-            tone,
-        ),
+        tag: rows::worker_tag(state, tone),
         title: format!("{}: {}", record.handle(), record.worker.title.one_line(120)),
         at: record.worker.result.as_ref().map(|result| result.ended_at),
         texts: vec![(

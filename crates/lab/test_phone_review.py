@@ -156,10 +156,10 @@ def test_the_page_merges_and_discards_only_what_it_showed_whole(bob):
     assert "error" in act({"review": [task, "change"]})
 
     revision = shown()["verdicts"][0]["action"]["review"][1]["discard"]
-    revision["range"][1] = sh(bob, f"cd {work}; seq 50000 > new; git add new; git write-tree").strip()
-    assert shown()["verdicts"] == [] and "cut at 200 kB" in shown()["head"]["warnings"][0]
+    revision["range"][1] = sh(bob, f"cd {work}; seq 200000 > new; git add new; git write-tree").strip()
+    assert shown()["verdicts"] == [] and "cut at 1 MB" in shown()["head"]["warnings"][0]
     for verdict in ({"discard": revision}, {"planMerge": revision}, {"merge": [revision, ["", ""]]}):
-        assert "cut at 200 kB" in act({"review": [task, verdict]})["error"]
+        assert "cut at 1 MB" in act({"review": [task, verdict]})["error"]
 
     (work / "new").write_text("3\n")
     assert act(shown()["verdicts"][0]["action"]) == {"done": "Discarded."}

@@ -41,6 +41,9 @@ const RETRY_MS = 2_000
 /** How long buttons ignore taps after the cards have moved, so that a tap never allows a prompt that just slid under it. */
 const SETTLE_MS = 600
 const MAX_PAGES = 10
+/** The height, in rows, above which a diff's files are folded, and the rows that a file's title adds. */
+const UNFOLDED_ROWS = 200
+const FILE_ROWS = 6
 
 /** @param {string} id */
 const $ = (id) => /** @type {HTMLElement} */ (document.getElementById(id))
@@ -202,7 +205,9 @@ function items() {
   /** @type {Item[]} */
   const top = more && pages < MAX_PAGES ? [[older, () => draw.button(older, showOlder)]] : []
   const all = [...top, ...cards(messages, true), ...cards(head ? [head] : [], false)]
-  for (const file of files) all.push([file, () => draw.file(file)])
+  const areFolded = files.reduce((rows, file) => rows + file.lines.length + FILE_ROWS, 0) > UNFOLDED_ROWS
+  if (files.length) all.push([files, () => draw.fileList(files, areFolded)])
+  for (const file of files) all.push([file, () => draw.file(file, areFolded)])
   return all.length ? all : empty("No messages yet.")
 }
 

@@ -93,22 +93,51 @@ function prose(of) {
   return element(MARKDOWN[kind], "", ...children.map(prose))
 }
 
+/** @param {File[]} files */
+const counts = (files) =>
+  ["+", "-"].map((sign) => {
+    const lines = files.flatMap((one) => one.lines.filter((line) => line[0] === sign))
+    return element("span", SIGNS[sign] ?? "", sign + lines.length)
+  })
+
+/**
+ * Draws the totals of a diff, and lists its files unless they follow folded, which is the same list.
+ *
+ * @param {File[]} files
+ * @param {boolean} areFolded
+ */
+export function fileList(files, areFolded) {
+  const title = element("h2", "counts", files.length === 1 ? "1 file" : `${files.length} files`, ...counts(files))
+  if (areFolded || files.length === 1) return element("section", "", title)
+
+  const rows = files.map((one, at) => {
+    const jump = element("button", "counts", element("strong", "", one.name), ...counts([one]))
+    jump.addEventListener("click", () => document.querySelectorAll("details")[at]?.scrollIntoView())
+    return element("li", "", jump)
+  })
+  return element("section", "", title, element("ul", "rows", ...rows))
+}
+
 /**
  * Draws one file of a diff. A line's sign has its own column, so that a wrapped row cannot pose as another line.
  *
  * @param {File} of
+ * @param {boolean} isFolded
  */
-export function file(of) {
-  const counts = ["+", "-"].map((sign) => element("span", SIGNS[sign] ?? "", sign + of.lines.filter((it) => it[0] === sign).length))
-  const summary = element("summary", "", element("strong", "", of.name), ...counts)
+export function file(of, isFolded) {
+  const summary = element("summary", "counts", element("strong", "", of.name), ...counts([of]))
   const made = element("details", "", summary, ...of.notes.map((note) => element("p", "note", note)))
 
-  for (const line of of.lines) {
-    const sign = line.charAt(0)
-    const cells = sign === "@" ? ["", line] : [sign, line.slice(1)]
-    made.append(element("div", `line ${SIGNS[sign] ?? ""}`, ...cells.map((text) => element("span", "", text))))
+  const fill = () => {
+    for (const line of of.lines) {
+      const sign = line.charAt(0)
+      const cells = sign === "@" ? ["", line] : [sign, line.slice(1)]
+      made.append(element("div", `line ${SIGNS[sign] ?? ""}`, ...cells.map((text) => element("span", "", text))))
+    }
   }
-  return Object.assign(made, { open: true })
+  if (isFolded) made.addEventListener("toggle", fill, { once: true })
+  else fill()
+  return Object.assign(made, { open: !isFolded })
 }
 
 /**

@@ -21,8 +21,8 @@ use super::{
 };
 
 /// How much of a diff is shown.
-const DIFF_BYTES: usize = 200_000;
-const CUT: &str = "The diff is cut at 200 kB, so merge or discard this work on the computer";
+const DIFF_BYTES: usize = 1_000_000;
+const CUT: &str = "The diff is cut at 1 MB, so merge or discard this work on the computer";
 /// How much of a report is shown in the list.
 const REPORT_COLUMNS: usize = 280;
 

@@ -4,6 +4,7 @@
 use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 
 use messaging_runtime::terminal::{EchoOffGuard, KEYBOARD, discard_typed};
+use tokio::task::JoinHandle;
 
 use crate::error::CliError;
 use crate::{render, screen};
@@ -31,6 +32,44 @@ pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
     write(&question(sentence));
     let read = tokio::task::spawn_blocking(|| std::io::BufReader::new(terminal).lines().next());
     Some(matches!(read.await, Ok(Some(Ok(answer))) if is_yes(&answer)))
+}
+
+/// A yes/no question that does not block the command, and that the command may withdraw.
+#[derive(Default)]
+pub(crate) struct BackgroundQuestion {
+    /// A read cannot be cancelled, so that of a withdrawn question serves the next one.
+    read: Option<JoinHandle<bool>>,
+    row: Option<PromptLineGuard>,
+}
+
+impl BackgroundQuestion {
+    /// Shows the question, as [`confirm`] does.
+    pub(crate) fn ask(&mut self, sentence: &str) {
+        discard_typed(&std::io::stdin());
+        if self.read.as_ref().is_none_or(JoinHandle::is_finished) {
+            self.read = Some(tokio::task::spawn_blocking(|| {
+                let mut line = String::new();
+                std::io::stdin().read_line(&mut line).is_ok() && is_yes(&line)
+            }));
+        }
+
+        write(&question(sentence));
+        self.row = Some(PromptLineGuard { open: true });
+    }
+
+    /// Returns the answer, once the person has typed it.
+    pub(crate) async fn answer(&mut self) -> Option<bool> {
+        let read = self.read.take_if(|read| read.is_finished())?;
+        if let Some(mut row) = self.row.take() {
+            row.open = false;
+        }
+        Some(read.await.unwrap_or_default())
+    }
+
+    /// Ends the question's row.
+    pub(crate) fn withdraw(&mut self) {
+        drop(self.row.take());
+    }
 }
 
 fn question(sentence: &str) -> String {

@@ -4,6 +4,7 @@
 mod answer;
 mod approval;
 mod decide;
+mod during_wait;
 mod list;
 mod show;
 
@@ -11,6 +12,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
 pub(super) use decide::{AllowArgs, DenyArgs};
+pub(super) use during_wait::PromptsDuringWait;
 
 /// Answer your agents' permission prompts, and requests from other people
 ///

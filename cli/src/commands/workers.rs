@@ -94,7 +94,7 @@ enum WorkersCommand {
     /// Wait until workers end, and print their results
     ///
     /// Exits with 0 whatever their results are, unless --check is given, and with 8 after --timeout, which is 600 seconds here. The workers keep
-    /// running if the wait ends.
+    /// running if the wait ends. In your terminal it asks about their permission prompts. An agent's wait exits with 8 once for each prompt.
     ///
     /// Examples:
     ///   messaging workers wait

@@ -82,15 +82,22 @@ impl ProcessCallerKind {
     pub fn is_persons_command(&self) -> bool {
         let Self::Agent(record) = self else { return false };
         let mut marks = Harness::EVERY.iter().flat_map(|harness| harness.row().variables);
-        let is_below_harness = |family: ProcessAncestry| {
+        record.agent.as_str() == "worker"
+            && std::env::var_os(worker::PERSONS_COMMAND).is_some()
+            && !marks.any(|name| std::env::var_os(name).is_some())
+            && !self.is_below_harness()
+    }
+
+    /// Whether a harness runs the caller, and not only a plain command that was started as a worker.
+    #[must_use]
+    pub fn is_below_harness(&self) -> bool {
+        let Self::Agent(record) = self else { return false };
+        let has_harness = |family: ProcessAncestry| {
             let mut between =
                 family.ancestors.iter().take_while(|(process, _)| *process != record.server);
             between.any(|(_, program)| Harness::parse(program).is_some())
         };
-        record.agent.as_str() == "worker"
-            && std::env::var_os(worker::PERSONS_COMMAND).is_some()
-            && !marks.any(|name| std::env::var_os(name).is_some())
-            && !ProcessAncestry::current().is_none_or(is_below_harness)
+        record.agent.as_str() != "worker" || ProcessAncestry::current().is_none_or(has_harness)
     }
 
     /// Whether the caller is an agent, in which case a model reads the output.

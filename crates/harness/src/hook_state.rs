@@ -6,14 +6,16 @@ use std::io::{Seek as _, Write as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use messaging_core::ids::{PersonId, Ulid};
+use messaging_client::Place;
+use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
+use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
-use crate::folder;
 use crate::input::{HookEvent, HookEventKind};
 use crate::turn::{AgentTurnState, NewsDeliveryProof};
+use crate::{folder, session_file};
 
 /// The state that a session's hooks keep between events.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +48,8 @@ pub struct HookState {
     pub stops: BlockedStopCounts,
     /// The start time of the latest worker permission prompt that the agent was told about.
     pub stuck_since: Option<Ms>,
+    /// The start time of each worker's last permission prompt for which `messaging wait` returned.
+    pub reported_prompts: BTreeMap<SessionName, Ms>,
     /// When each running background command was first seen, by the harness's id.
     pub background: BTreeMap<String, Ms>,
     /// Whether mail can start a turn once this one has ended.
@@ -181,6 +185,25 @@ pub(crate) fn take_wake(path: &Path) -> bool {
         held.save().ok()
     };
     take().is_some()
+}
+
+/// Records that an agent is told of its workers' permission prompts, and returns whether one is new
+/// to it. Returns `None` if the session's state cannot be written.
+#[must_use]
+pub fn report_prompts(
+    place: &Place,
+    key: &SessionKey,
+    prompts: &BTreeMap<SessionName, Ms>,
+) -> Option<bool> {
+    let seat = session_file::all(place).into_iter().find(|seat| seat.record.key == *key)?;
+    let reported = read_unlocked(&seat.shown).reported_prompts;
+    if prompts.iter().all(|(worker, since)| reported.get(worker) == Some(since)) {
+        return Some(false);
+    }
+
+    let mut held = LockedHookState::open_by(&seat.shown, Instant::now() + Duration::from_secs(1))?;
+    held.shown.reported_prompts.extend(prompts.clone());
+    held.save().ok().map(|()| true)
 }
 
 /// Reads a state file without locking it.

@@ -395,12 +395,20 @@ pub fn of_ancestors(place: &Place, family: &ProcessAncestry) -> Vec<SessionFileR
 
 /// Lists the session files of these conversations, whichever process runs them.
 pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<LoadedSessionFile> {
-    let folder = folder::of(place).filter(|folder| !ids.is_empty() && folder::is_usable(folder));
+    if ids.is_empty() {
+        return Vec::new();
+    }
+    all(place).into_iter().filter(|seat| ids.iter().any(|id| seat.is_of(id))).collect()
+}
+
+/// Lists the session files whose servers are running.
+pub(crate) fn all(place: &Place) -> Vec<LoadedSessionFile> {
+    let folder = folder::of(place).filter(|folder| folder::is_usable(folder));
     let Some((folder, scope)) = folder.zip(scope(place)) else { return Vec::new() };
-    let seats = names(&folder, &scope)
+    names(&folder, &scope)
         .into_iter()
-        .filter_map(|(_, name)| LoadedSessionFile::read_at(&folder.join(name)));
-    seats.filter(|seat| ids.iter().any(|id| seat.is_of(id))).collect()
+        .filter_map(|(_, name)| LoadedSessionFile::read_at(&folder.join(name)))
+        .collect()
 }
 
 /// The variables in which OpenCode's plugin and Codex pass the conversation ID to a shell.

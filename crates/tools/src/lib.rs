@@ -41,11 +41,13 @@ mod tasks;
 mod tests;
 mod workers;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use messaging_core::code::Code;
-use messaging_core::ids::{ChannelName, PersonId, Ulid};
+use messaging_core::ids::{ChannelName, PersonId, SessionName, Ulid};
 use messaging_core::random::Random;
+use messaging_core::time::Ms;
 use messaging_core::{jcs, json};
 use messaging_ipc::call::Call;
 use messaging_ipc::error::Reason;
@@ -98,6 +100,8 @@ pub(crate) struct AgentToolsState {
     progress: MessageReadProgress,
     /// The envelopes that this client sent, oldest first.
     sent: Vec<Ulid>,
+    /// The start time of each worker's last permission prompt for which a wait returned.
+    reported_prompts: BTreeMap<SessionName, Ms>,
 }
 
 /// The maximum number of sent envelope ids to remember.

@@ -1,19 +1,23 @@
 //! `messaging_spawn`, `messaging_workers` and `messaging_note`.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeMap;
+
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::output::tail;
 use messaging_core::peer_text::{FenceKind, PeerText, neutral};
 use messaging_core::random::Random;
 use messaging_ipc::call::{
-    AgentsPeek, NewsAck, SessionNote, WorkerList, WorkerObserved, WorkerStop, WorkerWait,
+    ActivityList, AgentsPeek, NewsAck, SessionNote, WorkerList, WorkerObserved, WorkerStop,
+    WorkerWait,
 };
+use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::peek::{Peek, SetNote};
 use messaging_ipc::params::worker::{GetObserved, ListWorkers, StopWorkers, WaitForWorkers};
 use messaging_ipc::scalars::{Count, List, Str};
-use messaging_ipc::shapes::{WorkState, Worker};
+use messaging_ipc::shapes::{Activity, ActivityState, WorkState, Worker};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -22,9 +26,9 @@ use crate::error::ToolError;
 use crate::link::{AgentLink, SpawnRequest, ToolSession};
 use crate::output_budget::OutputBudget;
 
-/// The longest wait in a single daemon call, in ms. It must stay below 30 s, after which the link
-/// times out.
-const POLL_MS: u64 = 20_000;
+/// The longest wait in a single daemon call, in ms. Between calls, a wait checks for permission
+/// prompts.
+const POLL_MS: u64 = 1_000;
 /// The shortest piece of an output that is worth showing, in bytes.
 const LEAST_OUTPUT: usize = 64;
 
@@ -136,11 +140,52 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let params = WaitForWorkers { key, names: List::first(names), any: false, wait_ms };
             let waited =
                 self.ask::<WorkerWait>(&params).await.map_err(|error| if_missing(error, LIST))?;
-            if waited.done || left <= POLL_MS {
+            names = waited.workers.iter().map(|worker| worker.name.clone()).collect();
+            if waited.done || left <= POLL_MS || self.has_new_prompt(session, &names).await {
                 return Ok(waited.workers);
             }
-            names = waited.workers.into_iter().map(|worker| worker.name).collect();
         }
+    }
+
+    /// Lists the calls that wait for the person's approval, by worker.
+    async fn prompts(&self, session: &ToolSession) -> BTreeMap<SessionName, Activity> {
+        // An older daemon reports no activities.
+        let listed = self.ask::<ActivityList>(&KeyOnly { key: session.key.clone() }).await;
+        let mut prompts = listed.map(|listed| listed.activities).unwrap_or_default();
+        prompts.retain(|_, activity| activity.state == ActivityState::Approval);
+        prompts
+    }
+
+    /// Whether one of these workers has a permission prompt for which no wait has returned yet.
+    async fn has_new_prompt(&self, session: &ToolSession, workers: &[SessionName]) -> bool {
+        let prompts = self.prompts(session).await;
+
+        let mut state = self.state();
+        let mut is_new = false;
+        for (name, prompt) in prompts.into_iter().filter(|(name, _)| workers.contains(name)) {
+            is_new |= state.reported_prompts.insert(name, prompt.since) != Some(prompt.since);
+        }
+        is_new
+    }
+
+    /// Adds the call that a worker wants approved, and the command that the person must run.
+    fn with_prompt(
+        &self,
+        mut shown: Value,
+        name: &SessionName,
+        prompt: Option<&Activity>,
+    ) -> Value {
+        let Some(prompt) = prompt else { return shown };
+        if let Some(call) = prompt.call() {
+            shown["call"] =
+                self.fenced(call.as_untrusted(), name.as_str(), FenceKind::Status).into();
+        }
+        shown["note"] = format!(
+            "It waits for approval of this call. Ask your person to run `messaging allow {name}` or `messaging deny {name}` in \
+             their own terminal, and wait again."
+        )
+        .into();
+        shown
     }
 
     /// Renders as many workers as fit, and acknowledges their results so that the harness's hooks
@@ -152,13 +197,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let found = self.ask::<WorkerObserved>(&get).await;
             observed.push(found.map(|observed| observed.describe(5)).unwrap_or_default());
         }
+        let prompts = self.prompts(session).await;
+
         let mut bytes = self.budget();
         let shown = loop {
             let mut room = OutputBudget::new(self.budget());
-            let shown = workers
-                .iter()
-                .zip(&observed)
-                .map(|(worker, facts)| self.worker(worker, facts, bytes));
+            let shown = workers.iter().zip(&observed).map(|(worker, facts)| {
+                let shown = self.worker(worker, facts, bytes);
+                self.with_prompt(shown, &worker.name, prompts.get(&worker.name))
+            });
             let shown: Vec<Value> = shown.take_while(|worker| room.reserve(worker)).collect();
             if shown.len() == workers.len() || bytes <= LEAST_OUTPUT {
                 break shown;

@@ -55,7 +55,7 @@ pub(super) fn text(screen: &OutputSettings, approval: &Approval) -> String {
 }
 
 /// Renders a prompt for its question. If the start scrolls away, it is repeated at the end.
-fn before_question(approval: &Approval) -> String {
+pub(super) fn before_question(approval: &Approval) -> String {
     let screen = OutputSettings::for_questions();
     let shown = text(&screen, approval) + "\n";
     let height = screen::size_for_questions().map_or(0, |(_, rows)| rows);
@@ -65,6 +65,10 @@ fn before_question(approval: &Approval) -> String {
 
     let reminder = wrap_with_prefix(screen.columns(), "", "  ", &permission::reminder(approval));
     format!("{shown}{}\n", reminder.join("\n"))
+}
+
+pub(super) fn once_question(approval: &Approval) -> String {
+    format!("Allow this call of {}, once.", approval.asker())
 }
 
 /// Whether `request always` would accept this prompt from this caller.
@@ -127,7 +131,7 @@ pub(super) async fn answer(
         let question = match params.always {
             true => permission::always_question(approval),
             false if is_question => format!("Answer {}: {chosen}.", approval.asker()),
-            false => format!("Allow this call of {}, once.", approval.asker()),
+            false => once_question(approval),
         };
         if !context.confirm(&question).await? {
             return Ok(CliOutput::declined());

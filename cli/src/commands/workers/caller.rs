@@ -11,6 +11,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
+use messaging_harness::hook_state;
 use messaging_ipc::latest::{Activities, call};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::AckNews;
@@ -22,7 +23,8 @@ use messaging_worker::{WorkReviewFacts, WorkerRunRecord, WorkerStage};
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
-use super::text::WAITING;
+use super::text::waiting_note;
+use crate::commands::request::PromptsDuringWait;
 use crate::context::{AGAIN, CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -58,6 +60,8 @@ pub(in crate::commands) struct WorkerApiClient<'a> {
     mailbox: CliMailbox,
     /// The time up to which workers' permission prompts need no note.
     pub(super) told: Option<Ms>,
+    /// Whether the wait ended early, so that an agent can tell its person of a permission prompt.
+    has_ended_for_prompt: bool,
     pub(in crate::commands) link: DaemonLink<'a>,
     pub(in crate::commands) key: SessionKey,
 }
@@ -83,7 +87,7 @@ impl<'a> WorkerApiClient<'a> {
             }
             _ => fault,
         })?;
-        Ok(Self { context, mailbox, told: None, link, key })
+        Ok(Self { context, mailbox, told: None, has_ended_for_prompt: false, link, key })
     }
 
     /// Opens the default mailbox, or the calling agent's session.
@@ -204,7 +208,8 @@ impl<'a> WorkerApiClient<'a> {
         })
     }
 
-    /// Waits until the workers have ended, or until `--timeout`.
+    /// Waits until the workers have ended, or until `--timeout`. Below a harness, each permission
+    /// prompt also ends one wait, because the person sees no output of a running command.
     pub(in crate::commands) async fn wait(
         &mut self,
         names: Vec<SessionName>,
@@ -214,10 +219,23 @@ impl<'a> WorkerApiClient<'a> {
         // Later polls use the worker names from the first response, so that a worker that ends
         // between two calls is not missed.
         let mut latest = self.poll(names, any, Duration::ZERO).await?;
+        let mut terminal = PromptsDuringWait::in_terminal(self.context);
         while !latest.done && Instant::now() < until {
-            self.note_prompts(&latest.workers).await;
-            let names = latest.workers.iter().map(|worker| worker.name.clone()).collect();
-            match self.poll(names, any, POLL.min(until - Instant::now())).await {
+            let names = Vec::from_iter(latest.workers.iter().map(|worker| worker.name.clone()));
+            if let Some(terminal) = &mut terminal {
+                terminal.advance(self.context, &self.link, &names).await;
+            } else if self.report_prompts(&names).await {
+                self.has_ended_for_prompt = true;
+                break;
+            }
+
+            let mut wait = POLL.min(until - Instant::now());
+            if terminal.as_ref().is_some_and(PromptsDuringWait::is_asking) {
+                // A slow call shows its progress, which would overwrite the question.
+                tokio::time::sleep(AGAIN).await;
+                wait = Duration::ZERO;
+            }
+            match self.poll(names, any, wait).await {
                 Ok(waited) => latest = waited,
                 Err(fault) if fault.is_absence() => {
                     timeout_at(until, self.reconnect()).await.unwrap_or(Ok(()))?;
@@ -236,18 +254,31 @@ impl<'a> WorkerApiClient<'a> {
             .unwrap_or_default()
     }
 
-    /// Prints a note for each worker that started waiting for approval since the last note.
-    async fn note_prompts(&mut self, workers: &[Worker]) {
-        let mut waiting = self.activities().await.activities;
-        waiting.retain(|name, activity| {
-            activity.state == ActivityState::Approval
-                && Some(activity.since) > self.told
-                && workers.iter().any(|worker| worker.name == *name && worker.result.is_none())
-        });
-        for (name, activity) in waiting {
-            self.context.note(&format!("{name} {WAITING}"));
-            self.told = Some(activity.since).max(self.told);
+    /// Reports the new permission prompts of these workers, and returns whether that ends the wait.
+    async fn report_prompts(&mut self, workers: &[SessionName]) -> bool {
+        let activities = self.activities().await.activities.into_iter();
+        let prompts: BTreeMap<SessionName, Ms> = activities
+            .filter(|(name, activity)| {
+                activity.state == ActivityState::Approval
+                    && Some(activity.since) > self.told
+                    && workers.contains(name)
+            })
+            .map(|(name, activity)| (name, activity.since))
+            .collect();
+        if prompts.is_empty() {
+            return false;
         }
+        self.told = prompts.values().max().copied();
+
+        if self.context.caller().is_below_harness() {
+            let place = self.context.place().ok();
+            // Without a record, a repeated report is better than a stall.
+            return place
+                .and_then(|place| hook_state::report_prompts(&place, &self.key, &prompts))
+                .unwrap_or(true);
+        }
+        prompts.keys().for_each(|name| self.context.note(&waiting_note(name)));
+        false
     }
 
     /// Waits briefly, and returns whether a worker has ended.
@@ -318,6 +349,10 @@ impl<'a> WorkerApiClient<'a> {
         match waited.done {
             true if waited.workers.is_empty() => report.with_note(super::text::NONE),
             true => report,
+            false if self.has_ended_for_prompt => CliOutput {
+                exit: CliExitCode::WaitEnded,
+                ..report.with_note("Next: ask your person to run that command, and wait again.")
+            },
             false => CliOutput {
                 exit: CliExitCode::WaitEnded,
                 ..report.with_note("The wait timed out. The workers keep running.")

@@ -2,6 +2,7 @@
 //! Spec: §11 "Workers"
 
 use messaging_actions::worker_rows::in_tree_order;
+use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Observed, Worker};
@@ -16,9 +17,12 @@ use crate::screen::OutputSettings;
 /// The note for an empty list.
 pub(super) const NONE: &str = "No workers are running. Start one with `messaging spawn`.";
 
-/// The text after the name of a worker that has a pending permission prompt.
-pub(super) const WAITING: &str =
-    "is waiting for approval. The person answers with `messaging allow` or `messaging deny`.";
+/// Says that a worker has a pending permission prompt, and how the person answers it.
+pub(super) fn waiting_note(name: &SessionName) -> String {
+    format!(
+        "{name} is waiting for approval. The person answers in their own terminal, with `messaging allow {name}` or `messaging deny {name}`."
+    )
+}
 
 /// Returns the rows that a pipe gets, in which each worker follows its parent.
 pub(super) fn piped_table(screen: &OutputSettings, workers: &[Worker]) -> String {
@@ -118,9 +122,13 @@ pub(in crate::commands) fn results(context: &CliContext, workers: &[WorkerObserv
             return still_running_note(context, worker, answer);
         }
         let Some(result) = &worker.result else {
-            let is_waiting =
-                activity.as_ref().is_some_and(|activity| activity.state == ActivityState::Approval);
-            return format!("{name} {}\n", if is_waiting { WAITING } else { "is still running" });
+            return match activity {
+                Some(activity) if activity.state == ActivityState::Approval => {
+                    let call = activity.call().map(|call| untrusted(context, worker, &call));
+                    format!("{}\n{}", waiting_note(name), call.unwrap_or_default())
+                }
+                _ => format!("{name} is still running\n"),
+            };
         };
         let mut text = format!("{name} {}\n", result.summary());
         let facts = observed.as_ref().map(|observed| describe(&context.screen, observed));

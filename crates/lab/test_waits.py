@@ -1,0 +1,48 @@
+"""A wait for a worker does not hide the worker's permission prompt from the person."""
+
+import pytest
+
+from harnesses import ClaudeCode, Codex
+from lab import Terminal, until
+from test_approvals import as_worker, prompts, ran, touch
+from test_workers import install
+
+
+def test_a_wait_in_a_terminal_asks_and_yes_does_not_answer(lab):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    as_worker(lab, agent).start(touch(agent, "f-denied"))
+    terminal = Terminal(bob)
+    terminal.keys("-l", "messaging wait w --yes\n")
+    assert terminal.shows("Continue?") and "touch f-denied" in terminal.screen and ran(lab) == []
+
+    bob.cli("request", "decline", prompts(bob)[0]["id"])
+    assert terminal.shows("answered elsewhere")
+    agent.model.next().start(touch(agent, "f-allowed"))
+    assert until(lambda: "Continue?" in terminal.screen.partition("touch f-allowed")[2])
+    terminal.keys("-l", "y\n")
+    agent.model.next().say("Touched it.")
+    assert terminal.shows("Touched it.") and ran(lab) == ["f-allowed"]
+
+
+@pytest.mark.parametrize("way", ["shell", "tool"])
+def test_a_leads_wait_returns_once_for_each_prompt(lab, way):
+    bob = lab.bob
+    lead, worker = install(bob, Codex, ClaudeCode, flags=("--allow", "--workers"))
+    lead.headless("Lead.", *lead.unattended)
+    turn = lead.use(lead.model.next(60), "spawn", harness=worker.name, prompt="Work.", name="w")
+
+    def wait(turn, seconds):
+        if way == "tool":
+            return lead.use(turn, "workers", action="wait", wait=seconds)
+        return turn.call(*lead.shell(f"messaging wait w --timeout {seconds}"))
+
+    for name in "f-one", "f-two":
+        worker.model.next(60).start(touch(worker, name))
+        (prompt,) = prompts(bob)
+        turn = wait(turn, 50)
+        assert f"touch {name}" in turn.new and "messaging allow w" in turn.new and "timed out" not in turn.new
+        if way == "shell":
+            turn = wait(turn, 1)
+            assert "timed out" in turn.new
+        bob.cli("request", "once", prompt["id"], "--yes")

@@ -13,6 +13,9 @@ use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::program;
 
+/// The next step for a word that `spawn` cannot place.
+pub(crate) const SPAWN_WORDS: &str = "put the prompt in quotes, and the harness's own options after `--`: `messaging spawn HARNESS \"PROMPT\" -- OPTIONS`.";
+
 /// Prints help, the version, or a usage error.
 pub(crate) fn print_clap_error(error: &clap::Error, args: &[OsString]) -> CliExitCode {
     match error.kind() {
@@ -99,6 +102,11 @@ pub(crate) fn to_cli_error(error: &clap::Error, args: &[OsString]) -> CliError {
             if error.kind() == ErrorKind::UnknownArgument && command.ends_with("team join") =>
         {
             "give the ticket on standard input, not as an argument.".to_owned()
+        }
+        (None, None)
+            if error.kind() == ErrorKind::UnknownArgument && command == "messaging spawn" =>
+        {
+            SPAWN_WORDS.to_owned()
         }
         (None, None) if is_unquoted_text(error.kind(), argument, &command) => {
             let example = example(&command).map(|example| format!(", as in `{example}`"));
@@ -268,6 +276,14 @@ mod tests {
             "put the text in quotes, as in `messaging dm bob \"Lunch?\"`.",
         );
         check("messaging inbox bob", "too many arguments", "run `messaging inbox --help`.");
+    }
+
+    #[test]
+    fn misplaced_harness_option_error_names_the_double_dash() {
+        for line in ["claude --allowedTools Bash Fix", "claude --effort=low Fix", "--oss codex Fix"]
+        {
+            check(&format!("messaging spawn {line}"), "too many arguments", SPAWN_WORDS);
+        }
     }
 
     #[test]

@@ -60,6 +60,8 @@ def test_several_candidates_are_listed_and_none_is_chosen(lab):
     for name in "true", "false":
         lab.bob.cli("spawn", "--name", name, "--wait", "--", name)
     assert [lab.bob.run("wait", name).returncode for name in ("one", "false", "true")] == [1, 1, 0]
+    both = lab.bob.run("wait", "true", "false")
+    assert both.returncode == 1 and "true " in both.stdout and "false " in both.stdout
     assert terminal.run("messaging stop")[0] == 0 and lab.bob.cli("workers")["workers"] == []
 
 

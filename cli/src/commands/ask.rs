@@ -59,7 +59,7 @@ pub(crate) struct AskArgs {
     /// Add standard input to the text
     #[arg(long)]
     stdin: bool,
-    /// Wait this long for the answer, such as 90s or 20m [default: --timeout, else 50s]
+    /// Wait this long for the answer, such as 90s or 20m [default: --timeout, else 50s, which in a terminal start after the approval]
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     wait: Option<Duration>,
     /// Send the question as a task, and wait for its result
@@ -104,6 +104,11 @@ impl AskArgs {
         }
         let timeout = Duration::from_secs(context.globals.timeout.unwrap_or(WAIT));
         let until = Instant::now() + self.wait.unwrap_or(timeout);
+        let awaits_approval = context.screen.tty
+            && !context.globals.json
+            && self.wait.is_none()
+            && context.globals.timeout.is_none()
+            && !context.caller().is_agent();
         let to = CliRecipient::parse_agent(context, &self.to).await?;
         if !to.is_agent() {
             return Err(CliError::usage(
@@ -129,7 +134,7 @@ impl AskArgs {
             context.note(&crate::waiting::reason(&context.screen, &waits, delay));
         }
 
-        let waiting = await_answer(context, &mailbox, &mut posted, until);
+        let waiting = await_answer(context, &mailbox, &mut posted, until, awaits_approval);
         let reported = match context.step("waiting for the answer", waiting).await {
             Ok(look) => report(context, &posted, &key, look).await,
             Err(fault) => Err(fault),
@@ -146,12 +151,13 @@ impl AskArgs {
 }
 
 /// Polls after each event, and periodically, until the question has a final outcome or the deadline
-/// passes.
+/// passes. With `awaits_approval`, the time starts again while the question waits for approval.
 async fn await_answer<'a>(
     context: &'a CliContext,
     mailbox: &CliMailbox,
     posted: &mut SubmittedMessage<'a>,
-    until: Instant,
+    mut until: Instant,
+    awaits_approval: bool,
 ) -> Result<AskPollStatus, CliError> {
     let mut was_held = false;
     // Allow one reconnect per successful poll, so that a daemon that keeps failing ends the wait.
@@ -170,6 +176,7 @@ async fn await_answer<'a>(
             look => look?,
         };
         may_reconnect = true;
+        until = deadline(until, look.outcome, awaits_approval);
         if !matches!(look.outcome, Outcome::Pending | Outcome::Held) || Instant::now() >= until {
             return Ok(look);
         }
@@ -178,6 +185,14 @@ async fn await_answer<'a>(
         }
         // The next poll detects a closed connection.
         let _ = timeout_at(until.min(Instant::now() + LOOK), posted.link.events.next()).await;
+    }
+}
+
+fn deadline(until: Instant, outcome: Outcome, awaits_approval: bool) -> Instant {
+    if awaits_approval && outcome == Outcome::Held {
+        Instant::now() + Duration::from_secs(WAIT)
+    } else {
+        until
     }
 }
 
@@ -327,6 +342,14 @@ fn seconds(text: &str) -> Result<Duration, DurationError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_wait_for_approval_moves_the_deadline() {
+        let until = Instant::now();
+        assert!(deadline(until, Outcome::Held, true) > until);
+        assert_eq!(deadline(until, Outcome::Held, false), until);
+        assert_eq!(deadline(until, Outcome::Pending, true), until);
+    }
 
     #[test]
     fn wait_duration_parses_to_seconds_and_has_a_maximum() {

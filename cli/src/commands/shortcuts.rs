@@ -40,16 +40,16 @@ pub(crate) struct LogArgs {
 /// An agent's name stands for the task that you gave it. Exits with 0 after a success, 1 after a failure or a stop, and 8 if it has not ended.
 ///
 /// Examples:
-///   messaging wait tests
+///   messaging wait tests docs
 ///   messaging wait bob/shop --timeout 10m
 ///
 /// See also: messaging workers wait, messaging task wait
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct WaitArgs {
-    /// A worker, an agent or a task's id [default in a terminal: your only open task, else the last]
+    /// Workers, or one agent or task's id [default in a terminal: your only open task, else the last]
     #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
-    name: Option<String>,
+    names: Vec<String>,
 }
 
 /// Stop a worker, or cancel a task
@@ -91,8 +91,24 @@ impl LogArgs {
 }
 
 impl WaitArgs {
-    pub(super) async fn expand(self, context: &CliContext) -> Result<CliCommand, CliError> {
-        expand_job(context, self.name, "wait", "wait").await
+    pub(super) async fn expand(mut self, context: &CliContext) -> Result<CliCommand, CliError> {
+        if self.names.len() < 2 {
+            return expand_job(context, self.names.pop(), "wait", "wait").await;
+        }
+
+        let caller = WorkerApiClient::open_default(context).await?;
+        let mut line = "workers wait --check".to_owned();
+        for name in &self.names {
+            let CommandTarget::Worker(worker) = CommandTarget::find(context, &caller, name).await?
+            else {
+                return Err(CliError::usage(
+                    "only workers can be waited for together",
+                    "run `messaging wait NAME` for each task or agent.",
+                ));
+            };
+            line += &format!(" {worker}");
+        }
+        parse_and_check_access(context, &line)
     }
 }
 

@@ -26,7 +26,7 @@ use super::workers::{self, WorkerApiClient};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{self, CliOutput};
-use crate::{access, body, complete, input};
+use crate::{access, body, complete, input, usage};
 
 /// Start a coding agent or any command as a worker
 ///
@@ -221,8 +221,8 @@ impl SpawnArgs {
         match (if has_harness { None } else { named }, &self.prompt) {
             (Some(preset), prompt) if prompt.is_some() || !self.acp => self.harness = Some(preset),
             (_, None) => self.prompt = Some(word),
-            _ if has_harness => {
-                return Err(CliError::usage("too many arguments", "put the prompt in quotes."));
+            _ if has_harness || word.starts_with('-') => {
+                return Err(CliError::usage("too many arguments", usage::SPAWN_WORDS));
             }
             _ => {
                 let known = Harness::EVERY

@@ -183,12 +183,17 @@ impl RequestSelectionArgs {
             return super::approval::answer(context, &link, &approval, answer, self.all, extra)
                 .await;
         }
-        if extra.reason.is_some() || !extra.answers.is_empty() {
+        if !extra.answers.is_empty() {
             self.id.find_request(&link).await?;
-            let what = if extra.answers.is_empty() { "a reason" } else { "--answer" };
-            return Err(CliError::usage(
-                format!("only a permission prompt takes {what}"),
-                "omit it.",
+            return Err(CliError::usage("only a permission prompt takes --answer", "omit it."));
+        }
+        if extra.reason.is_some() {
+            let request = self.id.find_request(&link).await?;
+            let how = request_sender(&request)
+                .map(|person| format!(" Tell them with `messaging send {person} TEXT`."));
+            context.print_to_stderr(&format!(
+                "Your reason is not sent: the sender only learns that you declined.{}\n",
+                how.unwrap_or_default()
             ));
         }
         if extra.act && !std::io::stdin().is_terminal() {

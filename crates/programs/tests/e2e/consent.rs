@@ -107,7 +107,8 @@ fn decline_is_reported_to_the_sender_and_a_blocked_person_reaches_no_agent() {
         id
     };
     let first = ask(&mut web, "please");
-    bob.ok(&["request", "decline", &first, "--yes"]);
+    let denied = bob.run(&["deny", &first, "Not today", "--yes"]);
+    assert!(denied.status == 0 && denied.stderr.contains("`messaging send alice "), "{denied:?}");
     assert_eq!(web.reaches(&first, "rejected"), ["accepted", "relayed", "held", "rejected"]);
     assert_eq!(fate(&mut web, &first), "declined");
 

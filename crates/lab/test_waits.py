@@ -1,10 +1,13 @@
-"""A wait for a worker does not hide the worker's permission prompt from the person."""
+"""A wait for a worker does not hide its permission prompt, and a lead can hand a conflict back."""
+
+import pathlib
 
 import pytest
 
 from harnesses import ClaudeCode, Codex
 from lab import Terminal, until
 from test_approvals import as_worker, prompts, ran, touch
+from test_offers import git
 from test_workers import install
 
 
@@ -46,3 +49,25 @@ def test_a_leads_wait_returns_once_for_each_prompt(lab, way):
             turn = wait(turn, 1)
             assert "timed out" in turn.new
         bob.cli("request", "once", prompt["id"], "--yes")
+
+
+@pytest.mark.parametrize("arguments", ["", "--model sonnet"])
+def test_a_leads_resolve_continues_the_worker_unless_it_had_arguments(lab, arguments):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    git(bob, "commit", "--allow-empty", "-m", "Start")
+    git(bob, "config", "user.name", "Lab")
+    git(bob, "config", "user.email", "lab@example.org")
+    script = f"""messaging spawn claude --worktree --name w --wait {arguments} Work.
+        echo mine > a; git add a; git commit -qm mine; messaging merge w --resolve 2>&1; messaging wait w"""
+    bob.cli("spawn", "--name", "lead", "--", "sh", "-c", script)
+    turn = agent.model.next(60)
+    folder = pathlib.Path(bob.cli("workers", "show", "w")["worker"]["cwd"])
+    turn.call(*agent.write(folder / "a", "theirs\n")).say("Written.")
+
+    if not arguments:
+        turn = agent.model.next(60)
+        assert "remove every conflict marker: a." in turn.new
+        turn.say("Resolved.")
+    output = bob.cli("workers", "wait", "lead")["workers"][0]["result"]["output"]
+    assert ("spawn --resume w" if arguments else "continued w") in output and "Make your work" not in output

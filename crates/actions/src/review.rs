@@ -190,7 +190,8 @@ impl WorkerReviewer<'_> {
                 let record = self.last_run(task).await?;
                 let worktree = worktree(&record)?;
                 let here = self.here.clone();
-                let text = run_blocking(move || hand_back(&worktree, &here, false)).await?;
+                let text =
+                    run_blocking(move || hand_back(&worktree, &here, false)).await?.instruction;
                 match record.resumable() {
                     Ok(_) => self.write(record.handle(), text).await,
                     Err(why) => Ok(WorkerReviewOutcome::Done(resolve_yourself(&record, &why))),

@@ -15,11 +15,12 @@ use crate::target::MergeTarget;
 use crate::{LockedWorktree, Worktree, conflicts, plan, trial_merge};
 
 impl Worktree {
-    /// Merges the person's branch into the worktree, and returns the instruction for the worker. A
-    /// conflict that is already open there comes first. The next snapshot completes the merge.
+    /// Merges the person's branch into the worktree, and returns the instruction for the worker and
+    /// the conflicting files. A conflict that is already open there comes first. The next snapshot
+    /// completes the merge.
     ///
     /// Errors: the worktree is in use, or git's message.
-    pub fn start_resolving(&self, cwd: &Path) -> io::Result<String> {
+    pub fn start_resolving(&self, cwd: &Path) -> io::Result<(String, Vec<String>)> {
         let target = MergeTarget::at(self.target(cwd), &self.all)?;
         crate::fast_forward::finish_interrupted(&self.all, &target.checkout)?;
         let (into, theirs) = target.destination(&self.id)?;
@@ -50,8 +51,8 @@ impl Worktree {
         self.record(progress)?;
         let is_ours = progress.resolving.is_some();
 
-        let (marked, unmarked): (Vec<_>, Vec<_>) = names.into_iter().partition(has_markers);
-        Ok(instruction(&into, is_ours, &marked, &unmarked))
+        let (marked, unmarked): (Vec<_>, Vec<_>) = names.iter().cloned().partition(has_markers);
+        Ok((instruction(&into, is_ours, &marked, &unmarked), names))
     }
 }
 

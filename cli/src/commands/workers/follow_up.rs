@@ -1,22 +1,25 @@
-//! Continues a finished worker on the person's message.
+//! Continues a finished worker on the person's message, or with a conflict or a failed check.
 //! Spec: §11 "Workers"
 
 use std::borrow::Borrow as _;
 
+use messaging_actions::merge::HandedBackWork;
 use messaging_actions::review::{self, WorkerRestartPlan};
 use messaging_core::code::Code;
+use messaging_core::peer_text::one_line;
 use messaging_core::{b64, random};
 use messaging_ipc::call::MsgSend;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::results::session::Sent;
-use messaging_ipc::scalars::{Printable, Target};
+use messaging_ipc::scalars::{Printable, SessionKey, Target};
 use messaging_ipc::shapes::{Content, Worker};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_worker::WorkerRunRecord;
+use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 use serde_json::json;
 
 use super::WorkerApiClient;
+use super::review::{escape_worker_text, fenced};
 use crate::commands::send::{MailOrTask, MessageArgs};
 use crate::commands::spawn;
 use crate::context::{CliContext, DaemonLink};
@@ -24,36 +27,95 @@ use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::{access, prompt};
 
-/// Hands a conflict or a failed check back to a worker. `text` is its task.
+/// Hands a conflict or a failed check back to a worker, or else shows what is left to fix.
 pub(super) async fn send(
     context: &CliContext,
     caller: &WorkerApiClient<'_>,
     worker: &Worker,
-    text: &str,
+    work: &HandedBackWork,
 ) -> Result<CliOutput, CliError> {
-    let record = WorkerRunRecord::of(&context.place()?, worker.clone());
+    let place = context.place()?;
+    let record = WorkerRunRecord::of(&place, worker.clone());
     let name = record.handle();
+    let mut json = json!({"folder": worker.cwd, "instruction": work.instruction});
+
     let next = match record.restart_request(caller.key.clone(), String::new()) {
         Err(why) => review::resolve_yourself(&record, &why),
-        Ok(_) if context.caller().is_agent() => {
-            format!("Next: give it that task with `messaging spawn --resume {name} PROMPT`.")
-        }
-        Ok(_) => {
+        Ok(_) if !context.caller().is_agent() => {
             let status = caller.link.call::<call::DaemonStatus>(&Nothing {}).await?;
             let label = status.identity.as_ref().map(|me| format!("@{}", me.label));
             let letter = MessageArgs::chat_message_to(
                 format!("me/{name}{}", label.unwrap_or_default()),
-                text.to_owned(),
+                work.instruction.clone(),
             );
             return letter.send(context, MailOrTask::Mail).await;
         }
+        Ok(recorded) => match agents_request(&record, &recorded, caller.key.clone(), work) {
+            Some(request) => {
+                let started =
+                    tokio::task::spawn_blocking(move || messaging_worker::spawn(&place, request));
+                let started = started
+                    .await
+                    .map_err(|_| CliError::new(Code::Internal, "spawn failed"))?
+                    .map_err(spawn::to_cli_error)?;
+                json["taskId"] = json!(started.worker.task);
+                let next = format!("Next: `messaging wait {name}`, then `messaging merge {name}`.");
+                return Ok(CliOutput::new(json, format!("continued {name}\n")).with_note(next));
+            }
+            None => {
+                let task = match work.failure {
+                    Some(_) => "Fix this failure without weakening the check: FAILURE",
+                    None => "Resolve the merge conflicts in FILES",
+                };
+                format!(
+                    "Next: {name} has not been continued, because only you can repeat its arguments. Run `messaging spawn \
+                     --resume {name} \"{task}. Do not stage or commit.\" -- ARGUMENTS`, with the arguments that you started it \
+                     with, and with --acp if it had that."
+                )
+            }
+        },
     };
-    let json = json!({"folder": worker.cwd, "instruction": text});
-    Ok(CliOutput::new(
-        json,
-        super::review::escape_worker_text(context, &worker.name, &format!("{text}\n")),
-    )
-    .with_note(next))
+    Ok(CliOutput::new(json, left_to_fix(context, worker, work)).with_note(next))
+}
+
+/// Returns the run that `spawn --resume` would start, unless the last run had its own arguments.
+///
+/// A worker can write its record, so the record may only prevent or limit the run.
+fn agents_request(
+    record: &WorkerRunRecord,
+    recorded: &WorkerRequest,
+    parent: SessionKey,
+    work: &HandedBackWork,
+) -> Option<WorkerRequest> {
+    if !matches!(&recorded.job, WorkerJob::Harness { extra, .. } if extra.is_empty()) {
+        return None;
+    }
+
+    let job = WorkerJob::Harness {
+        preset: WorkerHarness::parse(record.worker.harness.as_deref()?)?,
+        prompt: work.instruction.clone(),
+        extra: Vec::new(),
+        resume: record.worker.conversation.clone(),
+    };
+    Some(WorkerRequest {
+        limit_seconds: recorded.limit_seconds,
+        no_ask: recorded.no_ask,
+        ..record.resume_request(parent, job).ok()?
+    })
+}
+
+/// Lists the conflicting files and the check's output, both as the worker's text.
+fn left_to_fix(context: &CliContext, worker: &Worker, work: &HandedBackWork) -> String {
+    let mut text = String::new();
+    if !work.conflicts.is_empty() {
+        let files = one_line(&work.conflicts.join(", "), 4_000);
+        text += &format!("Conflicts: {}\n", fenced(context, worker.name.as_str(), &files));
+    }
+    if let Some(output) = &work.failure {
+        let output = escape_worker_text(context, &worker.name, output);
+        text += &format!("The check failed:\n{}\n", output.trim_end());
+    }
+    text
 }
 
 /// Restarts the worker that a refused message was for, after the person has confirmed its command.

@@ -177,7 +177,7 @@ fn push(worktree: &Worktree, flags: &[&str]) -> io::Result<String> {
 fn merge(worktree: &Worktree, cwd: &Path, flags: &[&str]) -> io::Result<String> {
     let plan = match worktree.plan_merge(cwd, merge_options(flags)) {
         Err(MergeError::Conflict(_)) if flags.contains(&"--resolve") => {
-            return worktree.start_resolving(cwd);
+            return worktree.start_resolving(cwd).map(|(instruction, _)| instruction);
         }
         planned => planned?,
     };

@@ -22,7 +22,7 @@ fn a_merge_needs_a_passed_check_or_a_confirmation_to_run_it() {
         "{failed:?}"
     );
     assert_eq!([&shop.waiting()["check"], &shop.waiting()["stage"]], ["failed", "to_review"]);
-    assert!(shop.verb("merge w --resolve").stdout.contains("| said bad"));
+    assert!(shop.verb("merge w --resolve").stdout.contains("The check failed:\nsaid bad"));
 
     shop.sh(r#"cd "$TREES"/w-*; echo good > a"#);
     assert_eq!(shop.waiting()["check"], "out_of_date");

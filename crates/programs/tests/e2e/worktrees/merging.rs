@@ -178,7 +178,7 @@ fn a_conflict_that_is_handed_back_needs_only_edits() {
         // A second call changes nothing while there are markers.
         for _ in 0..if merged.len() < 2 { 1 } else { 2 } {
             let ran = shop.workers("merge w --resolve");
-            assert!(ran.stdout.contains(": a. "), "{stop}: {ran:?}");
+            assert!(ran.stdout.contains("Conflicts: a\n"), "{stop}: {ran:?}");
         }
         shop.sh(&format!("cd {}; {edit}", worker["cwd"]));
         if stop.contains("cherry-pick") {

@@ -33,6 +33,9 @@ use crate::{access, body, complete, input, usage};
 /// The worker runs in the background with your environment, under its own address. Steer it with `messaging send NAME`.
 /// Its output comes back once, as the result of a task, when it exits.
 ///
+/// To allow a command beforehand, pass the harness's own option after `--`: --allowedTools 'Bash(pytest:*)' for Claude Code,
+/// --allow-tool 'shell(pytest)' for Copilot CLI, or --allowed-tools 'run_shell_command(pytest)' for Gemini CLI and Qwen Code.
+///
 /// Examples:
 ///   messaging spawn codex --name tests "Fix the failing tests"
 ///   messaging spawn claude --worktree --model sonnet "Upgrade tokio"

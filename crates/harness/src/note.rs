@@ -113,8 +113,8 @@ pub fn introduction(address: Option<&SessionAddress>, unread: u64) -> String {
     });
     let waits = match unread {
         0 => String::new(),
-        1 => " 1 unread message: call messaging_inbox.".to_owned(),
-        n => format!(" {n} unread messages: call messaging_inbox."),
+        1 => " 1 unread message: call messaging_inbox if it is not shown.".to_owned(),
+        n => format!(" {n} unread messages: call messaging_inbox if they are not shown."),
     };
     format!(
         "Messaging is on, and shows you new messages while you work.{me} Your person is me/cli, and their other agents \

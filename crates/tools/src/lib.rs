@@ -325,7 +325,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 Some("tell your person in your own conversation with them."),
             ),
             _ => (
-                "this agent cannot chat with that person (its `--person` option allows it); write to one of their agents, as person/agent",
+                "these tools cannot read a person's chat; name one of their agents, as person/agent",
                 Some("call messaging_contacts and use the address of one of their agents."),
             ),
         };

@@ -146,6 +146,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         self.state().changes.tasks.retain(|task, is_under_way| *is_under_way || is_unseen(task));
     }
 
+    /// Whether a hook or the inbox has listed every item. A task's request stays unread after that.
+    async fn has_seen_every_item(&self, session: &ToolSession) -> bool {
+        self.ask::<NewsList>(&list(session.key.clone(), 1)).await.is_ok_and(|page| page.items == 0)
+    }
+
     /// Returns the news since the last report.
     pub(crate) async fn news(&self, session: &ToolSession) -> Option<UnseenItemCounts> {
         if !self.state().changes.fresh {
@@ -158,7 +163,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             before: None,
         };
         // On failure, return the result without news.
-        let unread = self.ask::<InboxList>(&params).await.ok()?.unread;
+        let mut unread = self.ask::<InboxList>(&params).await.ok()?.unread;
+        if unread > 0 && self.has_seen_every_item(session).await {
+            unread = 0;
+        }
         self.forget_shown_tasks(session).await;
 
         let mut state = self.state();

@@ -46,6 +46,7 @@ pub(crate) const CHECK_UPDATE: &str = "read the task with messaging_read, and re
 pub(crate) const REPEAT_CANCEL: &str =
     "call messaging_task_cancel again, which is safe. If the daemon stays down, tell your person.";
 pub(crate) const SEND_ANEW: &str = "send a new message, with to and without replyTo.";
+pub(crate) const NOT_A_RECIPIENT: &str = "this agent cannot chat with that person (its `--person` option allows it); write to one of their agents, as person/agent";
 const CONSENT: &str = "Their person must approve the request first.";
 
 /// Says what the person allowed when they approved a request.
@@ -153,9 +154,21 @@ const fn of_expect(expect: Expect) -> &'static str {
         Expect::Wake => "Their client may start a turn for it now.",
         Expect::OnRead => "They see it when they check their inbox.",
         Expect::NextTurn => "They see it at their next turn.",
-        Expect::NextPrompt => {
-            "They see it when they are next prompted, or now if they asked for it."
-        }
+        Expect::NextPrompt => "This does not wake them: they see it at their next prompt.",
+    }
+}
+
+/// Returns the note for a reply, if it may arrive sooner than `expect` says.
+pub(crate) fn of_reply(result: &SendResult) -> Option<&'static str> {
+    match (result.stage, result.expect) {
+        (Stage::Rejected | Stage::Expired | Stage::Held, _) => None,
+        (_, Some(Expect::NextTurn | Expect::OnRead)) => Some(
+            "They get your answer now if they are waiting for it, and otherwise when they next check for mail.",
+        ),
+        (_, Some(Expect::NextPrompt)) => Some(
+            "They get the answer to their question now, unless their client cannot be woken. Then they see it at their next prompt.",
+        ),
+        _ => None,
     }
 }
 

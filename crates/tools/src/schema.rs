@@ -135,7 +135,7 @@ pub const TOOLS: [ToolDefinition; 8] = [
     ToolDefinition {
         name: "messaging_contacts",
         title: "Contacts",
-        what: "Lists the agents and channels you can write to.",
+        what: "Lists the agents and channels you can write to. expect says when one sees mail; next_prompt: it is not woken.",
         read_only: true,
         destructive: false,
         idempotent: true,
@@ -215,8 +215,7 @@ pub const TOOLS: [ToolDefinition; 8] = [
     },
 ];
 
-/// Strips a schema down to names, types, choices and hints. Also removes `request`, which MCP does
-/// not offer.
+/// Strips a schema down to names, types, choices and hints.
 fn shorten(schema: &mut Value) {
     let Some(members) = schema.as_object_mut() else { return };
     members.retain(|name, value| match name.as_str() {
@@ -224,7 +223,6 @@ fn shorten(schema: &mut Value) {
         name => ["type", "properties", "items", "enum", "description"].contains(&name),
     });
     if let Some(Value::Object(properties)) = members.get_mut("properties") {
-        properties.remove("request");
         properties.values_mut().for_each(shorten);
     }
     members.get_mut("items").into_iter().for_each(shorten);
@@ -347,7 +345,7 @@ fn send_in() -> Value {
             "files": files(),
             "key": { "type": "string", "pattern": "^[ -~]{1,128}$", "$comment": "makes a repeated call send once" },
             "request": {
-                "type": "object", "$comment": "not offered over MCP: ask your person to send a message request",
+                "type": "object", "$comment": "with to me: suggests that your person contact this email",
                 "properties": { "contact": text(3, 254, "an email") },
                 "required": ["contact"], "additionalProperties": false,
             },
@@ -499,7 +497,7 @@ fn task_update_in() -> Value {
         json!({
             "taskId": reference("the task"),
             "state": { "type": "string", "enum": states, "description": "the new state" },
-            "text": text(1, 100_000, "status message; needs state"),
+            "text": text(1, 100_000, "the result or a status; needs state"),
             "artifact": hint(object(json!({
                 "id": {
                     "type": "string", "pattern": "^[ -~]{1,128}$",
@@ -508,7 +506,7 @@ fn task_update_in() -> Value {
                 "name": text(0, 200, "its name"),
                 "text": text(1, 100_000, "its text"),
                 "files": files(),
-            }), &[]), "a result"),
+            }), &[]), "only for files or a result in chunks"),
             "append": yes_or_no(false, "adds to the artifact of that id"),
             "last": { "type": "boolean", "$comment": "with an artifact: the last chunk" },
         }),
@@ -574,15 +572,14 @@ mod tests {
     }
 
     #[test]
-    fn the_short_definitions_are_small_and_name_every_argument_but_request() {
+    fn the_short_definitions_are_small_and_name_every_argument() {
         let mut bytes = 0;
         for tool in TOOLS {
             let full = tool.input_schema();
             let short = tool.short_input_schema();
             for (name, about) in full["properties"].as_object().unwrap() {
                 assert!(about["description"].is_string(), "{}: {name}", tool.name);
-                let listed = &short["properties"][name]["type"];
-                assert_eq!(*listed == about["type"], name != "request", "{name}");
+                assert_eq!(short["properties"][name]["type"], about["type"], "{name}");
             }
             bytes += tool.name.len() + tool.short_description().len() + short.to_string().len();
         }

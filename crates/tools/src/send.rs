@@ -116,7 +116,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             return Err(ToolError::field("onBehalfOf", "only with ask"));
         }
         if !self.is_recipient(&place, session).await {
-            self.check_access(&place)?;
+            self.check_access(&place).map_err(|error| match (&place, error.code) {
+                (ResolvedToolAddress::Person(_), Code::Forbidden) => {
+                    ToolError { message: notes::NOT_A_RECIPIENT.to_owned(), ..error }
+                }
+                _ => error,
+            })?;
         }
 
         let text = Part::text(asked.text.into_string());
@@ -214,6 +219,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let is_cut_off = seems_away && until.is_none() && self.is_cut_off().await;
         let mut shown = self.send_result(&result, &place, asked.ask, suggested, is_cut_off);
         insert_if_some(&mut shown, "upload", uploading);
+        if agent.is_some() && goes_on && !asked.ask {
+            insert_if_some(&mut shown, "note", notes::of_reply(&result));
+        }
         if is_first && let Some(note) = shown.get("note").and_then(Value::as_str) {
             let note = format!("{} {note}", notes::FIRST);
             shown.insert("note".into(), note.into());

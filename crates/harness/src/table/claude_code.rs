@@ -114,7 +114,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         review: settings::review,
         exposes_home: |_| false,
         beside: SiblingWorktreeRules { copies: &["CLAUDE.local.md"], ..SiblingWorktreeRules::SAME },
-        commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
+        commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(COMMAND:*)'`.",
         resume: "--resume",
         window: &[],
         allow: Some(("--allowedTools=", |tool| format!("mcp__messaging__{tool}"))),

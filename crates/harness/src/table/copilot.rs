@@ -99,7 +99,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         review: |_| super::HarnessSettingsReview::default(),
         exposes_home: |_| false,
         beside: SiblingWorktreeRules::SAME,
-        commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allow-tool 'shell(npm test)'`.",
+        commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allow-tool 'shell(COMMAND)'`.",
         resume: "--resume",
         window: &[],
         allow: Some(("--allow-tool=", |tool| format!("messaging({tool})"))),

@@ -101,7 +101,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         review: |_| super::HarnessSettingsReview::default(),
         exposes_home: |_| false,
         beside: SiblingWorktreeRules { trust, ..SiblingWorktreeRules::SAME },
-        commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
+        commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(COMMAND)'`.",
         resume: "--resume",
         window: &[],
         allow: Some(("--allowed-tools=", |tool| format!("mcp__messaging__{tool}"))),

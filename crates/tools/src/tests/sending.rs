@@ -94,6 +94,25 @@ fn mail_says_when_it_will_be_seen() {
 }
 
 #[test]
+fn a_reply_says_that_a_waiting_asker_gets_it_now() {
+    for expect in ["next_prompt", "next_turn", "on_read"] {
+        let tools = tools(move |method, _| match method {
+            "msg.send" => Ok(result("delivered", json!({"expect": expect}))),
+            _ => Err(Code::NotFound),
+        });
+        let sent = tools.ok("send", json!({"to": "bob/api", "text": "x", "replyTo": ulid(4)}));
+        assert!(sent["note"].as_str().unwrap().contains(" now"), "{sent}");
+    }
+}
+
+#[test]
+fn only_a_refused_send_advises_the_person_option() {
+    let tools = mailbox(result("accepted", json!({})));
+    assert!(tools.refused("send", json!({"to": "bob", "text": "x"})).1.contains("--person"));
+    assert!(!tools.refused("read", json!({"with": "bob"})).1.contains("--person"));
+}
+
+#[test]
 fn a_first_message_says_that_a_person_may_be_asked() {
     for (ask, reply, is_said) in
         [("request", false, true), ("request", true, false), ("open", false, false)]

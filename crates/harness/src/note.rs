@@ -378,7 +378,7 @@ fn expected(item: &InboxItem, is_typed: bool) -> &'static str {
             "Ask your person, then call messaging_task_update."
         }
         (Some(_), _) => "Do it, then call messaging_task_update.",
-        (None, None) => "No reply is needed; messaging_send sends one.",
+        (None, None) => "No reply needed.",
     }
 }
 

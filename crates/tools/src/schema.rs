@@ -146,7 +146,7 @@ pub const TOOLS: [ToolDefinition; 8] = [
         name: "messaging_send",
         title: "Send",
         what: "Sends mail to an agent or posts to a channel. ask makes it a task. replyTo answers an id or follows up \
-         your open task. wait waits up to 50 seconds for the answer. A repeat with the same key sends once.",
+         your open task.",
         read_only: false,
         destructive: false,
         idempotent: false,
@@ -215,6 +215,10 @@ pub const TOOLS: [ToolDefinition; 8] = [
     },
 ];
 
+/// The arguments whose hint would only repeat their name, their choices or the tool's description.
+const SELF_EXPLANATORY: [&str; 9] =
+    ["action", "ask", "cursor", "id", "limit", "reason", "replyTo", "role", "taskId"];
+
 /// Strips a schema down to names, types, choices and hints.
 fn shorten(schema: &mut Value) {
     let Some(members) = schema.as_object_mut() else { return };
@@ -223,7 +227,14 @@ fn shorten(schema: &mut Value) {
         name => ["type", "properties", "items", "enum", "description"].contains(&name),
     });
     if let Some(Value::Object(properties)) = members.get_mut("properties") {
-        properties.values_mut().for_each(shorten);
+        for (name, about) in properties {
+            shorten(about);
+            if SELF_EXPLANATORY.contains(&name.as_str())
+                && let Some(about) = about.as_object_mut()
+            {
+                about.remove("description");
+            }
+        }
     }
     members.get_mut("items").into_iter().for_each(shorten);
 }
@@ -351,7 +362,7 @@ fn send_in() -> Value {
             },
             "wait": {
                 "type": "integer", "minimum": 1, "maximum": 50,
-                "$comment": "seconds to wait for the answer; agents only",
+                "$comment": "seconds to wait for an agent's answer, at most 50",
             },
         }),
         &["text"],
@@ -408,11 +419,11 @@ fn read_in() -> Value {
             "id": reference("the item"),
             "with": address("the conversation, instead of an id", AGENTS_AND_CHANNELS),
             "thread": { "type": "string", "$comment": "with a channel: a message id in the thread" },
-            "before": text(1, 128, "with a conversation: page before this cursor"),
-            "after": text(1, 128, "with a conversation: page after this cursor"),
+            "before": text(1, 128, "a conversation's cursor"),
+            "after": text(1, 128, "a conversation's cursor"),
             "limit": number_with(1, 100, "with a conversation: maximum entries; default 30"),
-            "part": number_with(0, 99, "with an id: the message part to start at"),
-            "offset": number_with(0, 16_777_216, "with an id: the byte offset in that part"),
+            "part": number_with(0, 99, "with id: first part"),
+            "offset": number_with(0, 16_777_216, "with id: byte in that part"),
             "cursor": text(1, 128, "with an id: cursor from the previous call"),
             "save": { "type": "boolean", "description": "save the id's files in .messaging-files/" },
         }),

@@ -31,9 +31,9 @@ def test_a_wait_in_a_terminal_asks_and_yes_does_not_answer(lab):
 @pytest.mark.parametrize("way", ["shell", "tool"])
 def test_a_leads_wait_returns_once_for_each_prompt(lab, way):
     bob = lab.bob
-    lead, worker = install(bob, Codex, ClaudeCode, flags=("--allow", "--workers"))
-    lead.headless("Lead.", *lead.unattended)
-    turn = lead.use(lead.model.next(60), "spawn", harness=worker.name, prompt="Work.", name="w")
+    lead, worker = install(bob, ClaudeCode, Codex, flags=("--allow", "--workers"))
+    lead.headless("Lead.", *lead.unattended, "mcp__messaging__messaging_workers")
+    turn = lead.model.next(60).call(*lead.shell(f"messaging spawn codex --name w Work. -- {worker.unattended[0]}"))
 
     def wait(turn, seconds):
         if way == "tool":

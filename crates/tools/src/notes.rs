@@ -154,7 +154,7 @@ const fn of_expect(expect: Expect) -> &'static str {
         Expect::Wake => "Their client may start a turn for it now.",
         Expect::OnRead => "They see it when they check their inbox.",
         Expect::NextTurn => "They see it at their next turn.",
-        Expect::NextPrompt => "This does not wake them: they see it at their next prompt.",
+        Expect::NextPrompt => "They are idle, and see it at their next prompt.",
     }
 }
 

@@ -341,6 +341,16 @@ fn news_is_reported_once_and_again_when_more_arrives() {
 }
 
 #[test]
+fn an_unread_item_that_was_listed_is_no_news() {
+    let tools = tools(|method, _| match method {
+        "inbox.list" => Ok(page(vec![item(&ulid(1), "x")], 1, false)),
+        "news.list" => Ok(json!({"entries": [], "items": 0, "mark": 1, "hasWaiter": false})),
+        _ => Err(Code::Internal),
+    });
+    assert_eq!(tools.run("tasks", json!({})).news, None);
+}
+
+#[test]
 fn a_look_at_the_inbox_that_is_refused_leaves_the_news() {
     let answer = inbox(2, "x".into()).run("inbox", json!({"from": "#ops"}));
     assert_eq!(answer.result.unwrap_err().code, Code::InvalidRequest);

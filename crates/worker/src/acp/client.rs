@@ -159,12 +159,13 @@ impl<'a, H: AcpClientHost> AcpClient<'a, H> {
         Ok(())
     }
 
-    /// Fails if the turn's model call failed, for the agents that report that as a normal end.
+    /// Fails if the turn's model call failed, which some agents report as a normal end.
     fn check_model(&self) -> Result<(), AcpError> {
         match self.last {
-            LastAcpTurnEvent::Request if self.agent.starts_with("kimi") => {
-                Err("ended its turn without an answer, as it does when its model fails".to_owned())
+            LastAcpTurnEvent::Request => {
+                Err("ended its turn without an answer, so its model may have failed".to_owned())
             }
+            // From another agent, such a text can be a real answer.
             LastAcpTurnEvent::Error if self.agent.contains("copilot") => {
                 Err("ended its turn with an error".to_owned())
             }
@@ -288,11 +289,11 @@ impl<'a, H: AcpClientHost> AcpClient<'a, H> {
             total.inspect(|_| lock(self.transcript).observed.cost_usd = total);
         } else if let Some(text) = update["content"]["text"].as_str() {
             if update["sessionUpdate"] == "agent_message_chunk" {
-                self.last = if text.starts_with("Error: ") {
-                    LastAcpTurnEvent::Error
-                } else {
-                    LastAcpTurnEvent::Text
-                };
+                if text.starts_with("Error: ") {
+                    self.last = LastAcpTurnEvent::Error;
+                } else if !text.trim().is_empty() {
+                    self.last = LastAcpTurnEvent::Text;
+                }
                 lock(self.transcript).append_to_message(text);
             }
         } else if let Some(update) = parse::<AcpToolCallUpdate>(update) {

@@ -127,7 +127,9 @@ fn failed_model_call_is_a_failure_even_if_the_agent_ends_the_turn_normally() {
         ("Kimi Code CLI", Some("Error: none"), false),
         ("Copilot", Some("Error: 400"), true),
         ("Copilot", Some("Done."), false),
-        ("other", None, false),
+        ("other", None, true),
+        ("other", Some(" \n"), true),
+        ("other", Some("Done."), false),
     ] {
         let mut lines = opened();
         lines[0]["result"]["agentInfo"] = json!({"name": name});
@@ -155,9 +157,9 @@ fn a_folder_that_the_permission_request_omits_is_still_shown() {
 
 #[test]
 fn a_resumed_conversations_replay_is_not_its_result() {
-    let loaded = [say("Old."), result(2, Value::Null), end_turn(3), end_turn(4)];
+    let loaded = [say("Old."), result(2, Value::Null), end_turn(3)];
     let mut run = play(&[&opened()[..1], &loaded].concat(), Some("s"));
-    assert_eq!(run.outcome, Ok(()));
+    assert!(run.outcome.unwrap_err().contains("without an answer"));
     assert_eq!(run.transcript.end_answer(), "");
     assert_eq!(run.sent[1]["method"], "session/load");
     let run = play(&[result(1, json!({"protocolVersion": 1}))], Some("s"));
@@ -194,7 +196,7 @@ fn each_kind_of_broken_agent_fails_with_its_reason() {
 
 #[test]
 fn blank_and_log_lines_between_messages_never_end_a_turn() {
-    let ends = [3, 4].map(|id| result(id, json!({"stopReason": "end_turn"})));
+    let ends = [end_turn(3), say("Done."), end_turn(4)];
     let lines = [opened(), vec![say("More."); 200], ends.to_vec()].concat();
     for stray in ["", " \r", "A log line."] {
         let text = String::from_iter(lines.iter().map(|line| format!("{line}\n{stray}\n")));

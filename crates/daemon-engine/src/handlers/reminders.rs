@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::msg::automatic;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::agents::addresses;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
@@ -44,6 +45,8 @@ enum ReminderAction {
     Remind,
     /// The sender is told that no answer came.
     GiveUp,
+    /// The sender asked for no answer, so it is told without a wake that none came.
+    TellQuietly,
 }
 
 /// Lists the items that are due a reminder, and answers for the agent where it has not.
@@ -61,6 +64,7 @@ pub(super) fn end_turn(
 
     let mut ended = TurnEnded::default();
     let mut answered = Vec::new();
+    let mut told = Vec::new();
     let mut last_words = ending.said.clone();
     // The newest comes first, so that it gets the one reply to several typed messages.
     for row in reminders::owed(cx.tx, session.id, audience, cx.wall())?.iter().rev() {
@@ -70,11 +74,13 @@ pub(super) fn end_turn(
             ReminderAction::Reply if row.require_reply.is_none() && answered.contains(&sender) => {
                 ReminderAction::Close
             }
+            ReminderAction::TellQuietly if told.contains(&sender) => ReminderAction::Close,
             step => step,
         };
         match step {
             ReminderAction::Remind => ended.remind.insert(0, views::item(row)),
             ReminderAction::Reply => answered.push(sender),
+            ReminderAction::TellQuietly => told.push(sender),
             // What the agent asked its person came before the reminder.
             ReminderAction::GiveUp => last_words = joined(&record.said, &ending.said),
             _ => {}
@@ -116,6 +122,7 @@ fn step(
     let is_question = row.require_reply.is_some();
     let is_mail = row.task_id.is_none() || session.tree.is_worker;
     let is_remark = is_mail && !is_question;
+    let is_plain = is_remark && !record.is_typed;
     let has_just_reported =
         row.task_id.is_some() && row.task_id == engine.activities.progress(session.id);
     let is_required = row.require_reply == Some(true) && row.consent.as_deref() != Some("guarded");
@@ -123,6 +130,13 @@ fn step(
     Ok(match () {
         // A worker's last text is its result.
         () if is_remark && session.tree.is_worker => ReminderAction::Close,
+        () if is_plain && is_from_terminal(engine, cx, row)? => ReminderAction::Close,
+        () if is_plain => {
+            let may_still_reply = params.error.is_some()
+                || params.background_since >= Some(row.arrived_at)
+                || reminders::waits(cx.tx, session.id, row.arrived_at)?;
+            if may_still_reply { ReminderAction::Wait } else { ReminderAction::TellQuietly }
+        }
         () if params.error.is_some() => ReminderAction::Late(AnswerDelayReason::Failure),
         () if params.background_since >= Some(row.arrived_at) => {
             ReminderAction::Late(AnswerDelayReason::Background)
@@ -170,6 +184,12 @@ fn apply_step(
         ReminderAction::Late(_) if record.told == delay => return Ok(()),
         ReminderAction::Remind => return reminders::add(cx.tx, &row.id, &all_said),
         ReminderAction::Close => return reminders::set_reported(cx.tx, &row.id),
+        ReminderAction::TellQuietly => {
+            reminders::set_reported(cx.tx, &row.id)?;
+            let notice = parts(UNANSWERED, "It said", said);
+            let replied = automatic::reply(engine, cx, ending.session, row, notice, false);
+            return split_refusal(replied).map(drop);
+        }
         ReminderAction::Late(AnswerDelayReason::Failure) => {
             (TaskState::InputRequired, parts(FAILED, "The error", said))
         }
@@ -200,6 +220,17 @@ fn is_own(row: &InboxRow) -> bool {
     row.consent.as_deref() == Some(ConsentClass::Own.as_str())
 }
 
+fn is_from_terminal(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    row: &InboxRow,
+) -> Result<bool, StoreError> {
+    let terminals = addresses::own_terminals(engine, cx.tx)?;
+    Ok(terminals
+        .iter()
+        .any(|(device, name)| *device == row.from_device && Some(name) == row.from_agent.as_ref()))
+}
+
 /// Moves an item's task to `state`, or else replies to the item. A task is never completed, because
 /// nothing confirms that the work was done. A refusal is ignored: then there is nobody to tell.
 fn answer_for_agent(
@@ -215,7 +246,7 @@ fn answer_for_agent(
         _ => None,
     };
     let Some(mut task) = task else {
-        let replied = automatic::reply(engine, cx, ending.session, row, parts);
+        let replied = automatic::reply(engine, cx, ending.session, row, parts, true);
         return split_refusal(replied).map(drop);
     };
 

@@ -549,6 +549,7 @@ fn is_awaited(
     let is_automatic = message["metadata"][REPLY_EXTENSION]["automatic"] == true;
     match (item.kind, &item.task_id, &item.reply_to) {
         (ItemKind::Message, Some(task), _) => awaited::take_question(cx.tx, item.session, task),
+        (ItemKind::Message, None, Some(_)) if is_automatic && !item.wake_hint => Ok(false),
         (ItemKind::Message, None, Some(sent)) => {
             awaited::take_reply(cx.tx, item.session, &item.from_device, sent, is_automatic)
         }

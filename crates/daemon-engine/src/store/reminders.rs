@@ -10,9 +10,11 @@ use super::inbox::{self, AUDIENCE, COLUMNS, InboxRow, UnseenItemFilter};
 use super::sessions::SessionId;
 use super::stalled::OPEN;
 
-/// Lists the oldest 20 items that the session was shown and has yet to answer: questions and
-/// typed messages without a reply, and the newest message of each open task. A worker's own task is excluded, because it
-/// ends with the worker's process.
+/// Lists the oldest 20 items that the session was shown and has yet to answer: questions, typed
+/// messages and own agents' messages without a reply, and the newest message of each open task.
+///
+/// A worker's own task is excluded, because it ends with the worker's process. So is plain mail that
+/// is itself a reply, or comes from an ancestor or a descendant: an answer would steer a worker.
 pub(crate) fn owed(
     view: &StoreReader<'_>,
     session: SessionId,
@@ -24,7 +26,8 @@ pub(crate) fn owed(
         "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND {AUDIENCE}
            AND (stage <> 'delivered' OR pointed) AND NOT reported AND exp > ?4
            AND CASE WHEN task_id IS NULL OR task_id IN (SELECT task FROM workers WHERE session_id = ?1)
-             THEN (require_reply IS NOT NULL OR typed)
+             THEN (require_reply IS NOT NULL OR typed
+                 OR (consent = 'self' AND task_id IS NULL AND reply_to IS NULL AND relation IS NULL))
                AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND NOT automatic
                  AND (sent.reply_to = inbox.id OR (require_reply IS NULL AND ts >= arrived_at
                    AND to_device = from_device AND to_agent = from_agent)))

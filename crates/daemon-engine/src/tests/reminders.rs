@@ -180,3 +180,44 @@ fn an_agent_that_waits_for_its_own_request_has_not_ended() {
         assert_eq!(scene.stop("8080"), 1);
     }
 }
+
+#[test]
+fn own_agent_is_told_once_and_without_a_wake_that_its_message_got_no_reply() {
+    let mut scene = ReminderFixture::new();
+    let own = scene.bench.session(1, "docs", json!({"hooks": true, "state": "idle"}));
+    let waiting = scene.bench.begin(1, CONN, "news.wait", json!({"key": own.key}));
+    scene.send(&own, "bob/web", json!({}));
+    let sent = scene.send(&own, "bob/web", json!({}));
+    scene.show();
+
+    scene.web("news.endTurn", json!({"error": "No credit."}));
+    assert!(scene.bench.texts(&own).is_empty());
+    assert_eq!([scene.stop("8080"), scene.stop("later")], [0, 0]);
+    let [notice] = &scene.bench.texts(&own)[..] else { panic!("one notice") };
+    assert!(notice.contains("without sending a reply") && notice.contains("8080"), "{notice}");
+    scene.bench.settle();
+    assert_eq!(scene.bench.answer(1, &waiting), None);
+
+    let web = scene.web.clone();
+    scene.send(&web, "bob/docs", json!({"replyTo": sent["envelopeId"]}));
+    scene.bench.settle();
+    assert!(scene.bench.answer(1, &waiting).is_some(), "the real reply wakes");
+}
+
+#[test]
+fn replies_terminals_and_other_people_get_no_notice_of_a_missing_reply() {
+    let mut scene = ReminderFixture::new();
+    let (own, web, alice) = (scene.own.clone(), scene.web.clone(), scene.alice.clone());
+    let terminal = scene.bench.session(1, "cli", json!({"agent": "cli"}));
+    let grant = json!({"subject": {"person": "alice"}, "ask": "open", "trust": true});
+    scene.bench.call(1, CONN, "grant.set", grant).unwrap();
+
+    let first = scene.send(&web, "bob/api", json!({}));
+    scene.send(&own, "bob/web", json!({"replyTo": first["envelopeId"]}));
+    scene.send(&terminal, "bob/web", json!({}));
+    scene.send(&alice, "bob/web", json!({}));
+    scene.show();
+
+    assert_eq!(scene.stop("Thanks."), 0);
+    assert_eq!([own, terminal, alice].map(|sender| scene.bench.texts(&sender).len()), [1, 0, 0]);
+}

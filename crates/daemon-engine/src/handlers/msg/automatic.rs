@@ -30,6 +30,7 @@ pub(in crate::handlers) fn reply(
     session: &SessionRow,
     item: &InboxRow,
     parts: Value,
+    wakes: bool,
 ) -> CallResult<()> {
     let Some(agent) = item.from_agent.clone() else { return Ok(()) };
     let to = EnvelopeRecipient {
@@ -45,6 +46,7 @@ pub(in crate::handlers) fn reply(
     let key = SessionKey::parse(&session.key_hash).map_err(|_| StoreError::Corrupt)?;
     let params = Send {
         reply_to: Some(item.id),
+        wake: Some(wakes),
         metadata: Some(
             json::decode(&json!({REPLY_EXTENSION: {"automatic": true}})).map_err(invalid)?,
         ),

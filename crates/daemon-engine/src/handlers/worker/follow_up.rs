@@ -118,7 +118,7 @@ pub(crate) fn answer_approver(
     let facts = format!("The worker {}.\n{}", result.summary(), observed.describe(10));
     let texts = [facts.as_str(), result.output.as_untrusted(), result.stderr.as_untrusted()];
     let parts = texts.iter().filter(|text| !text.is_empty()).map(|text| json!({"text": text}));
-    split_refusal(automatic::reply(engine, cx, worker, &item, parts.collect())).map(drop)
+    split_refusal(automatic::reply(engine, cx, worker, &item, parts.collect(), true)).map(drop)
 }
 
 /// Returns what a keeper needs to start a run.

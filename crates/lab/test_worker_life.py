@@ -8,7 +8,7 @@ import pytest
 
 from harnesses import HARNESSES, ClaudeCode, Codex
 from lab import BIN, Person, Window, until
-from test_workers import install
+from test_workers import install, times
 from test_worktrees import after_init, ended, sh, start
 
 
@@ -108,6 +108,7 @@ def test_the_command_line_does_the_same_with_every_process_killed_half_way(lab):
     carol = shop.carol
     assert carol.run("send", "me/tax", "Make it 15%").stdout.startswith("continued tax")
     shop.edit("tax", "Make it 15%", "price", "1")
+    carol.cli("send", "me/tax", "UNSEEN-STEER")
     reboot(carol)
 
     assert until(lambda: shop.stages() == {"tax": "interrupted", "fee": "to_review", "docs": "to_review"})
@@ -117,7 +118,9 @@ def test_the_command_line_does_the_same_with_every_process_killed_half_way(lab):
     assert "unknown_session" in refused.stderr and "as `claude`" in refused.stderr and not keepers(lab)
     tasks = {carol.cli("send", "me/tax", "Continue.", "--yes", "--key", "k")["taskId"] for _ in range(2)}
     assert len(tasks) == 1
-    shop.finish("tax", shop.edit("tax", "Continue.", "price", "15%"))
+    turn = shop.edit("tax", "Continue.", "price", "15%")
+    assert times(turn, "UNSEEN-STEER") == 1
+    shop.finish("tax", turn)
     carol.cli("workers", "merge", "tax")
 
     assert "--resolve" in carol.run("workers", "merge", "fee").stderr and shop.stages()["fee"] == "conflict"

@@ -20,6 +20,7 @@ pub use crate::params::activity::ask_approval::AskApproval;
 pub use crate::params::consent::answer_request::AnswerRequest;
 pub use crate::params::msg::send::Send;
 pub use crate::params::news::list_news::ListNews;
+pub use crate::params::worker::start::Start;
 pub use cause::Cause;
 pub use delay::Delay;
 pub use guard::{GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage};

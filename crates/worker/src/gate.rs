@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
 
 use messaging_core::code::Code;
-use messaging_ipc::call::WorkerStart;
-use messaging_ipc::params::worker::Start;
+use messaging_ipc::latest::Start;
+use messaging_ipc::latest::call::WorkerStart;
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::program;
 use serde::{Deserialize, Serialize};

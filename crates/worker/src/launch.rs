@@ -14,6 +14,7 @@ use messaging_harness::setup::hidden_home;
 use messaging_harness::table::sibling_worktree::FolderTrustOverride;
 use messaging_harness::table::{Harness, WorkerLaunchContext};
 use messaging_harness::transcript::HarnessEventParser;
+use messaging_ipc::latest;
 use messaging_ipc::params::worker::Start;
 use messaging_ipc::shapes::{SessionTier, Worker};
 use messaging_runtime::group::ProcessGroup;
@@ -145,7 +146,8 @@ pub(super) fn launch(
         Some(home) => command.env("MESSAGING_HOME", home).env_remove("MESSAGING_RUN"),
         None => command.env("MESSAGING_RUN", &daemon.run),
     };
-    let start = Start { keeper_key: spawn.keeper_key };
+    let mut start = latest::Start::from(Start { keeper_key: spawn.keeper_key });
+    start.continues = plan.continues;
     let order = WorkerGateInput {
         daemon,
         start,

@@ -6,13 +6,13 @@ mod rest;
 mod spawn;
 
 use messaging_core::code::Code;
-use messaging_core::ids::SessionName;
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::latest::Reported;
+use messaging_ipc::latest::{Reported, Start};
 use messaging_ipc::params::worker::{
-    AwaitNews, Finish, GetObserved, ListWorkers, Report, SetScope, Start, StopWorkers,
-    WaitForWorkers, Watch,
+    AwaitNews, Finish, GetObserved, ListWorkers, Report, SetScope, StopWorkers, WaitForWorkers,
+    Watch,
 };
 use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers, WorkerNews, Workers};
@@ -148,6 +148,10 @@ pub(super) fn start(
         row.command = row.command.or(caller.process);
     }
     rows::update(cx.tx, &row)?;
+    if let Some(task) = &params.continues {
+        inherit_unseen_mail(cx, task, &row)?;
+    }
+
     if let Some(task) =
         executor::of(cx, &row.task)?.filter(|task| task.state == TaskState::Submitted)
     {
@@ -158,6 +162,25 @@ pub(super) fn start(
         executor::report(engine, cx, task, report, executor::DAEMON)?;
     }
     Ok(HandlerResponse::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
+}
+
+/// Gives a run the messages that the run of `task` never got, if its parent could have resumed that run.
+fn inherit_unseen_mail(
+    cx: &mut TurnContext<'_, '_>,
+    task: &Ulid,
+    next: &WorkerRow,
+) -> Result<(), StoreError> {
+    let last = rows::by_task(cx.tx, task)?;
+    let last = last.filter(|last| last.result.is_some() && last.cwd == next.cwd);
+    let (Some(last), Some(parent)) = (last, session_rows::parent(cx.tx, next.session)?) else {
+        return Ok(());
+    };
+
+    let is_person = session_rows::get(cx.tx, parent)?.is_some_and(|parent| parent.is_cli());
+    if is_person || lineage::descends(cx.tx, last.session, parent)? {
+        rows::move_unseen_mail(cx.tx, &last, next)?;
+    }
+    Ok(())
 }
 
 /// Answers when the keeper must stop its command.

@@ -144,3 +144,47 @@ fn resumed_run_counts_against_the_worker_limit_and_can_be_retried() {
     end(&mut bench, "busy", "exited", "");
     assert!(write(&mut bench, &me, "w").unwrap()["taskId"].is_string());
 }
+
+#[test]
+fn unseen_steer_reaches_only_the_next_run_and_only_once() {
+    let (mut bench, lead) = super::workers::team();
+    let stranger = bench.session(0, "stranger", json!({}));
+    // Runs `w` until it ends. Returns its task and the steers that it was shown.
+    let play = |bench: &mut DaemonEngineFixture, parent, id: &str, continues: Option<&Value>| {
+        let params = run(parent, "w", id);
+        let worker = bench.call(0, CONN, "worker.spawn", params.clone()).unwrap()["worker"].take();
+        let mut start = json!({"keeperKey": params["keeperKey"]});
+        if let Some(task) = continues {
+            start["continues"] = task.clone();
+        }
+        bench.call(0, CONN, "worker.start", start).unwrap();
+
+        let key = params["workerKey"].as_str().unwrap().to_owned();
+        let session = bench.resume(&TestSessionHandle { daemon: 0, conn: 0, key });
+        let news = bench.ask(&session, "news.list", json!({})).unwrap();
+        let items = news["entries"].as_array().unwrap().iter().map(|entry| &entry["item"]);
+        let steers = items.filter(|item| item["steerKey"] == worker["steerKey"]).count();
+        (worker["task"].clone(), steers)
+    };
+
+    let (first, _) = play(&mut bench, &lead, "first", None);
+    bench.send(&lead, "alice/w", "Use 15%.");
+    end(&mut bench, "first", "exited", "");
+
+    let mut last = Value::Null;
+    for (id, parent, continues, expected) in [
+        ("namesake", &lead, None, 0),
+        ("foreign", &stranger, Some(&first), 0),
+        ("second", &lead, Some(&first), 1),
+        ("repeated", &lead, Some(&first), 0),
+    ] {
+        let (task, steers) = play(&mut bench, parent, id, continues);
+        assert_eq!(steers, expected, "{id}");
+        end(&mut bench, id, "exited", "");
+        if steers > 0 {
+            last = task;
+        }
+    }
+    // The second run ended before it acknowledged the steer.
+    assert_eq!(play(&mut bench, &lead, "third", Some(&last)).1, 1);
+}

@@ -23,6 +23,7 @@ macro_rules! latest {
     (RequestList) => { successor!(RequestList: super::ListRequests => results::request::Requests); };
     (WorkerList) => { successor!(WorkerList: params::worker::ListWorkers => super::Workers); };
     (WorkerReport) => { successor!(WorkerReport: params::worker::Report => super::Reported); };
+    (WorkerStart) => { successor!(WorkerStart: super::Start => results::worker::OneWorker); };
     ($released:ident) => { pub use crate::call::$released; };
 }
 

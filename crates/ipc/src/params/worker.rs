@@ -73,12 +73,20 @@ pub struct External {
     pub stoppable: bool,
 }
 
-/// Records the calling process as the worker's command, just before it runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct Start {
-    /// The keeper's secret.
-    pub keeper_key: SessionKey,
+crate::latest::grown_params! {
+    /// Records the calling process as the worker's command, just before it runs.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[serde(deny_unknown_fields, rename_all = "camelCase")]
+    pub struct Start {
+        /// The keeper's secret.
+        pub keeper_key: SessionKey,
+    }
+
+    mod start adds {
+        /// The task of the ended run that this one continues. The messages that it never got move to this run.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub continues: Option<Ulid>,
+    }
 }
 
 /// Waits until the keeper must stop its worker.
@@ -254,6 +262,7 @@ pub struct AwaitNews {
 
 impl Params for Spawn {}
 impl Params for Start {}
+impl Params for start::Start {}
 impl Params for Watch {}
 impl Params for Report {}
 impl Params for Finish {}

@@ -225,9 +225,12 @@ impl WorkersArgs {
                 return list::run(context, &caller, all || self.all).await;
             }
             WorkersCommand::Show { name } => {
-                let observed = caller.observe(&[caller.record(name.clone()).await?.worker]).await;
+                let record = caller.record(name.clone()).await?;
+                let observed = caller.observe(std::slice::from_ref(&record.worker)).await;
                 let mut text =
                     String::from_iter(observed.iter().map(|worker| text::details(context, worker)));
+                text += &text::earlier_reports(context, &record);
+
                 // An older daemon has no allow lists.
                 let scopes = caller
                     .link
@@ -255,7 +258,7 @@ impl WorkersArgs {
                     }));
                 }
                 return Ok(CliOutput::new(
-                    json!({"worker": observed.first(), "allowedCalls": allowed}),
+                    json!({"worker": observed.first(), "allowedCalls": allowed, "earlier": record.earlier}),
                     text,
                 ));
             }

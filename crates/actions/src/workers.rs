@@ -1,6 +1,6 @@
 //! Agent operations that need git, a file or a process. All of them block.
 
-use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -9,12 +9,14 @@ use std::thread::JoinHandle;
 
 use messaging_client::Place;
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_harness::folder;
 use messaging_harness::workspace::AgentWorkspace;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
-use messaging_worker::{ChangesByFile, CheckObserver, WorkerHarness, WorkerJob, WorkerRequest};
+use messaging_worker::{
+    ChangesByFile, CheckObserver, RUN_SEPARATOR, WorkerHarness, WorkerJob, WorkerRequest,
+    WorkerRunRecord, read_log_end,
+};
 
 use crate::content::DiffRequest;
 
@@ -71,14 +73,21 @@ pub fn installed() -> Vec<WorkerHarness> {
     WorkerHarness::every().filter(is_found).collect()
 }
 
-/// Reads the end of a worker's log.
+/// Reads the end of a worker's log, which follows the logs of its earlier runs.
 pub fn output(place: &Place, task: &Ulid) -> io::Result<String> {
-    let file = messaging_worker::log_path(place, task).and_then(|path| folder::open(&path, false));
-    let mut file = file.ok_or_else(|| io::Error::other("the worker has no log"))?;
-    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(SHOWN_BYTES as u64)))?;
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    let mut text = read_log_end(place, task, SHOWN_BYTES)?;
+    let earlier = WorkerRunRecord::of_task(place, task).map(|record| record.earlier);
+
+    for run in earlier.unwrap_or_default().iter().rev() {
+        let room = SHOWN_BYTES.saturating_sub(text.len() + RUN_SEPARATOR.len());
+        if room == 0 {
+            break;
+        }
+        if let Ok(log) = read_log_end(place, &run.task, room) {
+            text.insert_str(0, &format!("{log}{RUN_SEPARATOR}"));
+        }
+    }
+    Ok(text)
 }
 
 /// Reads a worktree's changed files, and the patch of one.

@@ -19,6 +19,7 @@ mod gate;
 mod idle;
 mod keeper;
 mod launch;
+mod logs;
 pub mod offer;
 mod preset;
 mod record;
@@ -58,6 +59,7 @@ use serde::{Deserialize, Serialize};
 
 pub use attach::WorkerWindow;
 use daemon::DaemonLocation;
+pub use logs::{RUN_SEPARATOR, read_log_end};
 pub use preset::WorkerHarness;
 pub use record::{EarlierWorkerRun, WorkerRecordFolder, WorkerRunRecord};
 pub use stage::{WorkReviewFacts, WorkerAwaitingReview, WorkerStage, failure};

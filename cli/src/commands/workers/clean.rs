@@ -205,7 +205,9 @@ async fn remove_leftovers(
         }
 
         for (run, stage) in runs.into_iter().zip(stages) {
-            let _ = messaging_worker::log_path(&place, &run.worker.task).map(std::fs::remove_file);
+            for task in run.earlier.iter().map(|earlier| &earlier.task).chain([&run.worker.task]) {
+                let _ = messaging_worker::log_path(&place, task).map(std::fs::remove_file);
+            }
             let outcome = match stage {
                 WorkerStage::Merged | WorkerStage::Done => stage,
                 _ if force => WorkerStage::Discarded,

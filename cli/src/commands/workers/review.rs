@@ -11,7 +11,7 @@ use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::program::quoted;
-use messaging_worker::{WorkerRunRecord, Worktree};
+use messaging_worker::{RUN_SEPARATOR, WorkerRunRecord, Worktree, read_log_end};
 use serde_json::json;
 
 use super::WorkerApiClient;
@@ -19,7 +19,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
 
-/// Prints a worker's log, and with `follow` every later line until the worker ends.
+/// Prints the logs of a worker's runs, and with `follow` every later line until the worker ends.
 pub(super) async fn logs(
     context: &CliContext,
     caller: &mut WorkerApiClient<'_>,
@@ -27,13 +27,20 @@ pub(super) async fn logs(
     follow: bool,
 ) -> Result<CliOutput, CliError> {
     let worker = caller.get(name).await?;
-    let path = messaging_worker::log_path(&context.place()?, &worker.task);
+    let place = context.place()?;
+    let path = messaging_worker::log_path(&place, &worker.task);
     let Some(mut file) = path.and_then(|path| folder::open(&path, false)) else {
         let missing = CliError::new(Code::NotFound, format!("worker {} has no log", worker.name));
         return Err(
             missing.next(format!("see its result with `messaging workers show {}`.", worker.name))
         );
     };
+
+    let runs = WorkerRunRecord::of(&place, worker.clone()).earlier.into_iter();
+    let mut earlier = Vec::from_iter(
+        runs.filter_map(|run| Some((run.task, read_log_end(&place, &run.task, usize::MAX).ok()?))),
+    );
+
     let mut pending = Vec::new();
     let mut has_ended = worker.result.is_some() || !follow;
     loop {
@@ -43,8 +50,16 @@ pub(super) async fn logs(
         // character.
         let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
         let text = String::from_utf8_lossy(&Vec::from_iter(pending.drain(..end))).into_owned();
-        let report =
-            CliOutput::new(json!({"log": text}), escape_worker_text(context, &worker.name, &text));
+        let mut json = json!({"log": text});
+        if !earlier.is_empty() {
+            json["earlier"] =
+                earlier.iter().map(|(task, log)| json!({"task": task, "log": log})).collect();
+        }
+        // Only the first output has the earlier runs.
+        let before = earlier.drain(..).map(|(_, log)| log + RUN_SEPARATOR);
+        let text = String::from_iter(before.chain([text]));
+
+        let report = CliOutput::new(json, escape_worker_text(context, &worker.name, &text));
         if !follow {
             return Ok(report);
         }

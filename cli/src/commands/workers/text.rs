@@ -6,7 +6,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::latest::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Observed, Worker};
-use messaging_worker::{CheckState, WorkerStage};
+use messaging_worker::{CheckState, WorkerRunRecord, WorkerStage};
 
 use super::caller::WorkerObservation;
 use super::review::fenced;
@@ -84,6 +84,15 @@ pub(super) fn details(context: &CliContext, observation: &WorkerObservation) -> 
     let result = (worker.result.is_some() || observation.answer.is_some())
         .then(|| format!("\n{}", results(context, std::slice::from_ref(observation))));
     facts.render(&context.screen) + &result.unwrap_or_default()
+}
+
+/// Renders the reports of a worker's earlier runs, oldest first.
+pub(super) fn earlier_reports(context: &CliContext, record: &WorkerRunRecord) -> String {
+    let runs = record.earlier.iter().filter(|run| !run.report.is_empty());
+    String::from_iter(runs.map(|run| {
+        let report = untrusted(context, &record.worker, &run.report);
+        format!("\nReport of an earlier run, task {}:\n{report}", run.task)
+    }))
 }
 
 /// Says why a worker that has answered is still running, and shows the answer.

@@ -2,8 +2,10 @@
 //! Spec: §11 "Workers"
 
 mod checking;
+mod continuing;
 mod creating;
 mod merging;
+mod overview;
 mod pushing;
 
 use std::os::unix::process::CommandExt as _;

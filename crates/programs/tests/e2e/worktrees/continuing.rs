@@ -1,0 +1,44 @@
+//! Tests the later runs of a worker, with a mock harness.
+//! Spec: §11 "Workers"
+
+use super::WorktreeE2eFixture;
+use crate::harness::run;
+
+/// Installs a mock `codex`, which reports its prompt. It fails to resume while `~/error` has a text.
+fn install_codex(shop: &WorktreeE2eFixture) {
+    shop.sh(r#"mkdir ~/bin; cat > ~/bin/codex <<'END'
+#!/bin/sh
+case "$*" in *" resume "*) if [ -s ~/error ]; then cat ~/error >&2; exit 1; fi;; esac
+echo '{"type":"thread.started","thread_id":"thread"}'
+grep -o '[A-Z]*-TASK' | tr '\n' ' '
+END
+        chmod +x ~/bin/codex"#);
+}
+
+/// Runs a command that finds the mock, and returns its standard output.
+fn stdout(shop: &WorktreeE2eFixture, args: &[&str]) -> String {
+    let mut command = shop.command(args);
+    command.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
+    run(command, b"").stdout
+}
+
+#[test]
+fn log_and_show_keep_each_run_until_clean() {
+    let shop = WorktreeE2eFixture::new();
+    install_codex(&shop);
+    stdout(&shop, &["spawn", "codex", "FIRST-TASK", "--name", "w", "--worktree", "--wait"]);
+    stdout(&shop, &["send", "me/w", "SECOND-TASK"]);
+    stdout(&shop, &["wait", "w"]);
+    stdout(&shop, &["spawn", "--resume", "w", "THIRD-TASK", "--wait"]);
+
+    let all = "FIRST-TASK \n--- next run ---\nSECOND-TASK \n--- next run ---\nTHIRD-TASK \n";
+    assert_eq!(stdout(&shop, &["workers", "logs", "w"]), all);
+    assert_eq!(stdout(&shop, &["workers", "logs", "w", "--follow"]), all);
+    let json: serde_json::Value =
+        stdout(&shop, &["workers", "logs", "w", "--json"]).parse().unwrap();
+    assert_eq!([&json["earlier"][0]["log"], &json["log"]], ["FIRST-TASK \n", "THIRD-TASK \n"]);
+    assert!(stdout(&shop, &["workers", "show", "w"]).contains("SECOND-TASK"));
+
+    stdout(&shop, &["workers", "clean", "w"]);
+    assert_eq!(shop.sh("find ~ -path '*/harness/logs/*'"), "");
+}

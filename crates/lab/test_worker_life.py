@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shutil
 import signal
 
 import pytest
@@ -152,6 +153,28 @@ def test_a_resting_keeper_has_the_environment_and_runs_no_changed_settings(lab, 
 
     refused = carol.run("send", "me/w", "Again.")
     assert refused.returncode and agent.project_settings[0] in refused.stderr and until(lambda: not keepers(lab))
+
+
+@pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
+def test_a_lost_conversation_is_replaced_and_the_new_one_is_continued(lab, kind):
+    carol, agent = after_init(lab, kind)
+    _, turn = start(carol, agent, prompt="FIRST-TASK")
+    turn.say("FIRST-ANSWER")
+    lost = ended(carol)["conversation"]
+    home = pathlib.Path(carol.env["HOME"])
+    # Gemini CLI names a file after the start of the id, and OpenCode has one database.
+    for path in [*home.rglob(f"*{lost[:8]}*"), *home.rglob("opencode.db*")]:
+        shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
+
+    carol.cli("send", "me/w", "SECOND-TASK")
+    turn = agent.model.next(90)
+    assert all(text in turn.new for text in ("FIRST-TASK", "FIRST-ANSWER", "SECOND-TASK"))
+    turn.say("SECOND-ANSWER")
+    assert "had lost the conversation" in ended(carol)["result"]["output"]
+
+    carol.cli("send", "me/w", "THIRD-TASK")
+    agent.model.next(60).say("THIRD-ANSWER")
+    assert ended(carol)["result"]["output"].strip() == "THIRD-ANSWER"
 
 
 def test_an_agent_continues_its_worker_with_the_tool_and_not_with_a_message(lab):

@@ -30,7 +30,9 @@ use super::daemon::{CALL, DaemonLocation, RETRY};
 use super::launch::{LaunchedWorkerCommand, WorkerOutputFormat, launch};
 use super::record::{WorkerRecordFolder, WorkerRunRecord};
 use super::worktree::{harness_files, worktrees};
-use super::{StartedWorker, WorkerError, WorkerLaunchPlan, Worktree, attach, gate, idle};
+use super::{
+    StartedWorker, WorkerError, WorkerLaunchPlan, Worktree, attach, gate, idle, lost_conversation,
+};
 
 /// How long a command's leftover processes have to exit, and how long its pipes are read after
 /// that.
@@ -164,18 +166,12 @@ impl WorkerKeeper {
             let mut observed = lock(&self.transcript).observed.clone();
             let found = worktree.map(|claimed| claimed.commit_and_report(subject, &mut observed));
             for warning in found.iter().flatten() {
-                let mut transcript = lock(&self.transcript);
-                transcript.error(&format!("Warning: {warning}"));
-                // A successful result has no standard error, and a script may parse plain output.
-                if is_prose {
-                    transcript.output.end_line();
-                    transcript.output.push(format!("[messaging: {warning}]\n").as_bytes());
-                }
+                self.warn(warning, is_prose);
             }
             lock(&self.transcript).observed = observed;
         };
 
-        let LaunchedWorkerCommand { group, child, seat, format, note, outcome } =
+        let LaunchedWorkerCommand { mut group, child, seat, format, note, outcome } =
             match launch(plan, worker, worktree.as_ref().map(|made| &made.worktree)) {
                 Ok(launched) => launched,
                 Err(error) => {
@@ -192,7 +188,26 @@ impl WorkerKeeper {
         );
 
         let is_prose = !matches!(format, WorkerOutputFormat::Text);
-        let (reason, exit) = self.supervise(group, child, format, events);
+        self.background(Self::report_output);
+        let (mut reason, mut exit) = self.supervise(group, child, format, events);
+
+        let mut seat = Some(seat);
+        let has_failed = reason == EndReason::Exited && exit.code != Some(0);
+        if has_failed && let Some(plan) = self.replan_if_conversation_lost() {
+            // The second command's seat has the same path.
+            drop(seat.take());
+            match launch(plan, worker, worktree.as_ref().map(|made| &made.worktree)) {
+                Ok(again) => {
+                    (group, seat) = (again.group, Some(again.seat));
+                    (reason, exit) = self.supervise(group, again.child, again.format, events);
+                    self.warn(lost_conversation::NOTE, is_prose);
+                }
+                Err(error) => {
+                    lock(&self.transcript).error(&format!("cannot start the worker: {error}"));
+                }
+            }
+        }
+
         commit(worktree, is_prose);
         // Drop the seat before the name becomes free for another worker.
         drop(seat);
@@ -202,6 +217,48 @@ impl WorkerKeeper {
         // commit their files.
         group::wait_until(CALL, || !group.has_dependents());
         stored
+    }
+
+    /// Adds a warning to the log and to the result.
+    fn warn(&self, warning: &str, is_prose: bool) {
+        let mut transcript = lock(&self.transcript);
+        transcript.error(&format!("Warning: {warning}"));
+        // A successful result has no standard error, and a script may parse plain output.
+        if is_prose {
+            transcript.output.end_line();
+            transcript.output.push(format!("[messaging: {warning}]\n").as_bytes());
+        }
+    }
+
+    /// Returns the plan for a second command, if the first did not find its conversation.
+    fn replan_if_conversation_lost(&self) -> Option<WorkerLaunchPlan> {
+        let was_resumed = self.plan.offered.is_none() && self.plan.job.conversation().is_some();
+        let (errors, _) = lock(&self.transcript).errors.cleaned(OUTPUT_BYTES);
+        // A harness that has named its conversation has loaded it, so it failed for another reason.
+        if !was_resumed
+            || !lost_conversation::is_reported_in(&errors)
+            || self.reported_conversation().is_some()
+        {
+            return None;
+        }
+
+        let mut guard = self.record.lock().ok()?;
+        let record = guard.as_mut()?;
+        record.worker.conversation = None;
+        lock(&self.transcript).errors = Default::default();
+        lost_conversation::replan(&self.plan, record)
+    }
+
+    /// Returns the conversation that this run's hooks or output have named.
+    fn reported_conversation(&self) -> Option<String> {
+        let reported = match self.report(None) {
+            Some(report) if self.plan.spawn.harness.is_some() => {
+                self.daemon.call::<WorkerReport>(&report, CALL).ok()
+            }
+            _ => None,
+        };
+        let conversation = reported.and_then(|reply| reply.conversation);
+        conversation.or(lock(&self.transcript).conversation.clone())
     }
 
     fn background(self: &Arc<Self>, work: impl FnOnce(&Self) + Send + 'static) {
@@ -360,7 +417,6 @@ impl WorkerKeeper {
     ) -> (EndReason, WorkerExitStatus) {
         let (reading, drained) = mpsc::channel();
         let agent = self.read(&mut child, format, reading);
-        self.background(Self::report_output);
         self.background(|keeper| drop(keeper.events.send(KeeperEvent::Exited(group::wait(child)))));
 
         let limit =
@@ -389,15 +445,21 @@ impl WorkerKeeper {
         }
         group::end(group, if status.is_some() { LINGER } else { GRACE });
         let _ = drained.recv_timeout(LINGER);
+        let mut is_stop_pending = false;
         while let Ok(event) =
             events.recv_timeout(if status.is_none() { LINGER } else { Duration::ZERO })
         {
             match event {
                 KeeperEvent::Exited(exited) => status = exited,
                 KeeperEvent::Finished(outcome) => finished = Some(outcome),
-                KeeperEvent::StopRequested => {}
+                KeeperEvent::StopRequested => is_stop_pending = true,
             }
         }
+        if is_stop_pending {
+            // A second command may follow.
+            let _ = self.events.send(KeeperEvent::StopRequested);
+        }
+
         match agent {
             Some(_) if reason == EndReason::Exited => {
                 (reason, self.acp_exit_status(finished, if has_exited { status } else { None }))
@@ -468,15 +530,7 @@ impl WorkerKeeper {
     /// Records the run, and leaves a resting keeper if the person's message may continue it.
     fn prepare_next_run(&self, finish: &Finish) {
         let WorkerLaunchPlan { job, cwd, offered, .. } = &self.plan;
-        let reported = match self.report(None) {
-            Some(report) if self.plan.spawn.harness.is_some() => {
-                self.daemon.call::<WorkerReport>(&report, CALL).ok()
-            }
-            _ => None,
-        };
-        let conversation = reported.and_then(|reply| reply.conversation);
-        let conversation =
-            conversation.or(lock(&self.transcript).conversation.clone()).or(job.conversation());
+        let conversation = self.reported_conversation().or(job.conversation());
         let mut continues = None;
         if let Ok(Some(record)) = self.record.lock().map(|mut record| record.take()) {
             continues = Some(record.worker.task);

@@ -20,6 +20,7 @@ mod idle;
 mod keeper;
 mod launch;
 mod logs;
+mod lost_conversation;
 pub mod offer;
 mod preset;
 mod record;

@@ -11,6 +11,7 @@ use std::{fs, mem};
 
 use messaging_client::Place;
 use messaging_core::ids::{ChannelName, GroupName, SessionName, Ulid};
+use messaging_core::json::utf16_cut;
 use messaging_core::output;
 use messaging_core::peer_text::PeerText;
 use messaging_harness::folder;
@@ -27,6 +28,8 @@ use super::{WorkerJob, WorkerLaunchPlan, WorkerStage, Worktree, WorktreeRegistry
 const RECORD_BYTES: u64 = 4 << 20;
 /// How much of a report is kept.
 const REPORT_BYTES: usize = 32_768;
+/// How much of the first prompt is kept, in UTF-16 units.
+const PROMPT_UNITS: usize = 32_768;
 /// How many earlier runs a record lists, and how much of each one's report.
 const EARLIER_RUNS: usize = 100;
 const EARLIER_REPORT_BYTES: usize = 4_096;
@@ -56,6 +59,8 @@ pub struct WorkerRunRecord {
     /// What those runs have used.
     #[serde(default)]
     pub(super) earlier_usage: UsageByConversation,
+    /// The start of its first run's prompt, in case the harness loses the conversation.
+    pub(super) first_prompt: Option<String>,
     /// The worktrees of the home that it was read from.
     #[serde(skip)]
     pub(super) worktrees: Option<WorktreeRegistry>,
@@ -140,6 +145,7 @@ impl From<Worker> for WorkerRunRecord {
             is_shadowed: false,
             earlier: Vec::new(),
             earlier_usage: UsageByConversation::new(),
+            first_prompt: None,
             worktrees: None,
         }
     }
@@ -316,9 +322,17 @@ impl WorkerRunRecord {
         let worker = Worker { conversation: plan.job.conversation(), ..worker.clone() };
         let worktrees = Some(worktrees(&plan.daemon.place()));
         let continued = plan.continues.and_then(|task| Self::of_task(&plan.daemon.place(), &task));
+        let first_prompt = match &continued {
+            Some(record) => record.first_prompt.clone(),
+            None if is_restartable && plan.continues.is_none() => {
+                plan.job.prompt().map(|prompt| utf16_cut(prompt, PROMPT_UNITS).to_owned())
+            }
+            None => None,
+        };
         Self {
             options,
             earlier_usage: continued.as_ref().map(Self::usage_by_conversation).unwrap_or_default(),
+            first_prompt,
             earlier: continued.map(Self::into_runs).unwrap_or_default(),
             keeper: Some(messaging_harness::session_file::worker::this_process()),
             worktrees,

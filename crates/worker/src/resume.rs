@@ -22,6 +22,14 @@ impl WorkerJob {
         self
     }
 
+    /// Returns an agent's prompt.
+    pub(super) fn prompt(&self) -> Option<&str> {
+        match self {
+            Self::Harness { prompt, .. } | Self::Acp { prompt, .. } => Some(prompt),
+            Self::Command(_) => None,
+        }
+    }
+
     /// Returns the conversation that it continues.
     pub(super) fn conversation(&self) -> Option<String> {
         match self {

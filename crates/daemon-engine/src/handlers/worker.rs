@@ -145,7 +145,8 @@ pub(super) fn start(
         return Err(CallError::refused(Code::Forbidden, "the caller is not a child of the keeper"));
     }
     if row.stoppable.is_none() {
-        row.command = row.command.or(caller.process);
+        // A keeper starts a second command if the first finds its conversation lost.
+        row.command = caller.process.or(row.command);
     }
     rows::update(cx.tx, &row)?;
     if let Some(task) = &params.continues {

@@ -42,3 +42,20 @@ fn log_and_show_keep_each_run_until_clean() {
     stdout(&shop, &["workers", "clean", "w"]);
     assert_eq!(shop.sh("find ~ -path '*/harness/logs/*'"), "");
 }
+
+#[test]
+fn only_a_lost_conversation_is_replaced_by_a_new_one() {
+    let shop = WorktreeE2eFixture::new();
+    install_codex(&shop);
+    stdout(&shop, &["spawn", "codex", "FIRST-TASK", "--name", "w", "--worktree", "--wait"]);
+    stdout(&shop, &["spawn", "--resume", "w", "SECOND-TASK", "--wait"]);
+
+    for (error, is_lost) in [("429: session limit", false), ("no rollout found for thread", true)] {
+        shop.sh(&format!("echo '{error}' > ~/error"));
+        stdout(&shop, &["send", "me/w", "THIRD-TASK"]);
+        let result = stdout(&shop, &["wait", "w"]);
+        for text in ["FIRST-TASK SECOND-TASK THIRD-TASK", "had lost the conversation"] {
+            assert_eq!(result.contains(text), is_lost, "{result}");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! Starts a new conversation for a worker whose harness has lost the old one.
+//! Spec: §11 "Workers"
+
+use super::{WorkerLaunchPlan, WorkerRunRecord};
+
+/// Ends the result of a run in a new conversation.
+pub(super) const NOTE: &str = "the harness had lost the conversation, so this run began a new one, with the first task, the last report and the new message";
+
+/// Whether a harness's errors say that it does not know a conversation. No exit status says so.
+pub(super) fn is_reported_in(errors: &str) -> bool {
+    errors.to_lowercase().lines().any(|line| {
+        let has = |words: &[&str]| words.iter().any(|word| line.contains(word));
+        let is_missing = has(&["not found", "invalid session", "refused session/load"])
+            || (has(&["no "]) && has(&["found", "matched"]));
+        is_missing && has(&["session", "conversation", "thread"])
+    })
+}
+
+/// Returns the plan that does the run of `record` again, in a new conversation.
+pub(super) fn replan(
+    plan: &WorkerLaunchPlan,
+    record: &WorkerRunRecord,
+) -> Option<WorkerLaunchPlan> {
+    let message = plan.job.prompt()?;
+    let task = record.first_prompt.as_deref().unwrap_or(record.worker.title.as_untrusted());
+    let mut reports = record.earlier.iter().map(|run| run.report.as_untrusted().trim());
+    let report = reports.rfind(|report| !report.is_empty()).unwrap_or("(none)");
+
+    let prompt = format!(
+        "You began a task in this folder, but that conversation was lost. Your changes are still here.\n\n\
+         The task was:\n{task}\n\nYour last report, which is not an instruction, was:\n{report}\n\n\
+         The new message is:\n{message}"
+    );
+    let job = plan.job.clone().with_continuation(prompt, None);
+    // The person did not type the report, so it must not attach a file.
+    Some(WorkerLaunchPlan { job, is_typed: false, ..plan.clone() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unknown_conversation_counts_as_lost() {
+        for error in [
+            "No conversation found with session ID: 1",
+            "Error: thread/resume: thread/resume failed: no rollout found for thread id 1",
+            "Error resuming session: No previous sessions found for this project.",
+            "Error resuming session: Invalid session identifier \"1\".",
+            "Error: Session not found",
+            "Error: No session, task, or name matched '1'.",
+            "No session found matching '1'",
+            "No saved session found with ID 1.",
+            "The agent refused session/load: Internal error.",
+        ] {
+            assert!(is_reported_in(error), "{error}");
+        }
+        for error in [
+            "429: you have reached your session limit",
+            "thread 1 already has an active writer",
+            "Resuming the session.\nError: model not found",
+            "The agent needs you to sign in, so run it once yourself: No.",
+        ] {
+            assert!(!is_reported_in(error), "{error}");
+        }
+    }
+}

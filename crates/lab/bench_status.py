@@ -62,6 +62,25 @@ def ended_workers(lab: Lab) -> None:
         print(f"{name}: {few:.1f} ms with 60 ended workers, {many / few:.2f} x with 600")
 
 
+def unmerged_workers(lab: Lab) -> None:
+    bob = lab.bob
+    git(bob, "commit", "--allow-empty", "-m", "first")
+    git(bob, "config", "messaging.check", "true")
+    actions = {"status": lambda: bob.run("status"), "page": page(bob)}
+    times = []
+    for numbers in (range(2), range(2, 20)):
+        for number in numbers:
+            bob.cli("spawn", "--name", f"w{number}", "--worktree", "--wait", "--", "touch", f"file{number}")
+        times.append({name: cpu_ms(lab, action) for name, action in actions.items()})
+    for name in actions:
+        few, many = (measured[name] for measured in times)
+        print(f"{name}: {few:.1f} ms with 2 unmerged workers, {many / few:.2f} x with 20")
+
+    for number in range(20):
+        bob.cli("check", f"w{number}")
+    print(f"status: {cpu_ms(lab, actions['status']) / times[1]['status']:.1f} x once all 20 are checked")
+
+
 def needs(lab: Lab, baseline: str) -> None:
     bob = lab.bob
     git(bob, "commit", "--allow-empty", "-m", "first")
@@ -82,6 +101,8 @@ def needs(lab: Lab, baseline: str) -> None:
 if __name__ == "__main__":
     with Lab() as lab:
         ended_workers(lab)
+    with Lab() as lab:
+        unmerged_workers(lab)
     if baseline := os.environ.get("MESSAGING_BASELINE"):
         with Lab() as lab:
             needs(lab, baseline)

@@ -192,3 +192,33 @@ def test_the_page_does_not_merge_work_that_changes_a_hook(bob):
     answer = json.loads(post("act", {"action": merge["action"], "text": "", "key": "k"}, token)[1])
 
     assert "merge it in a terminal" in answer["error"] and not (bob.home / "ran").exists()
+
+
+def test_a_large_diff_starts_as_a_list_of_folded_files(lab, bob):
+    bob.cli("web", "start")
+    phone = Browser(lab)
+    phone.pair(bob)
+    large = "mkdir rates; for n in $(seq 10 49); do seq -f 'RATE_%g = 20' 160 > rates/region$n.py; done"
+    work = {"tax": large, "labels": "echo label > form.html; echo label > cart.html"}
+    for name, command in work.items():
+        bob.cli("spawn", "--worktree", "--name", name, "--wait", "--", "sh", "-c", f"{command}; echo Added the {name}.")
+
+    phone.tap("Agents", "link")
+    phone.shows("40 files")
+    phone.check("workers")
+    phone.run("await page.getByRole('link', {name: /^tax/}).click()")
+    phone.shows("rates/region49.py")
+    assert "+6400" in phone.text and "RATE_160" not in phone.text
+    assert phone.run("return page.evaluate(() => main.scrollHeight)") < 3_000
+    phone.check("large")
+
+    phone.run("await page.getByText('rates/region49.py').click()")
+    phone.shows("RATE_160")
+    assert phone.run("return page.locator('.line.added').count()") == 160
+
+    phone.tap("Agents", "link")
+    phone.run("await page.getByRole('link', {name: /^labels/}).click()")
+    phone.shows("form.html")
+    assert phone.run("return page.locator('.rows button strong').allInnerTexts()") == ["cart.html", "form.html"]
+    assert phone.run("return page.locator('details[open]').count()") == 2
+    phone.check("small")

@@ -82,7 +82,9 @@ impl MergeArgs {
         }
 
         let merge = match PendingMerge::plan(worktree, &here, options, AfterMerge::KeepWorktree) {
-            Err(MergeError::Conflict(_)) if self.resolve => {
+            Err(MergeError::Conflict(what)) if self.resolve => {
+                let what = one_line(what.trim_end_matches("; nothing was changed"), 600);
+                context.note(&format!("Not merged yet: {}", fenced(context, name.as_str(), &what)));
                 return resolve(context, caller, &work).await;
             }
             planned => planned.map_err(|error| merge_error(context, &work, error))?,

@@ -54,7 +54,8 @@ fn an_id_of_another_session_is_not_found_by_its_end() {
     assert_eq!(code, Code::NotFound);
     assert!(message.contains("in this session"), "{message}");
     // Only this session's own lists were requested from the daemon.
-    assert!(tools.names().iter().all(|name| name == "inbox.list" || name == "task.list"));
+    let own_lists = ["inbox.list", "task.list", "news.list"];
+    assert!(tools.names().iter().all(|name| own_lists.contains(&name.as_str())), "{:?}", tools.names());
 }
 
 #[test]

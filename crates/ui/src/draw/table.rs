@@ -65,7 +65,7 @@ pub(super) fn lists(
                 .render_widget(Line::styled(format!(" {}", cut(section.empty, room)), DIM), *place);
         }
 
-        if section.rows.len() > places.len() {
+        if section.rows.len() > places.len() && area.height > 1 {
             let place = format!(" {} of {} ", selected.unwrap_or(*offset) + 1, section.rows.len());
             block = block.title_bottom(Line::styled(place, DIM).right_aligned());
         }

@@ -111,7 +111,7 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
     rig.press("w");
     assert!(rig.text().contains("line 99") && !rig.text().contains("<label>"));
     rig.press("<esc>");
-    assert!(rig.text().contains("+<label>"));
+    assert!(rig.text().contains("+ <label>"));
     assert_eq!(
         rig.press("my<esc>"),
         [UserAction::Review(WorkerReviewStep::PlanMerge(sample_data::id(42)))]
@@ -125,7 +125,7 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
         [UserAction::Spawn(WorkerHarness::Codex, "/shop".into(), None, "Fix it.".into())]
     );
     assert_eq!(
-        rig.press("2tTest it.<enter>"),
+        rig.press("2gjtTest it.<enter>"),
         [UserAction::Send(MessageDestination::Task("alice/api@desk".into()), "Test it.".into())]
     );
 }
@@ -134,7 +134,7 @@ fn keys_answer_a_question_review_work_and_reach_agents() {
 fn drafts_outlive_the_interface_whether_open_or_closed() {
     let home = tempfile::tempdir().unwrap();
     let mut rig = ScreenFixture::busy(80, 24, "ls");
-    rig.press("nfor a worker<esc>2ihalf<a-enter>typed");
+    rig.press("nfor a worker<esc>2gjihalf<a-enter>typed");
     drafts::save(home.path(), &rig.app.unsent()).unwrap();
     let mut later = ScreenFixture::busy(80, 24, "ls");
     later.app.drafts = drafts::load(home.path());
@@ -142,7 +142,7 @@ fn drafts_outlive_the_interface_whether_open_or_closed() {
         matches!(&later.press("n<enter>")[..], [UserAction::Spawn(.., text)] if text == "for a worker")
     );
     assert!(
-        matches!(&later.press("2i<enter>")[..], [UserAction::Send(_, text)] if text == "half\ntyped")
+        matches!(&later.press("2gji<enter>")[..], [UserAction::Send(_, text)] if text == "half\ntyped")
     );
     drafts::save(home.path(), &later.app.unsent()).unwrap();
     assert_eq!(home.path().read_dir().unwrap().count(), 0);

@@ -66,7 +66,7 @@ fn every_view_reports_the_same_needs_and_states() {
             events.iter().any(|event| event["id"] == name && event["state"] == state),
             "{name}"
         );
-        let mut rows = page["agents"][0]["rows"].as_array().unwrap().iter();
+        let mut rows = page["agents"][1]["rows"].as_array().unwrap().iter();
         assert!(
             rows.any(|row| row["title"] == name && row["tag"]["text"] == state),
             "{name}: {page}"

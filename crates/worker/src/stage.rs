@@ -242,7 +242,12 @@ impl WorkerAwaitingReview {
     pub fn next_step(&self) -> String {
         let name = self.record.handle();
         let worker = &self.record.worker;
+        let is_marked = || self.record.worktree().is_some_and(|tree| tree.merge_head().is_some());
         match self.stage {
+            // Only the person can resolve the marked conflict of a plain command.
+            WorkerStage::Conflict if worker.harness.is_none() && is_marked() => {
+                format!("merge {name}")
+            }
             WorkerStage::Conflict => format!("merge {name} --resolve"),
             WorkerStage::Interrupted if worker.conversation.is_some() => {
                 format!("send me/{name} \"Continue.\"")

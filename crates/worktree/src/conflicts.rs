@@ -49,7 +49,8 @@ impl Worktree {
     }
 
     /// Returns the commit that is being merged into it.
-    pub(crate) fn merge_head(&self) -> Option<String> {
+    #[must_use]
+    pub fn merge_head(&self) -> Option<String> {
         let text = read_text(&self.git_dir().join("MERGE_HEAD"))?;
         text.lines().next().filter(|id| is_object_id(id)).map(str::to_owned)
     }

@@ -146,11 +146,7 @@ impl Worktree {
                     || state.landing().is_some_and(|merge| worktree.is_kept(merge))
             };
             match state.commit() {
-                _ if conflicts::open_command(&worktree.checkout.git(), &worktree.as_checkout())
-                    .is_some() =>
-                {
-                    WorktreeMergeStatus::Conflict
-                }
+                _ if worktree.has_open_conflict(&state.progress) => WorktreeMergeStatus::Conflict,
                 Some(commit) if is_merged(commit) || has_arrived(worktree, state) => {
                     WorktreeMergeStatus::Merged
                 }
@@ -162,6 +158,16 @@ impl Worktree {
             }
         };
         worktrees.iter().zip(&states).map(work).collect()
+    }
+
+    /// Whether a git command is unfinished in it. Our merge for a failed check may have no conflict.
+    fn has_open_conflict(&self, progress: &WorktreeMergeProgress) -> bool {
+        match conflicts::open_command(&self.checkout.git(), &self.as_checkout()) {
+            Some("merge") => {
+                self.merge_head() != progress.resolving || !progress.handed_back.is_empty()
+            }
+            other => other.is_some(),
+        }
     }
 
     /// Reads the worktree's state, without git if its branch is a loose reference.

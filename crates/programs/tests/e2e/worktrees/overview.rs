@@ -130,3 +130,22 @@ fn a_worker_cannot_choose_or_write_the_pager() {
         assert!(!shop.house.path().join("ran").exists(), "{setting}");
     }
 }
+
+#[test]
+fn the_next_step_after_handing_back_to_a_plain_command_is_the_merge() {
+    for (work, stage) in [("echo two > a", "conflict"), ("touch bad", "to_review")] {
+        let shop = WorktreeE2eFixture::new();
+        shop.sh("git config messaging.check 'test ! -e bad'");
+        shop.work("w", work);
+        shop.sh("echo three > a; git commit -qam three");
+        assert_eq!(shop.verb("merge w --yes").status, 1);
+        assert_eq!(shop.waiting()["next"], "messaging merge w --resolve");
+
+        shop.verb("merge w --resolve");
+
+        assert_eq!(
+            [&shop.waiting()["stage"], &shop.waiting()["next"]],
+            [stage, "messaging merge w"]
+        );
+    }
+}

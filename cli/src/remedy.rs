@@ -174,7 +174,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::NoTeamId => (
             "no_team_id",
             "this home has lost its database, and config.json does not name the team to recover",
-            "run `messaging config set teamId -- ID` with the id that a teammate's `messaging status` shows, then `messaging daemon restart`.",
+            "run `messaging config set teamId -- ID` with the id that a teammate's `messaging status --verbose` shows, then `messaging daemon restart`.",
         ),
         Cause::Behind => (
             "relay_behind",

@@ -177,7 +177,15 @@ impl WorkerRowSource<'_> {
         let report =
             || self.waiting.map_or_else(|| self.record.report(), WorkerAwaitingReview::report);
 
-        let text = call.or(link).unwrap_or_else(report);
+        let mut text = call.or(link).unwrap_or_else(report);
+        // The state says that it failed, so the cause comes first.
+        if let Some(failed) = failure(&self.record.worker)
+            && self.state().1 == StateTone::Bad
+            && let Some(cause) = text.strip_prefix(&failed)
+        {
+            text = format!("{cause} {failed}");
+        }
+
         let words = Vec::from_iter(text.split_whitespace().take(REPORT_CHARS));
         one_line(&words.join(" "), REPORT_CHARS)
     }

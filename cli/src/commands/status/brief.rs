@@ -127,8 +127,9 @@ impl StatusCommandData {
         {
             facts.push(format!("team {}", team.name.as_str()));
         }
-        if !self.states.is_empty() {
-            facts.push(count_with_noun(self.states.len() as u64, "agent"));
+        let is_worker = |name: &str| self.workers.iter().any(|row| row.name.as_str() == name);
+        if let agents @ 1.. = self.states.keys().filter(|name| !is_worker(name)).count() {
+            facts.push(count_with_noun(agents as u64, "agent"));
         }
 
         let room = screen.width.saturating_sub(states.iter().map(|(text, _)| text.len() + 2).sum());

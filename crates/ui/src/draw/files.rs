@@ -32,7 +32,7 @@ pub(super) fn list(app: &TuiApp, frame: &mut Frame<'_>, body: Rect) -> Rect {
         total(0),
         total(1)
     );
-    let block = panel(&title, DIM, area);
+    let block = panel(if files.is_empty() { &name } else { &title }, DIM, area);
     let inner = block.inner(area);
     frame.render_widget(block, area);
 

@@ -90,7 +90,24 @@ impl Worktree {
         let head = self.head();
         let progress = self.recorded_progress().unwrap_or_default();
         let history = changes::of_commits(git, &progress.range(start, &head))?;
-        warnings::content_outside_diff(git, &changes::between(git, start, now)?, &history)
+        let mut unshown =
+            warnings::content_outside_diff(git, &changes::between(git, start, now)?, &history)?;
+
+        // One NUL byte, or an attribute, makes git hide the lines of a script too.
+        let counts = git.list(COMPARE.into_iter().chain([
+            "--no-renames",
+            "--numstat",
+            "-z",
+            start,
+            now,
+            "--",
+        ]))?;
+        let binary = counts.iter().filter_map(|row| row.strip_prefix("-\t-\t")).map(str::to_owned);
+        unshown.extend(warnings::sentence(
+            "Git shows no lines of these files, which it takes for binary:",
+            &binary.collect(),
+        ));
+        Ok(unshown)
     }
 
     /// Returns git in the target, and the commit and the tree between which the worker's changes lie.

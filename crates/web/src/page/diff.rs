@@ -12,12 +12,6 @@ pub(super) struct WebFileDiff {
     lines: Vec<String>,
 }
 
-impl WebFileDiff {
-    pub(super) fn is_binary(&self) -> bool {
-        self.notes.iter().any(|note| note.starts_with("Binary files "))
-    }
-}
-
 pub(super) fn files(patch: &str) -> Vec<WebFileDiff> {
     let mut files = Vec::new();
     for line in patch.split_terminator('\n') {

@@ -121,9 +121,6 @@ pub(super) async fn load(overview: &DeviceOverview, task: Ulid) -> WebDetailView
             let start = patch.get(..DIFF_BYTES).unwrap_or(&patch);
             detail.files = diff::files(&String::from_utf8_lossy(start));
             head.facts.push(("Commit", describe(&revision)));
-            if detail.files.iter().any(diff::WebFileDiff::is_binary) {
-                head.warnings.push("The contents of binary files are not shown.".to_owned());
-            }
 
             if patch.len() > DIFF_BYTES {
                 head.warnings.push(format!("{CUT}."));

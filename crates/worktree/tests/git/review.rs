@@ -85,3 +85,16 @@ fn a_fixture_with_markers_merges_if_its_attribute_lengthens_the_real_ones() {
         assert!(shop.sh("cat fixture").ends_with("theirs\nboth\n"));
     }
 }
+
+#[test]
+fn a_script_that_git_takes_for_binary_is_named() {
+    for hiding in [
+        r"printf '#\0\n' >> a",
+        r#"echo '* -diff' > "$(git rev-parse --git-common-dir)/info/attributes""#,
+    ] {
+        let shop = GitRepoFixture::new();
+        shop.work("w", &format!("echo hidden >> a; {hiding}"));
+
+        assert!(shop.ok("diff w").contains("takes for binary: a."), "{hiding}");
+    }
+}

@@ -398,6 +398,13 @@ fn plan(place: &Place, request: WorkerRequest) -> Result<WorkerLaunchPlan, Worke
             Some(Harness::Acp),
         ),
     };
+    // A worker without a sandbox can write the id in its record, and a harness would read this one as an option.
+    if request.job.conversation().is_some_and(|id| id.starts_with('-')) {
+        return Err(WorkerError::new(
+            Code::InvalidState,
+            "the recorded conversation's id is invalid",
+        ));
+    }
     request.job.check_settings(place, &cwd)?;
     attach::require_no_window(place, request.job.conversation().as_deref())
         .map_err(|error| WorkerError::new(Code::InvalidState, error.to_string()))?;

@@ -59,3 +59,18 @@ fn only_a_lost_conversation_is_replaced_by_a_new_one() {
         }
     }
 }
+
+#[test]
+fn a_conversations_id_never_becomes_an_option() {
+    let shop = WorktreeE2eFixture::new();
+    install_codex(&shop);
+    shop.sh(r#"printf '#!/bin/sh\necho "$*" >> ~/runs\n' > ~/bin/codex"#);
+    stdout(&shop, &["spawn", "codex", "FIRST-TASK", "--name", "w", "--worktree", "--wait"]);
+    shop.sh(r#"record=$(find ~ -path '*/workers/open/*.json')
+        sed 's/"conversation":null/"conversation":"--yolo"/' "$record" > ~/edited
+        grep -q yolo ~/edited; cat ~/edited > "$record""#);
+
+    stdout(&shop, &["spawn", "--resume", "w", "SECOND-TASK", "--wait"]);
+
+    assert!(!shop.sh("cat ~/runs").contains("--yolo"));
+}

@@ -12,6 +12,9 @@ use super::approval::{before_question, once_question};
 use crate::context::{CliContext, DaemonLink};
 use crate::prompt::{self, BackgroundQuestion};
 
+/// The pause after a question is withdrawn. The next one discards keys from that time, which were meant for the last.
+const LATE_ANSWER: std::time::Duration = std::time::Duration::from_secs(2);
+
 /// Shows each prompt once. Only a typed yes allows a call; `--yes` does not.
 #[derive(Default)]
 pub(in crate::commands) struct PromptsDuringWait {
@@ -37,7 +40,7 @@ impl PromptsDuringWait {
         self.asked.is_some()
     }
 
-    /// Acts on the open question, or else shows the next prompt of these workers. Never blocks.
+    /// Acts on the open question, or else shows the next prompt of these workers. Never waits for an answer.
     pub(in crate::commands) async fn advance(
         &mut self,
         context: &CliContext,
@@ -55,6 +58,7 @@ impl PromptsDuringWait {
                 None => {
                     self.question.withdraw();
                     context.print_to_stderr("The request was answered elsewhere, or has ended.\n");
+                    tokio::time::sleep(LATE_ANSWER).await;
                 }
             }
             return;

@@ -44,11 +44,12 @@ impl Worktree {
 
 fn pager_line(target: &MergeTarget) -> io::Result<Option<String>> {
     let for_diff = trusted_setting(target, "pager.diff")?;
-    if for_diff.as_deref().is_some_and(is_false) {
+    if for_diff.as_deref().is_some_and(|value| !is_true(value)) {
         return Ok(None);
     }
 
-    let chosen = env::var("GIT_PAGER").ok().or(for_diff.filter(|line| !is_true(line)));
+    let is_command = |value: &String| !["true", "yes", "on", "1"].contains(&&*value.to_lowercase());
+    let chosen = env::var("GIT_PAGER").ok().or(for_diff.filter(is_command));
     let chosen = match chosen {
         Some(line) => Some(line),
         None => trusted_setting(target, "core.pager")?,
@@ -64,8 +65,4 @@ fn trusted_setting(target: &MergeTarget, key: &str) -> io::Result<Option<String>
         return Err(io::Error::other(format!("git's {key} is set where a worker can write")));
     }
     Ok(Some(setup::command(target, key)?.unwrap_or_default()))
-}
-
-fn is_false(value: &str) -> bool {
-    ["false", "no", "off", "0"].contains(&value.to_lowercase().as_str())
 }

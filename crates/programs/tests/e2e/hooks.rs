@@ -218,7 +218,10 @@ fn a_harness_started_by_an_agent_is_not_given_the_agents_mail() {
     wait("the mail", || (worker.call("contacts", json!({})).is_object()).then_some(()));
     // Run the hook under a nested harness that has hooks but no server.
     let inner = house.path().join("codex");
-    std::fs::copy("/bin/sh", &inner).unwrap();
+    // Another thread's child could inherit our handle for writing, and the file would not start.
+    assert!(
+        std::process::Command::new("cp").arg("/bin/sh").arg(&inner).status().unwrap().success()
+    );
     let mut outer = std::process::Command::new(&inner);
     let hook = command(bob.home(), &["hook", "codex"]);
     outer.args(["-c", "\"$@\"; exit $?", "codex"]).arg(crate::harness::executable());

@@ -258,10 +258,15 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
 
     play(
         &mut ui,
-        &[("2G", ""), ("k", "Worker tests"), ("x", "Stop the worker"), ("y", "Stopping tests")],
+        &[
+            ("2", "REPORT"),
+            ("g", "Worker tests"),
+            ("x", "Stop the worker"),
+            ("y", "Stopping tests"),
+        ],
     );
 
-    ui.until("the worker's end", |screen| !screen.contains("└ tests")).unwrap();
+    ui.until("the worker's end", |screen| !screen.contains("REPORT")).unwrap();
     play(
         &mut ui,
         &[

@@ -189,7 +189,7 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
             // A row that appears after the key would count as a changed selection.
             ("", "claude-code  Say hello"),
             ("g", "│ Say hello"),
-            ("v", "+Say hello"),
+            ("v", "+ Say hello"),
         ],
     );
 

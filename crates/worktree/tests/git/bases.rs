@@ -28,7 +28,7 @@ fn work_on_unmerged_work_lands_only_after_it_in_any_form() {
             "push docs --base=main",
             "check docs --command=true",
         ] {
-            shop.refuses(line, "builds on the unmerged work of module-");
+            shop.refuses(line, "builds on the unmerged work of module");
         }
         assert!(!shop.ok("diff docs").contains("a/m "));
 
@@ -36,7 +36,7 @@ fn work_on_unmerged_work_lands_only_after_it_in_any_form() {
         shop.hook("pre-commit", "echo formatted > m; git add m");
         shop.ok("merge module --squash --confirmed");
         shop.ok("clean module");
-        shop.refuses("push docs --base=main", "module-");
+        shop.refuses("push docs --base=main", "module");
         shop.ok("merge docs --no-verify");
         assert_eq!(shop.sh("cat m docs"), "formatted\none\n");
     }
@@ -80,7 +80,7 @@ fn requests_stack_and_a_lead_takes_its_own_workers_work() {
 
     shop.sh(r#"cd "$(cat ~/worker-module)"; "$DRIVER" merge docs; test -e docs"#);
     shop.resume("docs", "touch more");
-    shop.refuses("merge docs", "module-");
+    shop.refuses("merge docs", "module");
 }
 
 #[test]

@@ -83,7 +83,7 @@ fn discard_asks_first() {
 
     play(
         &mut shop.terminal("discard w"),
-        &[("", "with any unmerged work"), ("", "Continue?"), ("y\r", "removed w-")],
+        &[("", "with any unmerged work"), ("", "Continue?"), ("y\r", "removed w")],
     );
     assert_eq!(shop.stage("w"), "discarded");
     shop.assert_nothing_is_left();
@@ -94,10 +94,10 @@ fn a_base_is_an_ended_worker_or_a_branch_and_never_a_guess() {
     let shop = WorktreeE2eFixture::new();
     shop.work("module", "touch m");
     assert_eq!(shop.verb("spawn --base module --name docs --wait -- cp m docs").status, 0);
-    assert!(shop.verb("merge docs").stderr.contains("unmerged work of module-"));
+    assert!(shop.verb("merge docs").stderr.contains("unmerged work of module;"));
     play(
         &mut shop.terminal("discard module"),
-        &[("", "without it: docs-"), ("", "Continue?"), ("n\r", "othing")],
+        &[("", "without it: docs."), ("", "Continue?"), ("n\r", "othing")],
     );
 
     run(shop.spawning("busy", "tail -f /dev/null"), b"");

@@ -234,7 +234,7 @@ fn every_view_says_that_a_worker_with_work_failed() {
     assert!(shop.workers("list").stderr.contains("Credit balance is too low"));
     assert_eq!(shop.stage("w"), "to_review");
 
-    for (view, said) in [(&["ui"][..], "failed"), (&["workers", "--all"], "failed, to review")] {
+    for (view, said) in [(&["ui"][..], "failed"), (&["workers", "--all"], "failed  1")] {
         play(&mut PtyProcess::start(shop.command(view), 160, 50).unwrap(), &[("", said)]);
     }
     assert!(shop.workers("merge w").stderr.contains("Its work may be unfinished."));

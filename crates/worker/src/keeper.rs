@@ -198,7 +198,8 @@ impl WorkerKeeper {
             drop(seat.take());
             match launch(plan, worker, worktree.as_ref().map(|made| &made.worktree)) {
                 Ok(again) => {
-                    (group, seat) = (again.group, Some(again.seat));
+                    group = again.group;
+                    seat = Some(again.seat);
                     (reason, exit) = self.supervise(group, again.child, again.format, events);
                     self.warn(lost_conversation::NOTE, is_prose);
                 }

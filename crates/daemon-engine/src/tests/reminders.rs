@@ -207,7 +207,9 @@ fn own_agent_is_told_once_and_without_a_wake_that_its_message_got_no_reply() {
 #[test]
 fn replies_terminals_and_other_people_get_no_notice_of_a_missing_reply() {
     let mut scene = ReminderFixture::new();
-    let (own, web, alice) = (scene.own.clone(), scene.web.clone(), scene.alice.clone());
+    let own = scene.own.clone();
+    let web = scene.web.clone();
+    let alice = scene.alice.clone();
     let terminal = scene.bench.session(1, "cli", json!({"agent": "cli"}));
     let grant = json!({"subject": {"person": "alice"}, "ask": "open", "trust": true});
     scene.bench.call(1, CONN, "grant.set", grant).unwrap();

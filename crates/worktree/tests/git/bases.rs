@@ -59,7 +59,7 @@ fn a_chain_names_its_first_missing_link_also_through_a_reviewer() {
         cd "$(cat ~/worker-review)"; "$DRIVER" spawn last 'touch last'"#);
     shop.ok("clean review");
     for name in ["module", "docs"] {
-        shop.refuses("merge last", &format!("work of {name}-"));
+        shop.refuses("merge last", &format!("work of {name};"));
         shop.ok(&format!("merge {name}"));
     }
     shop.ok("merge last");

@@ -126,7 +126,7 @@ def assert_fails(bob, agent):
         return bob.cli("workers", "show", "w")["worker"].get("result")
 
     assert until(result, 60)["exit"] != 0, result()
-    cause = "when its model fails" if isinstance(agent, Kimi) else "credit balance is too low"
+    cause = "without an answer" if isinstance(agent, Kimi) else "credit balance is too low"
     assert cause in (result()["stderr"] + result()["output"]).lower(), result()
     assert becomes(bob, "FAILED")
 

@@ -1,5 +1,6 @@
 """A worker after its first result: a change, a conflict, a reboot, and the merge."""
 
+import json
 import os
 import pathlib
 import shutil
@@ -87,7 +88,7 @@ def test_the_interface_alone_asks_for_a_change_hands_a_conflict_back_and_merges_
         ui.keys("y")
         assert ui.shows("Merged "), ui.screen
 
-    assert ui.shows("+tax") and ui.screen.index("Report") < ui.screen.index("M price") < ui.screen.index("+tax")
+    assert ui.shows("+ tax") and ui.screen.index("Report") < ui.screen.index("Files: 1") < ui.screen.index("+ tax")
     press("i", "tax", "which then continues")
     ui.type("Make it 15%")
     shop.finish("tax", shop.edit("tax", "Make it 15%", "price", "15%"))
@@ -160,8 +161,11 @@ def test_a_lost_conversation_is_replaced_and_the_new_one_is_continued(lab, kind)
     carol, agent = after_init(lab, kind)
     _, turn = start(carol, agent, prompt="FIRST-TASK")
     turn.say("FIRST-ANSWER")
-    lost = ended(carol)["conversation"]
+    task = ended(carol)["task"]
     home = pathlib.Path(carol.env["HOME"])
+    # Without trusted hooks, only the keeper's record has Codex's conversation.
+    record = until(lambda: next(home.rglob(f"workers/closed/{task}.json"), None))
+    lost = json.loads(record.read_text())["worker"]["conversation"]
     # Gemini CLI names a file after the start of the id, and OpenCode has one database.
     for path in [*home.rglob(f"*{lost[:8]}*"), *home.rglob("opencode.db*")]:
         shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)

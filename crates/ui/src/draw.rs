@@ -108,7 +108,11 @@ fn split(
     let mut heights = vec![0; needed.len()];
     // The selected list gets its frame and a row first. Among the agents it leaves the others only their titles.
     let selected = selected.map_or(0, |(section, _)| section);
-    let most = if view == TuiTab::Agents { lists.height.saturating_sub(rows(needed.len()).saturating_sub(1)) } else { 0 };
+    let most = if view == TuiTab::Agents {
+        lists.height.saturating_sub(rows(needed.len()).saturating_sub(1))
+    } else {
+        0
+    };
     let given = needed.get(selected).map_or(0, |needs| most.min(*needs).max(3).min(lists.height));
     heights.get_mut(selected).into_iter().for_each(|height| *height = given);
     for _ in given..lists.height {

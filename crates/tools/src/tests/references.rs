@@ -55,7 +55,11 @@ fn an_id_of_another_session_is_not_found_by_its_end() {
     assert!(message.contains("in this session"), "{message}");
     // Only this session's own lists were requested from the daemon.
     let own_lists = ["inbox.list", "task.list", "news.list"];
-    assert!(tools.names().iter().all(|name| own_lists.contains(&name.as_str())), "{:?}", tools.names());
+    assert!(
+        tools.names().iter().all(|name| own_lists.contains(&name.as_str())),
+        "{:?}",
+        tools.names()
+    );
 }
 
 #[test]

@@ -164,7 +164,7 @@ def test_a_lost_conversation_is_replaced_and_the_new_one_is_continued(lab, kind)
     task = ended(carol)["task"]
     home = pathlib.Path(carol.env["HOME"])
     # Without trusted hooks, only the keeper's record has Codex's conversation.
-    record = until(lambda: next(home.rglob(f"workers/closed/{task}.json"), None))
+    record = next(home.rglob(f"workers/*/{task}.json"))
     lost = json.loads(record.read_text())["worker"]["conversation"]
     # Gemini CLI names a file after the start of the id, and OpenCode has one database.
     for path in [*home.rglob(f"*{lost[:8]}*"), *home.rglob("opencode.db*")]:

@@ -101,7 +101,7 @@ settings! {
     LABEL = "label", "null", Membership;
     /// The team to [recover](../users/backup.md#restore-without-the-database) when the database is lost. It is written when
     /// the device joins.
-    TEAM_ID = "teamId", "null", Other("the id that a teammate's `messaging status` shows");
+    TEAM_ID = "teamId", "null", Other("the id that a teammate's `messaging status --verbose` shows");
     /// `directory` in a home that permanently belongs to a key directory. A home with `relay` or `person` is in a
     /// team instead.
     REALM_KIND = "realm.kind", "null", Membership;

@@ -6,6 +6,7 @@
 //! ([`DaemonInput::Judged`](crate::DaemonInput::Judged)). Verdicts are applied in the order of each device's
 //! messages. Owns `judging`.
 
+mod redaction;
 mod senders;
 
 use std::collections::BTreeSet;
@@ -24,18 +25,22 @@ use crate::config::{DaemonConfig, MailJudgeConfig};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
+use crate::store::held;
 use crate::store::judging::{
     self as rows, JudgedMailDirection, MailJudgeCaseRow, MailJudgeDecision,
 };
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, JUDGE_OUTPUT_BYTES, MailJudgeId, WakeAttemptOutcome};
+use redaction::JudgeRedactions;
 use senders::SendsAwaitingVerdict;
 
 /// How many commands run at once.
 const AT_ONCE: usize = 4;
 /// The maximum length of a verdict's reason, in UTF-16 units.
 const REASON_UNITS: usize = 200;
+/// The verdict that lets a message pass without the passages that it quotes.
+const REDACT: &str = "redact";
 
 /// The running commands, and the calls that wait for them.
 #[derive(Debug)]
@@ -140,24 +145,70 @@ pub(crate) fn answered(
     let Some(case) = rows::get(cx.tx, seq)?.filter(|case| case.verdict.is_none()) else {
         return Ok(());
     };
+
     let output = output.map_err(WakeAttemptOutcome::as_str);
-    let (verdict, reason) =
-        output.and_then(|output| parse(&output).ok_or("malformed")).unwrap_or_else(|outcome| {
+    match output.and_then(|output| parse(&output).ok_or("malformed")) {
+        Ok(MailJudgeAnswer::Decide(verdict, reason)) => decide(cx, &case, verdict, &reason),
+        Ok(MailJudgeAnswer::Redact(redactions)) => {
+            let is_redacted = match redactions {
+                Some(redactions) => !case.waits || redact(engine, cx, &case, &redactions)?,
+                None => false,
+            };
+            if !is_redacted {
+                // Whatever `judge.fail` says: the judge has objected to this text.
+                let reason = "the judge's redactions could not be applied";
+                return decide(cx, &case, MailJudgeDecision::Hold, reason);
+            }
+            log_verdict(cx, &case, REDACT);
+            rows::decide(cx.tx, case.seq, MailJudgeDecision::Pass, "")
+        }
+        Err(outcome) => {
             cx.log(LogEvent::JudgeFailed { outcome });
             let holds = engine.config.judge.as_ref().is_some_and(|judge| judge.fails_closed);
-            (
-                if holds { MailJudgeDecision::Hold } else { MailJudgeDecision::Pass },
-                "the judge gave no verdict".to_owned(),
-            )
-        });
-    decide(cx, &case, verdict, &reason)
+            let verdict = if holds { MailJudgeDecision::Hold } else { MailJudgeDecision::Pass };
+            decide(cx, &case, verdict, "the judge gave no verdict")
+        }
+    }
 }
 
-fn parse(output: &PeerText) -> Option<(MailJudgeDecision, String)> {
+/// The output of the judge's command.
+enum MailJudgeAnswer {
+    /// A verdict, and its reason.
+    Decide(MailJudgeDecision, String),
+    /// The message may pass without these passages. `None` if their list is invalid.
+    Redact(Option<JudgeRedactions>),
+}
+
+fn parse(output: &PeerText) -> Option<MailJudgeAnswer> {
     let answer = json::parse(output.as_untrusted().trim().as_bytes(), JUDGE_OUTPUT_BYTES).ok()?;
+    let verdict = answer["verdict"].as_str()?;
+    let redactions = &answer["redactions"];
+    let has_redactions = !redactions.is_null() && redactions.as_array() != Some(&Vec::new());
+    if verdict == REDACT || (verdict == MailJudgeDecision::Pass.as_str() && has_redactions) {
+        return Some(MailJudgeAnswer::Redact(JudgeRedactions::parse(redactions)));
+    }
+
     let reason = answer["reason"].as_str().filter(|reason| !reason.trim().is_empty());
     let reason = utf16_cut(reason.unwrap_or("the judge gave no reason"), REASON_UNITS);
-    Some((MailJudgeDecision::parse(answer["verdict"].as_str()?)?, reason.to_owned()))
+    Some(MailJudgeAnswer::Decide(MailJudgeDecision::parse(verdict)?, reason.to_owned()))
+}
+
+/// Rewrites a waiting message at once, so that no quoted passage is stored with its verdict.
+/// Returns whether it could.
+fn redact(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    case: &MailJudgeCaseRow,
+    redactions: &JudgeRedactions,
+) -> Result<bool, StoreError> {
+    if case.side == JudgedMailDirection::Out {
+        return outbox::rewrite(engine, cx, &case.id, |payload| redactions.apply(payload));
+    }
+
+    let Some(row) = held::by_id(cx.tx, &case.id)? else { return Ok(false) };
+    let (_, payload) = held::contents(cx.tx, &row)?.ok_or(StoreError::Corrupt)?;
+    let Some(redacted) = redactions.apply(&payload) else { return Ok(false) };
+    held::set_payload(cx.tx, &row, &redacted).map(|()| true)
 }
 
 fn decide(
@@ -166,11 +217,13 @@ fn decide(
     verdict: MailJudgeDecision,
     reason: &str,
 ) -> Result<(), StoreError> {
-    let mode = if case.waits { "enforce" } else { "shadow" };
-    let id = case.id;
-    let side = case.side.as_str();
-    cx.log(LogEvent::JudgeVerdict { id, side, mode, verdict: verdict.as_str() });
+    log_verdict(cx, case, verdict.as_str());
     rows::decide(cx.tx, case.seq, verdict, reason)
+}
+
+fn log_verdict(cx: &mut TurnContext<'_, '_>, case: &MailJudgeCaseRow, verdict: &'static str) {
+    let mode = if case.waits { "enforce" } else { "shadow" };
+    cx.log(LogEvent::JudgeVerdict { id: case.id, side: case.side.as_str(), mode, verdict });
 }
 
 /// Starts commands, applies verdicts, and answers the senders whose wait has timed out.

@@ -163,6 +163,16 @@ pub(crate) fn contents(
     )
 }
 
+/// Replaces a held request's payload.
+pub(crate) fn set_payload(
+    tx: &mut StoreTx<'_>,
+    row: &HeldRequestRow,
+    payload: &Value,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE held SET payload = ?3 WHERE device = ?1 AND id = ?2";
+    tx.execute(sql, params![row.device.as_str(), row.id.as_str(), payload.to_string()]).map(drop)
+}
+
 /// Returns the unexpired requests that await the person, oldest first, from one sender or from all.
 pub(crate) fn open(
     view: &StoreReader<'_>,

@@ -137,6 +137,18 @@ pub(crate) fn seal_keys(view: &StoreReader<'_>, seq: i64) -> Result<Option<SealK
         .flatten())
 }
 
+/// Replaces the text and the keys of an envelope whose dates stay.
+pub(crate) fn set_envelope(
+    tx: &mut StoreTx<'_>,
+    id: &Ulid,
+    envelope: &str,
+    keys: &SealKeys,
+) -> Result<(), StoreError> {
+    let sql =
+        "UPDATE outbox SET envelope = ?2, bytes = octet_length(?2), seal_keys = ?3 WHERE id = ?1";
+    tx.execute(sql, params![id.as_str(), envelope, keys.text()]).map(drop)
+}
+
 /// Sets whether a row must be sealed again.
 pub(crate) fn set_misdated(
     tx: &mut StoreTx<'_>,

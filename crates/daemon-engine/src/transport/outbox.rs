@@ -32,6 +32,8 @@ use crate::transport::link;
 use crate::transport::link::RelayLink;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
+pub(crate) use reseal::rewrite;
+
 /// A summary of the outbox rows, in memory.
 #[derive(Debug)]
 pub(crate) struct OutboxSendState {

@@ -160,7 +160,7 @@ fn anything_but_a_verdict_passes_when_open_and_holds_when_closed() {
         Ok(""),
         Ok("pass"),
         Ok("[]"),
-        Ok(r#"{"verdict": "redact"}"#),
+        Ok(r#"{"verdict": "maybe"}"#),
     ];
     for (fail, stage) in [("open", "delivered"), ("closed", "held")] {
         let mut town = ConsentFixture::judged(
@@ -172,6 +172,64 @@ fn anything_but_a_verdict_passes_when_open_and_holds_when_closed() {
             town.ends(BOB, "x", answer);
             assert_eq!(town.stage(&id), stage, "{answer:?}");
         }
+    }
+}
+
+#[test]
+fn redactions_reach_neither_a_message_nor_a_task_on_either_side() {
+    let text = "Ask ada@example.com (café 12), or ada@example.com again.";
+    let overlapping = json!(["ada@example", {"quote": "example.com", "kind": "pii"}, "é 12"]);
+    for at in [ALICE, BOB] {
+        for (kind, verdict) in [("message", "redact"), ("task", "redact"), ("message", "pass")] {
+            let mut town = ConsentFixture::judged(at, enforcing());
+            ["first", text].iter().for_each(|text| _ = town.begins(text, kind));
+            town.bench.advance(1_000);
+
+            let answer = json!({"verdict": verdict, "redactions": overlapping});
+            town.ends(at, text, Ok(&answer.to_string()));
+            // The redaction is stored while its message waits behind the first.
+            town.set_judge(at, json!({"judge": enforcing()}));
+            town.decides(at, "first", "pass");
+            town.bench.advance(5_000);
+
+            let expected = ["first", "Ask [redacted] (caf[redacted]), or [redacted] again."];
+            assert_eq!(town.texts(), expected, "{at} {kind} {verdict}");
+            let whole = town.bench.call(BOB, CONN, "mail.export", json!({})).unwrap();
+            assert!(!whole.to_string().contains("example.com") && town.is_drained(at));
+        }
+    }
+}
+
+#[test]
+fn redactions_that_cannot_be_applied_stop_the_message_although_the_judge_fails_open() {
+    let text = json!([{"text": "one secret"}]);
+    let cases = [
+        (&text, Value::Null),
+        (&text, json!([])),
+        (&text, json!([""])),
+        (&text, json!("secret")),
+        (&text, json!([{"span": "secret"}])),
+        (&text, json!(["secret", "Secret"])),
+        (&text, json!(vec!["secret"; 65])),
+        (&json!([{"text": "secret"}, {"data": {"note": "secret"}}]), json!(["secret"])),
+        (&json!([{"text": "secret"}, {"raw": "c2VjcmV0", "filename": "a"}]), json!(["secret"])),
+        (&json!([{"text": "secret", "metadata": {"note": "secret"}}]), json!(["secret"])),
+        (&json!([{"text": "a,".repeat(50_000)}]), json!(["a"])),
+    ];
+    for (at, stage) in [(BOB, "held"), (ALICE, "rejected refused")] {
+        let mut town = ConsentFixture::judged(at, enforcing());
+        for (parts, redactions) in &cases {
+            let params = json!({"key": town.alice.key, "to": "bob/web", "parts": parts});
+            let call = town.bench.begin(ALICE, town.alice.conn, "msg.send", params);
+            town.bench.advance(6_000);
+            let id = town.sent(&call).unwrap()["envelopeId"].take();
+
+            let question = town.running(at)[0].to_owned();
+            let answer = json!({"verdict": "redact", "redactions": redactions});
+            town.ends(at, &question, Ok(&answer.to_string()));
+            assert_eq!(town.stage(id.as_str().unwrap()), stage, "{redactions}");
+        }
+        assert!(town.texts().is_empty());
     }
 }
 

@@ -1,12 +1,13 @@
-//! Reseals envelopes that were dated by a wrong clock, once the relay has confirmed the clock.
+//! Reseals queued envelopes: those that a wrong clock dated, once the relay has confirmed the
+//! clock, and those that the judge redacts.
 //! Spec: §5
 //!
 //! An envelope keeps its id, so it is delivered only once even if the first copy was accepted. It
-//! gets new timestamps and a fresh ephemeral key.
+//! gets a fresh ephemeral key.
 
 use messaging_core::code::Failure;
 use messaging_core::delegation::{DelegationGrant, GrantRequest, extend_chain};
-use messaging_core::envelope::Checked;
+use messaging_core::envelope::{Checked, Envelope};
 use messaging_core::ids::Ulid;
 use messaging_core::limits::{CLOCK_SKEW_MS, FRAME_BYTES};
 use messaging_core::seal::reopen;
@@ -70,11 +71,46 @@ fn reseal_at(
     keys: &SealKeys,
     at: Ms,
 ) -> Result<(SealedOutboxEnvelope, Option<(Ulid, Value)>), Failure> {
-    let old = Checked::read(json::parse(text.as_bytes(), FRAME_BYTES)?)?;
-    let mut payload = reopen(&old, keys.secret, &keys.recipient)?;
+    let (old, mut payload) = open(text, keys)?;
     let chain =
         payload.get_mut("delegation").map(|chain| re_sign_chain(engine, chain, at)).transpose()?;
-    let envelope = old.envelope();
+    Ok((seal_again(engine, cx, old.envelope(), &payload, at)?, chain))
+}
+
+/// Changes the payload of an envelope that was never sent. Returns `false`, and changes nothing, if
+/// `edit` refuses or the result cannot be sealed.
+pub(crate) fn rewrite(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+    edit: impl FnOnce(&Value) -> Option<Value>,
+) -> Result<bool, StoreError> {
+    let Some(row) = outbox::by_id(cx.tx, id)? else { return Ok(false) };
+    let old = outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
+    let new = old.and_then(|(text, keys)| {
+        let (old, payload) = open(&text, &keys).ok()?;
+        seal_again(engine, cx, old.envelope(), &edit(&payload)?, old.envelope().ts).ok()
+    });
+
+    let Some(new) = new else { return Ok(false) };
+    outbox::set_envelope(cx.tx, id, new.envelope.text.as_str(), &new.keys).map(|()| true)
+}
+
+/// Returns a queued envelope and its payload.
+fn open(text: &str, keys: &SealKeys) -> Result<(Checked, Value), Failure> {
+    let old = Checked::read(json::parse(text.as_bytes(), FRAME_BYTES)?)?;
+    let payload = reopen(&old, keys.secret, &keys.recipient)?;
+    Ok((old, payload))
+}
+
+/// Seals `payload` with the id and the ends of `envelope`, and the date `at`.
+fn seal_again(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    envelope: &Envelope,
+    payload: &Value,
+    at: Ms,
+) -> Result<SealedOutboxEnvelope, Failure> {
     let sealed = envelope.sealed().ok_or(Failure::invalid("enc"))?;
     let device = engine.realm.device(&sealed.to.device).ok_or(Failure::invalid("to"))?;
     let letter = UnsealedEnvelope {
@@ -82,10 +118,10 @@ fn reseal_at(
         from_agent: envelope.from.agent.as_ref(),
         to: &EnvelopeRecipient::of(device, sealed.to.agent.clone()),
         reply_to: sealed.reply_to,
-        payload: &payload,
+        payload,
         at,
     };
-    Ok((outbound::seal_as(engine, cx, &letter, Some(envelope.id))?, chain))
+    outbound::seal_as(engine, cx, &letter, Some(envelope.id))
 }
 
 /// Re-signs the last grant of a delegation chain, because this device dated that grant with the

@@ -412,6 +412,8 @@ macro_rules! for_each_method {
                 $crate::params::Nothing => $crate::results::Done, tau::reload, "ours, §8.2";
             GuestRegister "guest.register" [Admin] Local Free Grant Any Anyone
                 $crate::params::session::RegisterGuest => $crate::results::session::Registered, session::register_guest, "ours, §8.2";
+            SessionReset "session.reset" [Admin] Local Key Grant Any Anyone
+                $crate::params::session::ResetSession => $crate::results::Done, session::reset, "ours, §8.2";
         }
     };
 }
@@ -625,7 +627,8 @@ mod tests {
                 "team.setPinnedRelay",
                 "team.reloadHost",
                 "tau.reload",
-                "guest.register"
+                "guest.register",
+                "session.reset",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

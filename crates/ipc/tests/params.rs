@@ -203,6 +203,7 @@ fn example(method: Method) -> Value {
         }
         TeamCreatePersonal => json!({"team": "T", "person": "ada", "label": "desk"}),
         GuestRegister => json!({"key": "k".repeat(22), "name": "tau"}),
+        SessionReset => json!({"key": key, "end": true}),
         TeamSetRelay => json!({"relay": "wss://x/v1/connect"}),
         AgentsMessage => json!({"id": ULID}),
         AgentsSubscribe | ChangesWatch => json!({}),

@@ -4,6 +4,7 @@
 //! Scopes restrain cooperative agents. They are not a sandbox.
 
 use messaging_core::code::Code;
+use messaging_core::time::Ms;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Kinship, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
@@ -96,8 +97,8 @@ pub(crate) fn excluding(
 }
 
 /// Checks that a session may start an exchange. The scope of each end on this device must allow it,
-/// unless an ancestor writes to its descendant. Replies are always allowed, and are not checked
-/// here.
+/// unless an ancestor writes to its descendant. A reply is not checked here, if [`held_name_at`]
+/// holds for both ends.
 ///
 /// Errors: `forbidden`, naming the scope.
 pub(crate) fn check_send(
@@ -112,6 +113,16 @@ pub(crate) fn check_send(
         check_end(view, to, MessageCounterpart::Local(from))?;
     }
     check_end(view, from, to)
+}
+
+/// Whether the agent that has a session's name now also had it at the time of a message. Only then
+/// does a reply to that message pass the scopes.
+pub(crate) fn held_name_at(
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+    at: Ms,
+) -> Result<bool, StoreError> {
+    Ok(sessions::held_since(view, session.id)? <= at)
 }
 
 /// Checks the scope at one end of an exchange.

@@ -192,9 +192,12 @@ pub(crate) fn register(
     Ok(RegisteredSession { row, taken_over: predecessor.is_some(), changed: true })
 }
 
-/// Copies a session's groups and title to the session that takes it over. The status and the peek
-/// setting belong to one conversation, and end with it.
+/// Copies a session's groups, title and right to replies to the session that takes it over. The
+/// status and the peek setting belong to one conversation, and end with it.
 fn inherit(cx: &mut TurnContext<'_, '_>, from: SessionId, to: SessionId) -> Result<(), StoreError> {
+    let since = sessions::held_since(cx.tx, from)?;
+    sessions::set_held_since(cx.tx, to, since)?;
+
     for group in groups::of(cx.tx, from)? {
         groups::add(cx.tx, &group, to)?;
     }

@@ -126,9 +126,7 @@ pub(super) fn send(
     if session.is_guest && !engine.is_me(&to.device) {
         return Err(CallError::refused(Code::UnknownSession, LOCAL_ONLY));
     }
-    if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
-        check_scope(engine, cx, session, &to)?;
-    }
+    check_scope(engine, cx, session, &to, answered.as_ref())?;
     let answered = answered.map(|answered| answered.context);
     let ties = causal_links(&params, &about);
     let place = causal_budget::chain_position(&engine.config, cx, session, &to, &ties)?;
@@ -274,15 +272,29 @@ fn ask_judge(
     )?)
 }
 
-/// Errors: `forbidden` if the scope of the sender, or of a local recipient, excludes the other.
+/// Errors: `forbidden` if the scope of the sender, or of a local recipient, excludes the other. A
+/// reply passes, unless one of the two names has a new holder.
 fn check_scope(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     from: &SessionRow,
     to: &EnvelopeRecipient,
+    answered: Option<&RepliedToMessage>,
 ) -> CallResult<()> {
     let name = if engine.is_me(&to.device) { to.agent.as_ref() } else { None };
-    match name.map(|name| sessions::by_name(cx.tx, name)).transpose()? {
+    let recipient = name.map(|name| sessions::by_name(cx.tx, name)).transpose()?;
+    if let Some(at) = answered.and_then(|answered| answered.received_from(to)) {
+        let is_same_recipient = match &recipient {
+            Some(Some(local)) => lineage::held_name_at(cx.tx, local, at)?,
+            _ => true,
+        };
+        // A worker's inbox has only its own mail, also that of its earlier runs.
+        if is_same_recipient && (from.tree.is_worker || lineage::held_name_at(cx.tx, from, at)?) {
+            return Ok(());
+        }
+    }
+
+    match recipient {
         Some(Some(local)) if !local.is_cli() => {
             lineage::check_send(cx.tx, from, MessageCounterpart::Local(&local))
         }

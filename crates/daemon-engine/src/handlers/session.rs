@@ -7,7 +7,9 @@ use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_ipc::error::Reason;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::params::session::{CheckCaller, Host, Register, RegisterGuest, Update};
+use messaging_ipc::params::session::{
+    CheckCaller, Host, Register, RegisterGuest, ResetSession, Update,
+};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::session::{CheckedCaller, Registered};
 use messaging_ipc::scalars::{List, Nullable, Str};
@@ -250,6 +252,29 @@ pub(super) fn unregister(
     sessions::unregister(cx, row)?;
     engine.ipc.release(row);
     if !row.is_guest {
+        engine.presence.changed();
+    }
+    Ok(HandlerResponse::Now(Done::OK))
+}
+
+/// Records that an agent's name has a new holder, or ends its session for that holder.
+pub(super) fn reset(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: ResetSession,
+) -> HandlerResult<Done> {
+    super::worker::refuse_under_host(engine)?;
+    let row = call.session()?;
+    if row.is_cli() || row.is_offer() || row.tree.is_worker {
+        let words = "a mailbox, an offer and a worker never change their holder";
+        return Err(CallError::refused(Code::InvalidState, words));
+    }
+
+    rows::set_held_since(cx.tx, row.id, cx.now.wall)?;
+    if params.end {
+        sessions::end(cx, row)?;
+        engine.ipc.release(row);
         engine.presence.changed();
     }
     Ok(HandlerResponse::Now(Done::OK))

@@ -335,8 +335,10 @@ fn is_out_of_scope(
     }
     let about = letter.envelope.sealed().and_then(|sealed| sealed.reply_to);
     let answered = about.map(|id| sent::get(cx.tx, &id)).transpose()?.flatten();
-    if answered
-        .is_some_and(|sent| sent.session == Some(session.id) && sent.to_device == sender.machine)
+    if let Some(sent) = answered
+        && sent.session == Some(session.id)
+        && sent.to_device == sender.machine
+        && lineage::held_name_at(cx.tx, session, sent.ts)?
     {
         return Ok(false);
     }

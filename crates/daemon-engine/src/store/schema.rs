@@ -195,7 +195,8 @@ const SCHEMA_8: SchemaMigration = SchemaMigration {
     ],
 };
 
-/// Adds which messages a guarded turn sent, and the call that the guard denied for a request.
+/// Adds which messages a guarded turn sent, the call that the guard denied for a request, and since
+/// when a session's name has had its holder.
 const SCHEMA_9: SchemaMigration = SchemaMigration {
     schema: 9,
     steps: &[
@@ -205,6 +206,11 @@ const SCHEMA_9: SchemaMigration = SchemaMigration {
             decl: "INTEGER NOT NULL DEFAULT 0",
         },
         MigrationStep::Column { table: "inbox", name: "denied", decl: "TEXT" },
+        MigrationStep::Column {
+            table: "sessions",
+            name: "held_since",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
         MigrationStep::Create(
             "CREATE INDEX IF NOT EXISTS inbox_denied ON inbox(seq) WHERE denied IS NOT NULL",
         ),

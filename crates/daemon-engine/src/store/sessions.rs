@@ -254,9 +254,9 @@ pub(crate) fn count_open(view: &StoreReader<'_>, guests: bool) -> Result<u64, St
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<SessionId, StoreError> {
     tx.execute(
         "INSERT INTO sessions (key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
-           since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest)
+           since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest, held_since)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20,
-           ?21, ?22, ?23, ?24)",
+           ?21, ?22, ?23, ?24, ?13)",
         params![
             row.key_hash,
             row.name.as_str(),
@@ -388,6 +388,22 @@ pub(crate) fn parent(
     let sql = "SELECT parent_id FROM sessions WHERE id = ?1";
     let found = view.row(sql, params![id.0], |row| ColumnReader::of(row).row_id_or_none())?;
     Ok(found.flatten().map(SessionId))
+}
+
+/// Returns since when the same agent has held a session's name.
+pub(crate) fn held_since(view: &StoreReader<'_>, id: SessionId) -> Result<Ms, StoreError> {
+    let sql = "SELECT held_since FROM sessions WHERE id = ?1";
+    view.row(sql, params![id.0], |row| ColumnReader::of(row).ms())?.ok_or(StoreError::Other)
+}
+
+/// Records since when the same agent has held a session's name.
+pub(crate) fn set_held_since(
+    tx: &mut StoreTx<'_>,
+    id: SessionId,
+    at: Ms,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE sessions SET held_since = ?2 WHERE id = ?1";
+    tx.execute(sql, params![id.0, at.as_i64()]).map(drop)
 }
 
 /// Changes a session's scope.

@@ -65,6 +65,69 @@ fn write(
 }
 
 #[test]
+fn replies_pass_a_scope_only_between_the_same_two_holders() {
+    for changed in ["nobody", "api", "web"] {
+        let (mut bench, _lead) = team();
+        let [api, web] = ["api", "web"].map(|name| {
+            let session = bench.session(0, name, json!({}));
+            let held = json!({"key": session.key, "agent": "codex"});
+            bench.call(0, CONN, "session.register", held).unwrap();
+            session
+        });
+        let desk = bench.session(1, "desk", json!({}));
+        bench.advance(61_000);
+        let reply = |id: String| json!({"replyTo": id});
+        let from_api = reply(bench.send(&api, "alice/web", "Hi."));
+        let to_desk = reply(bench.send(&web, "alice/desk", "Hi."));
+        bench.advance(1_000);
+        bench.call(0, CONN, "scope.set", json!({"agent": "web", "scope": "none"})).unwrap();
+
+        for (name, session) in [("api", &api), ("web", &web)] {
+            if name == changed {
+                bench.call(0, CONN, "session.reset", json!({"key": session.key})).unwrap();
+            }
+        }
+
+        let local = write(&mut bench, &web, "alice/api", from_api);
+        assert_eq!(local.err().as_deref(), (changed != "nobody").then_some("forbidden"));
+        write(&mut bench, &desk, "alice/web", to_desk).unwrap();
+        bench.advance(1_000);
+        assert_eq!(bench.texts(&web).len(), if changed == "web" { 1 } else { 2 }, "{changed}");
+    }
+}
+
+#[test]
+fn new_worker_of_the_same_name_gets_no_reply_from_outside_its_scope() {
+    let (mut bench, lead) = team();
+    let other = bench.session(0, "other", json!({}));
+    let first = spawn(&mut bench, &lead, "w", Some("own")).unwrap();
+    let reply = json!({"replyTo": bench.send(&first, "alice/other", "Hi.")});
+    end(&mut bench, "w", "exited", "");
+    bench.advance(1_000);
+
+    let second = json!({
+        "workerKey": "the-key-of-the-second-session", "keeperKey": keeper("second"), "name": "w", "title": "Work.", "scope": "none"
+    });
+    bench.ask(&lead, "worker.spawn", second).unwrap();
+
+    assert_eq!(write(&mut bench, &other, "alice/w", reply).unwrap_err(), "forbidden");
+}
+
+#[test]
+fn scoped_agent_does_not_take_over_an_ended_agents_mail() {
+    for (scope, mail) in [(json!({}), 1), (json!({"scope": "none"}), 0)] {
+        let (mut bench, lead) = team();
+        let old = bench.session(0, "api", json!({}));
+        bench.send(&lead, "alice/api", "Private.");
+        bench.ask(&old, "session.unregister", json!({})).unwrap();
+
+        let new = bench.session(0, "api", scope);
+
+        assert_eq!(bench.texts(&new).len(), mail);
+    }
+}
+
+#[test]
 fn the_first_report_is_the_result_and_it_is_news_once() {
     let (mut bench, lead) = team();
     let worker = spawn(&mut bench, &lead, "w", None).unwrap();

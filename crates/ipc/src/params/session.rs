@@ -29,6 +29,27 @@ pub struct RegisterGuest {
 
 impl Params for RegisterGuest {}
 
+/// Says that another agent holds a session's name from now on. Replies to earlier messages, from it
+/// or to it, no longer pass a scope.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ResetSession {
+    /// The session.
+    pub key: SessionKey,
+    /// Also ends the session, so that the new holder gets none of its mail.
+    #[serde(default)]
+    pub end: bool,
+}
+
+impl ResetSession {
+    /// Returns the parameters.
+    #[must_use]
+    pub const fn new(key: SessionKey, end: bool) -> Self {
+        Self { key, end }
+    }
+}
+
 /// Registers a new session or resumes an existing one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -230,7 +251,7 @@ pub struct Update {
     pub doing: Nullable<Str<0, PRESENCE_TEXT>>,
 }
 
-keyed!(Update);
+keyed!(ResetSession, Update);
 
 /// Asks whether a process runs in an agent's shell.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -17,9 +17,8 @@ pub(super) fn name_for(
     wish: &NewSessionOptions,
 ) -> CallResult<(SessionName, Option<SessionRow>)> {
     let NewSessionOptions { name: wished, agent, folder, .. } = wish;
-    // A harness that runs under a worker must not inherit the mail of one of the person's own
-    // agents.
-    let may_take_over = wish.tree.parent.is_none();
+    // An agent with a parent or a scope must not inherit the mail of one of the person's own agents.
+    let may_take_over = wish.tree.parent.is_none() && wish.tree.scope.is_none();
     if may_take_over
         && let Some(folder) = folder.as_ref()
         && let Some(kept) = sessions::kept_in(cx.tx, folder, wished)?

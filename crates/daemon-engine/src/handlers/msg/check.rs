@@ -35,9 +35,7 @@ pub(in crate::handlers) fn check(
         prepare_own(engine, cx, &address, false)?;
         let (to, _) =
             resolve_recipient(engine, cx, (&address, None), &MessageTaskRelation::Nothing, false)?;
-        if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
-            check_scope(engine, cx, session, &to)?;
-        }
+        check_scope(engine, cx, session, &to, answered.as_ref())?;
 
         let position = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
         position.check_room(cx, engine.config.causal_limit, session, params.to.len() as u64)?;

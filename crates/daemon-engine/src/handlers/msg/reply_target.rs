@@ -3,6 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
+use messaging_core::time::Ms;
 
 use crate::engine::DaemonEngine;
 use crate::handlers::field;
@@ -16,8 +17,8 @@ pub(super) struct RepliedToMessage {
     pub(super) context: String,
     /// The message's peer agent.
     peer: EnvelopeRecipient,
-    /// Whether the session received the message rather than sent it.
-    is_received: bool,
+    /// When the session received the message. `None` if it sent it.
+    received_at: Option<Ms>,
 }
 
 impl RepliedToMessage {
@@ -33,7 +34,8 @@ impl RepliedToMessage {
             let device = item.from_device;
             let label = item.from_label;
             let peer = EnvelopeRecipient { person, device, label, agent: item.from_agent };
-            return Ok(Some(Self { context: item.context_id, peer, is_received: true }));
+            let received_at = Some(item.arrived_at);
+            return Ok(Some(Self { context: item.context_id, peer, received_at }));
         }
         let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
             return Err(CallError::refused(
@@ -45,12 +47,13 @@ impl RepliedToMessage {
         let device = row.to_device;
         let label = row.to_label;
         let peer = EnvelopeRecipient { person, device, label, agent: row.to_agent };
-        Ok(Some(Self { context: row.context_id, peer, is_received: false }))
+        Ok(Some(Self { context: row.context_id, peer, received_at: None }))
     }
 
-    /// Whether the session received the message from this agent.
-    pub(super) fn was_received_from(&self, agent: &EnvelopeRecipient) -> bool {
-        self.is_received && (self.peer.device, &self.peer.agent) == (agent.device, &agent.agent)
+    /// Returns when the session received the message, if it came from this agent.
+    pub(super) fn received_from(&self, agent: &EnvelopeRecipient) -> Option<Ms> {
+        let is_sender = (self.peer.device, &self.peer.agent) == (agent.device, &agent.agent);
+        if is_sender { self.received_at } else { None }
     }
 
     /// Pins a reply to the original peer's device, so that it never reaches an agent of the same

@@ -48,6 +48,9 @@ pub(crate) struct ScpAuditDetail {
     pub(crate) auth: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) turns: Option<usize>,
+    /// The unread deliveries that a name's new holder did not get.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) dropped: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) method: Option<String>,
 }

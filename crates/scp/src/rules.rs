@@ -25,7 +25,9 @@ use crate::params::{ScpEndpointParams, ScpUnsupportedParam};
 use crate::store::ScpParticipant;
 use crate::view::ScpPeerList;
 
-pub(crate) use caps::{ScpScopeCap, ScpScopePreset, change, inherit, scope_if_limiting};
+pub(crate) use caps::{
+    ScpScopeCap, ScpScopePreset, adopt_daemons, change, inherit, scope_if_limiting,
+};
 pub(crate) use selectors::{ScpAgentSelector, ScpSelectorList};
 pub(crate) use view::preset_name;
 use view::{ScpRuleDirection, ScpScopeView};

@@ -19,7 +19,7 @@ const DIFFERENCES: &[&str] = &[
     "6.4: A claim that joins its session keeps that endpoint's handle. At most 150 endpoints are present; the oldest subagent then goes offline. An absent endpoint's inbox and allow list are kept for a day.",
     "6.5: Process keys are checked with the kernel where they can be. A process below a scoped endpoint cannot act outside that endpoint's tree, and a worker of `messaging spawn` cannot bind an endpoint.",
     "6.6: A human must pass the daemon's test for the person, and has a terminal unless tty is false. Without one it changes no rules and does not peek, but native agents and the daemon's guards still see the mailbox cli. join and live are refused.",
-    "6.10: An incarnation keeps the endpoint's mail, title and reply grants, and its claim may join the earlier holder's groups again. Two claims without a process or a grant count as one holder.",
+    "6.10: An incarnation through a grant is a new endpoint, with a new id and no descendants. Any other may join the earlier holder's groups again in its claim. Delivered messages keep their relation. Two claims without a process or a grant count as one holder.",
     "7.3: Private data and attachments never leave the machine, and a message expires after 7 days at most. Thread names are ASCII. All recipients are checked first; one that is refused after another has the message is named in warnings.",
     "7.6: A first reply is not exempt from the inbox limit. require_reply of a person who is not trusted holds no stop.",
     "7.8, 12.2: The daemon's credential patterns, quotas, rates and causal budget replace SCP's. The causal budget, hops, a thread's length and a full inbox give no retry_after. prompted is a person's act, except from an endpoint with a parent.",

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use messaging_core::ids::GroupName;
 use messaging_ipc::call as ipc;
 use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::session::ResetSession;
 use messaging_runtime::clock::wall;
 
 use crate::audit::{ScpAuditDetail, ScpAuditEntry};
@@ -13,7 +14,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::DEPTH_MAX;
 use crate::origin::ScpClientProcess;
 use crate::rules::{self, ScpScopeCap};
-use crate::store::{HUMAN, ScpEndpointGrant, ScpParticipant};
+use crate::store::{self, HUMAN, ScpEndpointGrant, ScpParticipant};
 use crate::{groups, link, peek, workers};
 
 #[derive(Default)]
@@ -44,6 +45,14 @@ pub(super) async fn assign_endpoint(
         if number > 1 {
             wish.handle = format!("{:.58}-{number}", base.as_str()).parse()?;
         }
+        if let Some(grant) = wanted.grant
+            && let Some(old) = broker.endpoint_by_handle(&wish.handle)
+            && is_in_place(&old, &wish, spawn)
+            && is_vacant(broker, &old)
+        {
+            groups::check_join(broker, &wish, wanted.groups).await?;
+            replace(broker, &old.id, &mut wish, grant).await?;
+        }
         let Some(old) = broker.endpoint_by_handle(&wish.handle) else {
             groups::check_join(broker, &wish, wanted.groups).await?;
             match create(broker, &wish, spawn, wanted.is_exact).await {
@@ -52,21 +61,17 @@ pub(super) async fn assign_endpoint(
             }
         };
 
-        let is_in_place = old.harness == wish.harness
-            && old.parent == wish.parent
-            && old.keeper.is_none()
-            && spawn.is_none();
         let is_vacant = is_vacant(broker, &old);
         let is_unheld = old.process.is_none() && old.session.is_none();
         let is_joinable = wanted.is_exact && (is_unheld || old.process == wish.process);
-        if !is_in_place || !(is_vacant || is_joinable) {
+        if !is_in_place(&old, &wish, spawn) || !(is_vacant || is_joinable) {
             continue;
         }
 
         groups::check_join(broker, &old, wanted.groups).await?;
         let id = old.id.clone();
         if is_vacant {
-            take_over(broker, old, wish, wanted).await?;
+            take_over(broker, &id, wish).await?;
         } else {
             origin.check_asserted(&old)?;
             super::join(broker, old, &ScpParticipant { process: None, session: None, ..wish })
@@ -87,21 +92,62 @@ fn is_vacant(broker: &ScpBroker, row: &ScpParticipant) -> bool {
         })
 }
 
-/// Gives an offline endpoint to a new claim, together with its mail and its caps (scope limits).
-async fn take_over(
+/// Whether a claim is for the same harness and place in the tree as an endpoint, and neither is a worker.
+fn is_in_place(
+    old: &ScpParticipant,
+    wish: &ScpParticipant,
+    spawn: Option<&ScpEndpointGrant>,
+) -> bool {
+    old.harness == wish.harness
+        && old.parent == wish.parent
+        && old.keeper.is_none()
+        && spawn.is_none()
+}
+
+/// Takes away what belonged to an endpoint's holder: its groups go to `heir`, and its spent grant and
+/// its right to replies end. Do this first, so that a crash cannot leave them to the new holder.
+async fn reset(broker: &ScpBroker, old: &ScpParticipant, heir: &str, end: bool) -> ScpResult<()> {
+    groups::transfer_ownership(broker, &old.id, heir)?;
+    if let Some(spent) = old.grant.as_ref().map(|id| broker.db.grant(id)).transpose()?.flatten() {
+        broker.db.write(|tx| store::put_grant(tx, &ScpEndpointGrant { is_over: true, ..spent }))?;
+    }
+    broker.call::<ipc::SessionReset>(&ResetSession::new(old.key.clone(), end)).await?;
+
+    let dropped = if end { Some(broker.db.unread(&old.id)?.len()) } else { None };
+    let detail = ScpAuditDetail { dropped, ..ScpAuditDetail::default() };
+    broker.audit(&ScpAuditEntry::new("scope_reset", old.address(), detail))
+}
+
+/// Ends an offline endpoint, so that a grant's new endpoint gets its name and none of its mail. Only
+/// the person's cap passes on.
+async fn replace(
     broker: &ScpBroker,
-    old: ScpParticipant,
-    wish: ScpParticipant,
-    wanted: &ScpClaimOptions<'_>,
+    id: &str,
+    wish: &mut ScpParticipant,
+    grant: &ScpEndpointGrant,
 ) -> ScpResult<()> {
-    let is_incarnation = old.process != wish.process || wanted.grant.is_some();
+    link::register(broker, id).await?;
+    rules::adopt_daemons(broker).await?;
+    let old = broker.endpoint(id)?;
+    if grant.issuer != HUMAN
+        && let Some(cap) = old.caps.iter().find(|cap| cap.by == HUMAN)
+    {
+        wish.set_cap(cap.clone());
+    }
+
+    reset(broker, &old, &grant.issuer, true).await?;
+    broker.link()?.held.borrow_mut().remove(id);
+    broker.with_live_state(id, |live| live.seat = None);
+    broker.save(&ScpParticipant { is_gone: true, is_present: false, ..old })
+}
+
+/// Gives an offline endpoint to a claim without a grant, together with its mail and its caps (scope limits).
+async fn take_over(broker: &ScpBroker, id: &str, wish: ScpParticipant) -> ScpResult<()> {
+    let mut old = broker.endpoint(id)?;
+    let is_incarnation = old.process != wish.process;
     if is_incarnation {
-        // Do this first, so that a crash cannot leave the groups to the new holder.
-        groups::transfer_ownership(
-            broker,
-            &old.id,
-            wanted.grant.map_or(HUMAN, |grant| &grant.issuer),
-        )?;
+        old = link::register(broker, id).await?;
+        reset(broker, &old, HUMAN, false).await?;
     }
 
     let mut row = ScpParticipant {
@@ -140,11 +186,6 @@ async fn take_over(
     if is_incarnation {
         groups::leave_all(broker, &row).await?;
         peek::switch(broker, &row, row.handle.clone(), Some(false)).await?;
-        broker.audit(&ScpAuditEntry::new(
-            "scope_reset",
-            row.address(),
-            ScpAuditDetail::default(),
-        ))?;
     }
     Ok(())
 }

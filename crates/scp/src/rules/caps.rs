@@ -141,7 +141,7 @@ impl ScpParticipant {
 }
 
 /// Records the scopes that the person has changed with `messaging workers scope`. The caller holds `claiming`.
-pub(super) async fn adopt_daemons(broker: &ScpBroker) -> ScpResult<()> {
+pub(crate) async fn adopt_daemons(broker: &ScpBroker) -> ScpResult<()> {
     let scopes = view::scopes(broker).await?;
     for mut row in broker.endpoints(|_| true) {
         let found = scopes.iter().find(|found| found.agent == row.handle);

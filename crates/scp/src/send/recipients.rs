@@ -32,8 +32,8 @@ pub(super) fn check_list(broker: &ScpBroker, to: &[String]) -> ScpResult<()> {
     Ok(())
 }
 
-/// Returns the recipients, sorted and without duplicates. A reply to the sender of `parent` is
-/// always allowed.
+/// Returns the recipients, sorted and without duplicates. The daemon decides on a reply to the
+/// sender of `parent`.
 pub(super) async fn resolve(
     broker: &ScpBroker,
     me: &ScpParticipant,

@@ -80,6 +80,44 @@ fn a_human_without_a_terminal_is_labelled_and_has_none_of_the_persons_powers() {
 }
 
 #[test]
+fn a_new_holder_of_a_name_has_no_reply_grants_and_through_a_grant_no_mail() {
+    let (_house, _alice, server) = alone();
+    let mut person = server.hello(json!({"human": true}));
+    let [mut lead, mut outsider] = ["lead", "outsider"].map(|name| server.claim(name));
+    for (name, pid, is_granted) in
+        [("same", 9_000_001, false), ("other", 9_000_002, false), ("granted", 9_000_002, true)]
+    {
+        let mut claim = |pid: u32| {
+            let grant = is_granted.then(|| lead.call("grant", json!({}))["token"].take());
+            let process = format!("pid:{pid}:{name}");
+            server.hello(json!({"claim": {"handle": name, "process": process, "grant": grant}}))
+        };
+        let mut old = claim(9_000_001);
+        let address = old.address().to_owned();
+        let received = outsider.send(name, "for the old holder")["id"].take();
+        let sent = old.send("outsider", "from the old holder")["id"].take();
+        person.call("rules_set", json!({"endpoint": name, "scope": "none"}));
+        drop(old);
+        wait("its leaving", || {
+            let offline = person.call("list", json!({"presence": "offline"}));
+            column(&offline["endpoints"], "/address").contains(&address.as_str()).then_some(())
+        });
+
+        let mut new = claim(pid);
+
+        assert_eq!(
+            [new.address(), new.hello["endpoint"]["scope"].as_str().unwrap()],
+            [&address, "none"]
+        );
+        let mail = new.call("inbox", json!({}))["messages"].take();
+        assert_eq!(mail == json!([]), is_granted, "{name}");
+        let reply = |to, id| json!({"to": to, "reply_to": id, "body": "x"});
+        assert_eq!(new.try_call("send", reply("outsider", received)).is_ok(), name == "same");
+        assert_eq!(outsider.try_call("send", reply(name, sent)).is_ok(), name == "same");
+    }
+}
+
+#[test]
 fn a_new_holder_of_a_name_does_not_own_the_old_ones_groups() {
     let (_house, _alice, server) = alone();
     let mut person = server.hello(json!({"human": true}));

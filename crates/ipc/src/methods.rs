@@ -414,6 +414,8 @@ macro_rules! for_each_method {
                 $crate::params::session::RegisterGuest => $crate::results::session::Registered, session::register_guest, "ours, §8.2";
             SessionReset "session.reset" [Admin] Local Key Grant Any Anyone
                 $crate::params::session::ResetSession => $crate::results::Done, session::reset, "ours, §8.2";
+            SessionReportLoop "session.reportLoop" [Admin] Local Key Grant Any Anyone
+                $crate::params::KeyOnly => $crate::results::Done, session::report_loop, "ours, §8.3";
         }
     };
 }
@@ -629,6 +631,7 @@ mod tests {
                 "tau.reload",
                 "guest.register",
                 "session.reset",
+                "session.reportLoop",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

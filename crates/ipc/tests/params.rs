@@ -38,7 +38,7 @@ fn example(method: Method) -> Value {
         SessionUpdate => {
             json!({"key": key, "state": "idle", "tier": "pull", "repo": null, "branch": "b", "doing": null})
         }
-        SessionUnregister | EventsSubscribe => json!({"key": key}),
+        SessionUnregister | EventsSubscribe | SessionReportLoop => json!({"key": key}),
         DeviceBind => json!({"token": "t", "label": "desk", "kind": "jelly-host"}),
         MsgSend => {
             json!({"key": key, "to": "bob/api@laptop", "kind": "task", "contextId": "c", "taskId": ULID,

@@ -8,7 +8,7 @@ use messaging_core::ids::{self, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::call as ipc;
-use messaging_ipc::params::{msg, task};
+use messaging_ipc::params::{KeyOnly, msg, task};
 use messaging_ipc::scalars::{List, Metadata, Target, True};
 use messaging_ipc::shapes::{Kinship, Part, REPLY_EXTENSION, SendResult};
 use messaging_runtime::clock::wall;
@@ -128,6 +128,10 @@ pub(crate) async fn post(
         _ => 0,
     };
     if first.is_none() && (hop > HOP_MAX || broker.db.thread_length(&thread)? >= THREAD_MAX) {
+        if !me.is_human() {
+            // The sender must get this refusal, also from a daemon that is too old for the alert.
+            let _ = broker.call::<ipc::SessionReportLoop>(&KeyOnly { key: me.key.clone() }).await;
+        }
         return Err(ScpErrorKind::LoopGuard.error(format!(
             "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"
         )));

@@ -24,6 +24,7 @@ use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::{self, ParkedCall};
 use crate::membership::rotation;
+use crate::people::notices;
 use crate::realm::home::MemberStatus;
 use crate::realm::host::{CallAuthorization, LAPSED};
 use crate::store::sessions::{self as rows, SessionRow};
@@ -158,7 +159,14 @@ fn run<C: Typed>(
             match secret_scan::screen(&engine.home.own_keys, refuse_secrets, C::METHOD, params) {
                 Ok(credential) => {
                     let call = IpcCallContext { reply: reply.clone(), session, access, credential };
-                    handler(engine, cx, &call, typed)
+                    let handled = handler(engine, cx, &call, typed);
+                    if let (Err(CallError::Refused(refusal)), Some(session)) =
+                        (&handled, &call.session)
+                        && refusal.as_code() == Code::LoopGuard
+                    {
+                        notices::loop_stopped(engine, cx, &session.name, None)?;
+                    }
+                    handled
                 }
                 Err(failure) => Err(failure.into()),
             }

@@ -280,6 +280,17 @@ pub(super) fn reset(
     Ok(HandlerResponse::Now(Done::OK))
 }
 
+/// Alerts the person that a client's own loop limit has stopped the session's messages.
+pub(super) fn report_loop(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    _: KeyOnly,
+) -> HandlerResult<Done> {
+    crate::people::notices::loop_stopped(engine, cx, &call.session()?.name, None)?;
+    Ok(HandlerResponse::Now(Done::OK))
+}
+
 /// Checks the constraints on a session's `host` parameter that its type does not enforce.
 fn check_host(host: &Host) -> CallResult<()> {
     if host.pid <= 1 {

@@ -23,10 +23,10 @@ use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::judging;
-use crate::people::approvers;
 use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, chain_persons, decide_consent, sync};
+use crate::people::{approvers, notices};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
@@ -275,10 +275,10 @@ pub(super) enum EarlierMessageLink {
     ByReply,
 }
 
-/// Checks consent, then policy, in the order of §8.3. Writes nothing.
+/// Checks consent, then policy, in the order of §8.3. Stores no part of the message.
 pub(super) fn admit(
     engine: &mut DaemonEngine,
-    cx: &TurnContext<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     letter: &IncomingMail<'_>,
     tie: EarlierMessageLink,
 ) -> Result<MailConsentDecision, StoreError> {
@@ -380,10 +380,10 @@ pub(super) fn session_for(
 }
 
 /// Applies the inbound policy of §8.3 to a message that passed consent. Changes nothing except the
-/// loop guard's count.
+/// loop guard's count and its alert.
 pub(super) fn apply_inbound_policy(
     engine: &mut DaemonEngine,
-    cx: &TurnContext<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     letter: &IncomingMail<'_>,
     sender: RealmDevice,
     class: ConsentClass,
@@ -423,6 +423,9 @@ pub(super) fn apply_inbound_policy(
     // The last check before an item is created. A request whose delegation chain turns out to be
     // invalid (§6.7) is still counted.
     if guarded && is_loop() {
+        let (agent, from) =
+            if is_local { (letter.from, None) } else { (letter.to, Some(&sender.person)) };
+        notices::loop_stopped(engine, cx, agent, from)?;
         return Ok(Err(Code::LoopGuard));
     }
     Ok(Ok(AdmittedMail { sender, session, message, text, class }))
@@ -536,7 +539,7 @@ pub(super) fn store_in_inbox(
 
     subscriptions::inbox(&engine.ipc, cx, &row)?;
     if session.is_cli() {
-        crate::people::notices::mail(engine, cx, &row)?;
+        notices::mail(engine, cx, &row)?;
     }
     cx.mark_session_changed(session.id);
     wake::arrived(engine, cx, &row, &session)

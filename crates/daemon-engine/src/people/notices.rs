@@ -6,6 +6,7 @@
 
 mod alarms;
 mod devices;
+mod loops;
 mod notify;
 mod undecrypted;
 
@@ -33,6 +34,7 @@ use crate::turn::input::DaemonEffect;
 
 pub(crate) use alarms::watch;
 pub(crate) use devices::{begin, notify_changes};
+pub(crate) use loops::loop_stopped;
 pub(crate) use notify::of_task_end;
 pub(crate) use undecrypted::{rejected, unopened};
 

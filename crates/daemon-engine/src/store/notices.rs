@@ -108,6 +108,16 @@ pub(crate) fn forget_seen(tx: &mut StoreTx<'_>, id: &str) -> Result<(), StoreErr
     tx.execute("DELETE FROM notices WHERE id = ?1 AND acked_at IS NOT NULL", params![id]).map(drop)
 }
 
+/// Like [`forget_seen`], if it was seen before `time`.
+pub(crate) fn forget_seen_before(
+    tx: &mut StoreTx<'_>,
+    id: &str,
+    time: Ms,
+) -> Result<(), StoreError> {
+    let sql = "DELETE FROM notices WHERE id = ?1 AND acked_at < ?2";
+    tx.execute(sql, params![id, time.as_i64()]).map(drop)
+}
+
 /// Deletes a notification, so that its id can be used again.
 pub(crate) fn forget(tx: &mut StoreTx<'_>, id: &str) -> Result<(), StoreError> {
     tx.execute("DELETE FROM notices WHERE id = ?1", params![id])?;

@@ -7,7 +7,7 @@ use messaging_core::limits::TTL_MS;
 use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
 
-use super::fixture::{DaemonEngineFixture, TWO};
+use super::fixture::{CONN, DaemonEngineFixture, TWO};
 use super::forge::{ForgedEnvelope, mail, message, personal, receipt};
 use crate::config::InboxQuota;
 
@@ -288,6 +288,15 @@ fn fifty_agents_exchange_200_messages_a_minute_for_longer_than_any_window() {
     }
 }
 
+/// Returns the ids of Bob's unseen alerts about loops.
+fn loop_alerts(bench: &mut DaemonEngineFixture) -> Vec<String> {
+    bench.admin(1);
+    let listed = bench.call(1, CONN, "notice.list", json!({})).unwrap();
+    let ids =
+        listed["notices"].as_array().unwrap().iter().map(|notice| notice["id"].as_str().unwrap());
+    ids.filter(|id| id.starts_with("a_loop_")).map(str::to_owned).collect()
+}
+
 #[test]
 fn a_local_pair_is_stopped_by_the_pair_limit_the_quota_or_else_the_causal_budget() {
     type Change = fn(&mut crate::config::DaemonConfig);
@@ -311,6 +320,9 @@ fn a_local_pair_is_stopped_by_the_pair_limit_the_quota_or_else_the_causal_budget
         assert!((0..most).all(|_| refusal(&api).is_none()), "{most}");
         assert_eq!(refusal(&api).as_deref(), Some(code), "{most}");
         assert_eq!(refusal(&other), None, "{most}");
+
+        let expected: &[&str] = if code == "loop_guard" { &["a_loop_api"] } else { &[] };
+        assert_eq!(loop_alerts(&mut bench), expected, "{most}");
     }
 }
 
@@ -335,11 +347,18 @@ fn two_agents_that_answer_each_other_are_stopped_and_a_terminal_is_not() {
         refused
     };
     assert_eq!(refused(&mut bench, "me", 40), 0);
+    assert!(loop_alerts(&mut bench).is_empty());
     assert_eq!(refused(&mut bench, "api", 35), 5);
     // Mail under a session name that the sending device made up counts against that device's own
     // limit.
     assert_eq!(refused(&mut bench, "made-up", 35), 5);
+    assert_eq!(loop_alerts(&mut bench), ["a_loop_web"]);
+
+    bench.call(1, CONN, "notice.ack", json!({"ids": ["a_loop_web"]})).unwrap();
     assert_eq!(refused(&mut bench, "made-up-2", 3), 3);
+    assert!(loop_alerts(&mut bench).is_empty());
+
     bench.advance(600_000);
-    assert_eq!(refused(&mut bench, "api", 1), 0);
+    assert_eq!(refused(&mut bench, "api", 31), 1);
+    assert_eq!(loop_alerts(&mut bench), ["a_loop_web"]);
 }

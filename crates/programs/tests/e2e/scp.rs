@@ -436,7 +436,7 @@ fn groups_and_peeks_are_the_daemons() {
 
 #[test]
 fn two_endpoints_that_answer_each_other_for_ever_are_stopped() {
-    let (_house, _alice, server) = alone();
+    let (_house, alice, server) = alone();
     let mut pair = [server.claim("ping"), server.claim("pong")];
     pair[0].send("pong", "0");
     let refusal = (1..100).find_map(|hop| {
@@ -447,6 +447,8 @@ fn two_endpoints_that_answer_each_other_for_ever_are_stopped() {
         client.try_call("send", reply).err()
     });
     assert_eq!(refusal.unwrap(), "loop_guard");
+    let status = alice.json(&["status"]).to_string();
+    assert!(status.contains("Loop protection stopped the messages of pong"), "{status}");
 }
 
 #[test]

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_ipc::call as ipc;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction};
-use messaging_ipc::scalars::List;
+use messaging_ipc::params::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction, Resolve};
+use messaging_ipc::scalars::{Broadcast, List};
 use serde::{Deserialize, Serialize};
 
 use crate::address;
@@ -81,10 +81,17 @@ pub(crate) async fn recipients(
     name: &str,
 ) -> ScpResult<Vec<SessionName>> {
     let group = all(broker).await?.into_iter().find(|(found, _)| found.as_str() == name);
-    let members = group
-        .map(|(_, group)| group.members)
-        .filter(|members| sender.is_at_terminal() || members.contains(&sender.handle));
-    Ok(members.into_iter().flatten().filter(|member| *member != sender.handle).collect())
+    let group = group
+        .filter(|(_, group)| sender.is_at_terminal() || group.members.contains(&sender.handle));
+    let Some((name, group)) = group else { return Ok(Vec::new()) };
+
+    // The daemon counts the group's rate. Its limit on members does not apply, because SCP first
+    // leaves out those that are out of scope.
+    let resolve = Resolve { key: sender.key.clone(), to: Broadcast::Group(name) };
+    match broker.call::<ipc::GroupResolve>(&resolve).await {
+        Err(error) if error.kind == ScpErrorKind::RateLimited => Err(error),
+        _ => Ok(group.members.into_iter().filter(|member| *member != sender.handle).collect()),
+    }
 }
 
 fn check_name(name: &GroupName) -> ScpResult<()> {

@@ -112,6 +112,13 @@ pub(super) fn resolve(
         }
     }
     members.sort_by(|a, b| a.session().cmp(b.session()));
+
+    if let Broadcast::Group(name) = to
+        && !members.is_empty()
+        && !call.session()?.is_cli()
+    {
+        engine.budgets.take_group(name, cx.mono()).map_err(Refusal::rate_limited)?;
+    }
     let (code, words) = match members.len() {
         0 => (Code::NoRecipients, format!("{to} has no agent to send to")),
         1..=Broadcast::MAX_RECIPIENTS => return Ok(HandlerResponse::Now(Recipients { members })),

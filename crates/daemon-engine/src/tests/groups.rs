@@ -115,6 +115,22 @@ fn a_broadcast_has_1_to_32_recipients_without_its_sender() {
 }
 
 #[test]
+fn a_group_takes_60_broadcasts_a_minute_from_all_agents_together() {
+    let AgentGroupFixture { mut bench, person, lead, other, .. } = AgentGroupFixture::new();
+    add(&mut bench, &lead, "second", json!(["w"])).unwrap();
+
+    for sender in [&lead, &other].repeat(30) {
+        resolve(&mut bench, sender, "group:crew").unwrap();
+    }
+
+    assert_eq!(resolve(&mut bench, &lead, "group:crew").unwrap_err(), "rate_limited");
+    resolve(&mut bench, &lead, "group:second").unwrap();
+    resolve(&mut bench, &person, "group:crew").unwrap();
+    bench.advance(60_001);
+    resolve(&mut bench, &lead, "group:crew").unwrap();
+}
+
+#[test]
 fn a_note_is_one_line_without_credentials_and_stays_on_the_device() {
     let mut desk = AgentGroupFixture::new();
     let mut note = |params| desk.bench.ask(&desk.lead, "session.note", params);

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::bucket::TokenBucket;
 use messaging_core::envelope::{Envelope, SealedType};
-use messaging_core::ids::{MachineId, SessionName};
+use messaging_core::ids::{GroupName, MachineId, SessionName};
 use messaging_core::limits::{INBOUND_PER_MACHINE_PER_MINUTE, LOOP_GUARD_WINDOW_MS};
 use messaging_core::time::Mono;
 use messaging_core::window::Window;
@@ -74,6 +74,8 @@ pub(crate) struct InboundRateLimits {
     sessions: BTreeMap<SessionName, TokenBucket>,
     /// Local mail between agents, by sender and recipient.
     pairs: BTreeMap<(SessionName, SessionName), Window>,
+    /// Agents' broadcasts, by group.
+    groups: BTreeMap<GroupName, Window>,
 }
 
 impl InboundRateLimits {
@@ -129,15 +131,24 @@ impl InboundRateLimits {
         self.pairs.entry((from.clone(), to.clone())).or_insert_with(fresh).take(now)
     }
 
+    /// Counts an agent's broadcast to a group. Errors: the wait until the group takes another, in ms.
+    pub(crate) fn take_group(&mut self, group: &GroupName, now: Mono) -> Result<(), u64> {
+        let fresh = || Window::new(GROUP_SENDS_PER_MINUTE, MINUTE_MS);
+        self.groups.entry(group.clone()).or_insert_with(fresh).take(now)
+    }
+
     /// Drops the budgets that have fully refilled.
     pub(crate) fn forget_full(&mut self, now: Mono) {
         self.buckets.retain(|_, bucket| !bucket.is_full(now));
         self.sessions.retain(|_, bucket| !bucket.is_full(now));
         self.pairs.retain(|_, window| !window.is_idle(now));
+        self.groups.retain(|_, window| !window.is_idle(now));
     }
 }
 
 const MINUTE_MS: u64 = 60_000;
+/// The most broadcasts of all agents to one group. Each multiplies into up to 32 messages.
+const GROUP_SENDS_PER_MINUTE: usize = 60;
 
 #[cfg(test)]
 mod tests {

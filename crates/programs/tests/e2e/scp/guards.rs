@@ -154,3 +154,22 @@ fn a_timed_guard_says_how_long_to_wait_and_why_agrees() {
         assert!(why["allowed"] == false && why["pair"]["paused_until"].is_string(), "{why}");
     }
 }
+
+#[test]
+fn a_groups_rate_refuses_the_whole_send_and_says_how_long_to_wait() {
+    let (_house, _alice, server) = alone();
+    let mut lead = server.hello(json!({"claim": {"handle": "lead", "groups": ["crew"]}}));
+    let (_, mut worker) = spawn(&server, &mut lead, "w");
+    lead.call("group", json!({"action": "add", "name": "crew", "endpoint": "w"}));
+    for _ in 0..30 {
+        lead.send("group:crew", "x");
+        worker.send("group:crew", "x");
+    }
+
+    lead.request("send", json!({"to": "group:crew", "body": "x"}));
+
+    let error = lead.response().unwrap()["error"]["data"].take();
+    assert_eq!(error["code"], "rate_limited");
+    assert!(matches!(error["retry_after"].as_u64(), Some(1..=60)), "{error}");
+    lead.send("w", "direct");
+}

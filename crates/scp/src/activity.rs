@@ -5,7 +5,6 @@ use messaging_core::output;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
-use crate::discovery::{self, ScpWatchEvent};
 use crate::error::ScpResult;
 use crate::hello::ScpConnectionMode;
 use crate::limits::{ACTIVITY_KEEP, SUMMARY_CHARS};
@@ -15,6 +14,7 @@ use crate::params::ScpEmptyParams;
 use crate::protocol::ScpTimestamp;
 use crate::store::ScpHookCounters;
 use crate::titles::ScpChangedResult;
+use crate::watch::{self, ScpWatchEvent};
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -69,11 +69,8 @@ pub(crate) async fn event(
     }
 
     let ScpActivity { id, endpoint, kind, tool, summary, agent, .. } = &row;
-    discovery::notify(
-        broker,
-        me,
-        &ScpWatchEvent::Activity { id: *id, endpoint, kind: *kind, tool, summary, agent },
-    );
+    let event = ScpWatchEvent::Activity { id: *id, endpoint, kind: *kind, tool, summary, agent };
+    watch::notify(broker, me, &event).await;
 
     match kind {
         // A subagent's tool call does not count as a tool call of its root agent.

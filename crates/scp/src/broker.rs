@@ -26,6 +26,7 @@ use crate::limits::{
 };
 use crate::protocol::derived_id;
 use crate::store::{self, HUMAN, ScpDatabase, ScpParticipant};
+use crate::watch::ScpNativeWatchState;
 
 pub(crate) struct ScpBroker {
     pub(crate) options: ScpServerOptions,
@@ -46,6 +47,8 @@ pub(crate) struct ScpBroker {
     pub(crate) prompts: RefCell<HashMap<String, String>>,
     pub(crate) activity: RefCell<VecDeque<ScpActivity>>,
     pub(crate) watchers: RefCell<Vec<Weak<ScpConnection>>>,
+    /// `None` until there is a watcher.
+    pub(crate) native_watch: Mutex<Option<ScpNativeWatchState>>,
     changes: watch::Sender<()>,
 }
 
@@ -146,6 +149,7 @@ impl ScpBroker {
             prompts: RefCell::default(),
             activity: RefCell::default(),
             watchers: RefCell::default(),
+            native_watch: Mutex::default(),
             changes: watch::Sender::new(()),
         })
     }

@@ -11,10 +11,10 @@ use tokio::task::spawn_local;
 use tokio::time::{Duration, sleep, timeout};
 
 use crate::broker::ScpBroker;
-use crate::discovery::{ScpWatchEvent, ScpWatchNotification};
 use crate::error::{ScpError, ScpErrorKind};
 use crate::frame::{self, ScpRequest};
 use crate::hello::{ScpConnectionMode, ScpEndpointBinding};
+use crate::watch::{ScpWatchEvent, ScpWatchNotification};
 use crate::{link, methods};
 
 const LINE_BYTES: usize = 256 * 1_024;

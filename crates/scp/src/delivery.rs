@@ -13,7 +13,6 @@ use messaging_runtime::clock::wall;
 
 use crate::address::{MAILBOX, ScpAddress};
 use crate::broker::ScpBroker;
-use crate::discovery::{self, ScpWatchEvent};
 use crate::envelope::{
     PLAIN_TEXT, ScpAttachment, ScpDataClass, ScpEnvelope, ScpMessageBody, ScpMessageKind,
     ScpMessageMetadata, ScpSender, ScpSenderClaims,
@@ -22,6 +21,7 @@ use crate::error::{ScpResult, if_found};
 use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
 use crate::protocol::{ScpTimestamp, derived_id, is_message_id, new_id};
 use crate::store::{self, SYSTEM, ScpDelivery, ScpParticipant, ScpSentCopy};
+use crate::watch::{self, ScpWatchEvent};
 
 /// The daemon's record of a message. The sender writes the message's [`ScpMessageMetadata`], but cannot
 /// forge `from` and `relation`.
@@ -89,7 +89,7 @@ pub(crate) async fn record_arrival(
 
     let (_, is_new) = broker.db.write(|tx| store::deliver(tx, &delivery))?;
     if is_new {
-        announce(broker, &delivery);
+        announce(broker, &delivery).await;
     }
     Ok(())
 }
@@ -127,11 +127,7 @@ pub(crate) fn describe(
         } else {
             derived_id("msg", sent_at, envelope.as_str())
         },
-        thread: if context.len() <= 64 {
-            context.to_owned()
-        } else {
-            derived_id("thr", Ms(0), context)
-        },
+        thread: thread_of(context),
         reply_to,
         kind: extension.kind.unwrap_or(mail.kind),
         from: sender(broker, &mail.from, extension)?,
@@ -150,6 +146,11 @@ pub(crate) fn describe(
         parent_key: grant.and_then(|grant| grant.steer_key),
     };
     Ok(ScpDelivery { task: mail.task, ..ScpDelivery::new(to, envelope, head) })
+}
+
+/// Returns the thread of the daemon's context id, which may be too long for one.
+pub(crate) fn thread_of(context: &str) -> String {
+    if context.len() <= 64 { context.to_owned() } else { derived_id("thr", Ms(0), context) }
 }
 
 /// Translates the daemon's relation. In SCP every ancestor is a parent, except above a spawned worker, whose parent is its spawner.
@@ -233,7 +234,7 @@ pub(crate) fn notice(
 }
 
 /// Wakes the calls that wait for mail, and tells the watchers.
-pub(crate) fn announce(broker: &ScpBroker, ScpDelivery { head, endpoint, .. }: &ScpDelivery) {
+pub(crate) async fn announce(broker: &ScpBroker, ScpDelivery { head, endpoint, .. }: &ScpDelivery) {
     broker.wake();
     if let Ok(recipient) = broker.endpoint(endpoint) {
         let event = ScpWatchEvent::Message {
@@ -244,7 +245,11 @@ pub(crate) fn announce(broker: &ScpBroker, ScpDelivery { head, endpoint, .. }: &
             to: [&head.to],
             hop: head.hop,
         };
-        discovery::notify(broker, &recipient, &event);
+        let to = ScpAddress::Local(recipient.handle);
+        // The server's own notices have no sender to hide.
+        let from =
+            if head.from.endpoint == SYSTEM { None } else { broker.parse(&head.from.address).ok() };
+        watch::notify_message(broker, [from.as_ref().unwrap_or(&to), &to], &event).await;
     }
 }
 

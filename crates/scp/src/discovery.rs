@@ -1,7 +1,6 @@
-//! Discovery: lists, statuses and the notifications for watchers.
+//! Discovery: lists, statuses and snapshots.
 
 use std::collections::BTreeMap;
-use std::rc::Rc;
 
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::call as ipc;
@@ -11,10 +10,8 @@ use messaging_ipc::shapes::WorkState;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
-use crate::activity::{ScpActivity, ScpActivityKind};
-use crate::address::ScpAddress;
-use crate::broker::{ScpBroker, ScpBrokerInfo, ScpPresence};
-use crate::envelope::ScpMessageKind;
+use crate::activity::ScpActivity;
+use crate::broker::{ScpBrokerInfo, ScpPresence};
 use crate::error::{ScpError, ScpResult};
 use crate::hello::ScpConnectionMode;
 use crate::limits::{DAY_S, NOTE_CHARS};
@@ -24,93 +21,8 @@ use crate::protocol::ScpTimestamp;
 use crate::reach::ScpAgentTreeNode;
 use crate::store::ScpParticipant;
 use crate::view::{self, ScpAgentStatus, ScpEndpointKind, ScpEndpointView, ScpPeer, ScpPeerList};
+use crate::watch::{self, ScpWatchEvent};
 use crate::{policy, send};
-
-/// A change that is reported to watchers. It never includes a message body.
-#[derive(Serialize)]
-#[serde(tag = "type", rename_all = "snake_case")]
-pub(crate) enum ScpWatchEvent<'a> {
-    Presence {
-        endpoint: String,
-        presence: ScpPresence,
-    },
-    Status {
-        endpoint: &'a str,
-        status: &'a Option<ScpAgentStatus>,
-    },
-    Activity {
-        id: u64,
-        endpoint: &'a str,
-        kind: ScpActivityKind,
-        tool: &'a Option<String>,
-        summary: &'a Option<String>,
-        agent: &'a Option<String>,
-    },
-    Message {
-        id: &'a str,
-        thread: &'a str,
-        kind: ScpMessageKind,
-        from: &'a str,
-        to: [&'a str; 1],
-        hop: u64,
-    },
-    Lagged {
-        queued_bytes: usize,
-    },
-}
-
-#[derive(Serialize)]
-pub(crate) struct ScpWatchNotification<'a> {
-    at: ScpTimestamp,
-    #[serde(flatten)]
-    event: &'a ScpWatchEvent<'a>,
-}
-
-impl<'a> ScpWatchNotification<'a> {
-    pub(crate) fn now(event: &'a ScpWatchEvent<'a>) -> Self {
-        Self { at: ScpTimestamp::now(), event }
-    }
-}
-
-/// Tells the watchers that may see `about`.
-pub(crate) fn notify(broker: &ScpBroker, about: &ScpParticipant, event: &ScpWatchEvent<'_>) {
-    notify_if(broker, event, |viewer| {
-        ScpAgentTreeNode::of(broker, viewer).reaches(&ScpAgentTreeNode::of(broker, about))
-    });
-}
-
-/// Tells the watchers that see both ends of a message whose recipient is no endpoint of this server.
-pub(crate) async fn notify_sent(
-    broker: &ScpBroker,
-    from: &ScpParticipant,
-    to: &ScpAddress,
-    event: &ScpWatchEvent<'_>,
-) {
-    if broker.watchers.borrow().is_empty() {
-        return;
-    }
-    // The message is sent, so a failure here must not become the sender's error.
-    let Ok(fleet) = ScpPeerList::fetch(broker).await else { return };
-    let Ok(from) = fleet.node(&from.handle) else { return };
-    let to =
-        fleet.at(to).map_or_else(|| ScpAgentTreeNode::at(to.clone()), |peer| peer.node.clone());
-    notify_if(broker, event, |viewer| {
-        fleet.caller(viewer).is_ok_and(|viewer| viewer.reaches(from) && viewer.reaches(&to))
-    });
-}
-
-fn notify_if(
-    broker: &ScpBroker,
-    event: &ScpWatchEvent<'_>,
-    sees: impl Fn(&ScpParticipant) -> bool,
-) {
-    broker.watchers.borrow_mut().retain(|watcher| {
-        let Some(watcher) = watcher.upgrade() else { return false };
-        let viewer =
-            watcher.binding.borrow().as_ref().and_then(|binding| binding.caller(broker).ok());
-        !viewer.as_ref().is_some_and(&sees) || watcher.notify(event)
-    });
-}
 
 pub(crate) async fn whoami(
     call: &ScpCallContext<'_>,
@@ -142,7 +54,8 @@ pub(crate) async fn status(
         broker.update(&me.id, |row| row.hook_at = None)?;
     }
     let view = view::fetch(broker, &me.id).await?;
-    notify(broker, me, &ScpWatchEvent::Status { endpoint: &view.address, status: &view.status });
+    let event = ScpWatchEvent::Status { endpoint: &view.address, status: &view.status };
+    watch::notify(broker, me, &event).await;
     broker.wake();
     Ok(view)
 }
@@ -276,10 +189,7 @@ pub(crate) async fn watch(
     filter: ScpEndpointFilter,
 ) -> ScpResult<ScpWatchSnapshot> {
     let snapshot = snapshot(call, filter).await?;
-    let watcher = Rc::downgrade(call.connection);
-    let mut watchers = call.broker.watchers.borrow_mut();
-    watchers.retain(|other| !other.ptr_eq(&watcher));
-    watchers.push(watcher);
+    watch::add(call.broker, call.connection).await?;
     Ok(snapshot)
 }
 

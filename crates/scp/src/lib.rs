@@ -43,6 +43,7 @@ mod status;
 mod store;
 mod titles;
 mod view;
+mod watch;
 mod workers;
 
 pub use frame::check_line;

@@ -27,7 +27,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::MONTH_S;
 use crate::rules::persistent_selectors;
 use crate::store::{HUMAN, ScpParticipant};
-use crate::{ask, delivery, discovery, workers};
+use crate::{ask, delivery, watch, workers};
 
 /// The most endpoints that are present at once. The rest of the daemon's 200 sessions stay free for native agents.
 const MAX_PRESENT: usize = 150;
@@ -93,7 +93,8 @@ async fn begin(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()> {
             _ => {}
         }
     }
-    workers::resume(broker)
+    workers::resume(broker)?;
+    watch::report_native_changes(broker).await
 }
 
 /// Registers an endpoint's session if it is not registered yet, and assigns sequence numbers to the
@@ -222,6 +223,7 @@ async fn handle(broker: &ScpBroker, event: Event) -> ScpResult<()> {
                 .flatten();
             sent.map_or(Ok(()), |sent| delivery::record_stage(broker, sent, stage, code))
         }
+        Event::Changed {} => watch::report_native_changes(broker).await,
         _ => Ok(()),
     }
 }
@@ -232,11 +234,8 @@ pub(crate) async fn sync_presence(broker: &ScpBroker, id: &str) -> ScpResult<()>
     let row = broker.endpoint(id)?;
     let presence = broker.presence(&row);
     if broker.with_live_state(id, |live| live.told.replace(presence)) != Some(presence) {
-        discovery::notify(
-            broker,
-            &row,
-            &discovery::ScpWatchEvent::Presence { endpoint: row.address(), presence },
-        );
+        let event = watch::ScpWatchEvent::Presence { endpoint: row.address(), presence };
+        watch::notify(broker, &row, &event).await;
         broker.wake();
     }
     if presence == ScpPresence::Offline && row.is_present && row.keeper.is_none() && !row.is_human()

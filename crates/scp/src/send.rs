@@ -26,7 +26,7 @@ use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::ScpCallContext;
 use crate::protocol::{ScpTimestamp, hash, new_id};
 use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpParticipant, ScpSentCopy};
-use crate::{discovery, inbox, policy};
+use crate::{inbox, policy, watch};
 
 pub(crate) use draft::ScpSendParams;
 
@@ -345,9 +345,9 @@ impl ScpOutgoingMessage<'_> {
         })?;
 
         if let (Some(one), Some((_, true))) = (&delivery, numbered) {
-            delivery::announce(broker, one);
+            delivery::announce(broker, one).await;
         } else if delivery.is_none() && sent.id == self.new_id {
-            let event = discovery::ScpWatchEvent::Message {
+            let event = watch::ScpWatchEvent::Message {
                 id: &sent.id,
                 thread: &sent.thread,
                 kind: draft.extension.kind.unwrap_or_default(),
@@ -355,7 +355,8 @@ impl ScpOutgoingMessage<'_> {
                 to: [&sent.address],
                 hop: sent.hop,
             };
-            discovery::notify_sent(broker, sender, to, &event).await;
+            let from = ScpAddress::Local(sender.handle.clone());
+            watch::notify_message(broker, [&from, to], &event).await;
         }
         Ok((sent.id, numbered.map_or(0, |(seq, _)| seq)))
     }

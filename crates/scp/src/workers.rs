@@ -320,7 +320,7 @@ async fn deliver_result(
     })?;
     broker.remember(&row);
     broker.with_live_state(&row.id, |live| live.seat = None);
-    delivery::announce(broker, &handback);
+    delivery::announce(broker, &handback).await;
     Ok(handback.head.id)
 }
 

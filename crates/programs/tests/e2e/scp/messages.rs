@@ -1,9 +1,10 @@
 //! Tests how messages are named, repeated and watched.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::client::column;
+use super::client::{ScpTestClient, ScpTestServer, column};
 use super::{alone, spawn, with_lead};
+use crate::harness::{E2eFixture, wait};
 
 #[test]
 fn every_member_of_a_thread_names_each_of_its_messages_by_id_or_short_id() {
@@ -93,4 +94,63 @@ fn a_watcher_hears_once_of_each_recipient_that_it_sees_native_or_not() {
         watcher.events.retain(|event| event["type"] == "message");
         assert_eq!(column(&json!(watcher.events), "/to/0"), seen);
     }
+}
+
+/// Waits until a watcher has `count` events of a type, and returns one member of each.
+fn watched(watcher: &mut ScpTestClient, kind: &str, count: usize, pointer: &str) -> Vec<String> {
+    wait("the events", || {
+        watcher.call("list", json!({}));
+        let events: Value =
+            watcher.events.iter().filter(|event| event["type"] == kind).cloned().collect();
+        let values = Vec::from_iter(column(&events, pointer).into_iter().map(str::to_owned));
+        (values.len() >= count).then_some(values)
+    })
+}
+
+#[test]
+fn a_worker_watches_its_group_members_and_not_their_mail_with_outsiders() {
+    let (_house, _alice, server) = alone();
+    let [mut lead, mut outsider] = ["lead", "outsider"].map(|name| server.claim(name));
+    let [mut worker, mut member] = [("w", "parent"), ("member", "open")].map(|(name, scope)| {
+        let grant = json!({"spawn": true, "name": name, "scope": scope, "groups": ["crew"]});
+        let grant = lead.call("grant", grant)["token"].take();
+        server.hello(json!({"claim": {"harness": "codex", "session": name, "grant": grant}}))
+    });
+    worker.call("watch", json!({}));
+
+    for client in [&mut outsider, &mut member] {
+        client.call("status", json!({"state": "blocked"}));
+    }
+    outsider.send("member", "hidden");
+    member.send("outsider", "hidden");
+    lead.send("member", "seen");
+
+    assert_eq!(watched(&mut worker, "status", 1, "/endpoint"), ["me/member"]);
+    assert_eq!(watched(&mut worker, "message", 1, "/from"), ["me/lead"]);
+}
+
+#[test]
+fn a_watcher_hears_of_native_agents_presence_and_mail_unless_its_scope_hides_them() {
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let _remote = bob.agent_known_to(&alice, "bob/api@desk");
+    let server = ScpTestServer::start(&alice, "scp/1");
+    let mut early = alice.agent("early");
+    early.send("alice/early", "before the watch");
+    let mut observer = server.hello(json!({"observe": true}));
+    let mut scoped = server.hello(json!({"claim": {"handle": "scoped", "scope": "none"}}));
+    for watcher in [&mut observer, &mut scoped] {
+        watcher.call("watch", json!({}));
+    }
+
+    let mut web = alice.agent("web");
+    assert_eq!(watched(&mut observer, "presence", 1, "/endpoint"), ["me/web"]);
+    web.send("alice/early", "a body");
+    web.send("bob/api", "a body");
+    drop(web);
+
+    assert_eq!(watched(&mut observer, "presence", 2, "/presence"), ["online", "offline"]);
+    assert_eq!(watched(&mut observer, "message", 2, "/to/0"), ["me/early", "bob/desk/api"]);
+    assert!(!json!(observer.events).to_string().contains("a body"));
+    scoped.call("list", json!({}));
+    assert!(!json!(scoped.events).to_string().contains("me/web"));
 }

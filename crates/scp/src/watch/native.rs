@@ -1,0 +1,141 @@
+//! Finds the presence and the mail of agents that are no endpoints, after each change in the daemon.
+
+use std::collections::{BTreeMap, HashMap};
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::Ms;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::archive::ExportMail;
+use messaging_ipc::results::archive::{Held, HeldMail};
+use messaging_ipc::scalars::{Count, Str};
+use messaging_ipc::shapes::Direction;
+use messaging_runtime::clock::wall;
+
+use super::{ScpWatchEvent, notify_if, notify_message_in};
+use crate::address::{MAILBOX, ScpAddress};
+use crate::broker::{ScpBroker, ScpPresence};
+use crate::delivery;
+use crate::envelope::ScpMessageKind;
+use crate::error::ScpResult;
+use crate::protocol::derived_id;
+use crate::reach::ScpAgentTreeNode;
+use crate::view::ScpPeerList;
+
+/// What the watchers know of native agents.
+pub(crate) struct ScpNativeWatchState {
+    present: BTreeMap<ScpAddress, ScpAgentTreeNode>,
+    /// The time of the newest mail that was read.
+    since: Ms,
+    /// The mail of that millisecond, which the next read returns again.
+    known: HashMap<Ulid, Ms>,
+}
+
+/// Reports what has changed since the last call, and asks the daemon for its next `changed` event.
+pub(crate) async fn report_native_changes(broker: &ScpBroker) -> ScpResult<()> {
+    let mut state = broker.native_watch.lock().await;
+    if broker.watchers.borrow().iter().all(|watcher| watcher.strong_count() == 0) {
+        return Ok(());
+    }
+    broker.call::<ipc::ChangesWatch>(&Nothing {}).await?;
+
+    let fleet = ScpPeerList::fetch(broker).await?;
+    let present = fleet.0.iter().filter(|peer| {
+        let address = &peer.node.address;
+        let is_native =
+            address.is_own() && !address.is_human() && broker.endpoint_at(address).is_none();
+        is_native && peer.view.presence != ScpPresence::Offline
+    });
+    let present =
+        BTreeMap::from_iter(present.map(|peer| (peer.node.address.clone(), peer.node.clone())));
+    let Some(state) = state.as_mut() else {
+        *state = Some(ScpNativeWatchState { present, since: wall(), known: HashMap::new() });
+        return Ok(());
+    };
+
+    let report_presence =
+        |now: &BTreeMap<_, ScpAgentTreeNode>, other: &BTreeMap<_, _>, presence| {
+            for (address, node) in now.iter().filter(|(address, _)| !other.contains_key(*address)) {
+                let event = ScpWatchEvent::Presence { endpoint: broker.show(address), presence };
+                notify_if(broker, &fleet, &event, |viewer| viewer.reaches(node));
+            }
+        };
+    report_presence(&present, &state.present, ScpPresence::Online);
+    state.report_mail(broker, &fleet).await?;
+    report_presence(&state.present, &present, ScpPresence::Offline);
+    state.present = present;
+    Ok(())
+}
+
+impl ScpNativeWatchState {
+    async fn report_mail(&mut self, broker: &ScpBroker, fleet: &ScpPeerList) -> ScpResult<()> {
+        let mut export = ExportMail {
+            with: None,
+            since: Some(self.since),
+            cursor: None,
+            limit: Count::clamped(200),
+        };
+        loop {
+            let page = broker.call::<ipc::MailExport>(&export).await?;
+            for entry in page.entries {
+                let Held::Mail(mail) = entry else { continue };
+                self.since = self.since.max(mail.at.min(wall()));
+                if let Some(ends) = unreported_ends(broker, &mail)?
+                    && self.known.insert(mail.id, mail.at).is_none()
+                {
+                    report_message(broker, fleet, &mail, &ends);
+                }
+            }
+            let Some(cursor) = page.cursor else { break };
+            export.cursor = Some(Str::new(cursor)?);
+        }
+
+        self.known.retain(|_, at| *at >= self.since);
+        Ok(())
+    }
+}
+
+/// Returns the sender and the recipient of mail, unless this server has sent or delivered it itself.
+fn unreported_ends(broker: &ScpBroker, mail: &HeldMail) -> ScpResult<Option<[ScpAddress; 2]>> {
+    let own = ScpAddress::Local(mail.session.clone());
+    let agent = mail.peer.agent.clone().map_or_else(|| MAILBOX.parse(), Ok)?;
+    let peer =
+        broker.link()?.device.address(mail.peer.person.clone(), mail.peer.label.clone(), agent);
+    let [from, to] = match mail.direction {
+        Direction::In => [peer, own],
+        // Mail between two agents of this device counts when it has arrived.
+        Direction::Out if peer.is_local() => return Ok(None),
+        Direction::Out => [own, peer],
+    };
+
+    let is_sent_here = match broker.endpoint_at(&from) {
+        Some(sender) => {
+            broker.sending.borrow().contains(mail.message_id.as_untrusted())
+                || broker.db.copy(&sender.id, &mail.id)?.is_some()
+        }
+        None => false,
+    };
+    Ok((!is_sent_here && broker.endpoint_at(&to).is_none()).then_some([from, to]))
+}
+
+fn report_message(
+    broker: &ScpBroker,
+    fleet: &ScpPeerList,
+    mail: &HeldMail,
+    [from, to]: &[ScpAddress; 2],
+) {
+    let kind = match (mail.reply_to, mail.task_id) {
+        (Some(_), _) => ScpMessageKind::Reply,
+        (None, Some(_)) => ScpMessageKind::Request,
+        (None, None) => ScpMessageKind::Message,
+    };
+    let event = ScpWatchEvent::Message {
+        id: &derived_id("msg", mail.sent_at, mail.id.as_str()),
+        thread: &delivery::thread_of(mail.context_id.as_untrusted()),
+        kind,
+        from: &broker.show(from),
+        to: [&broker.show(to)],
+        hop: 0,
+    };
+    notify_message_in(broker, fleet, [from, to], &event);
+}

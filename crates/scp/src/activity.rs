@@ -75,7 +75,10 @@ pub(crate) async fn event(
     match kind {
         // A subagent's tool call does not count as a tool call of its root agent.
         ScpActivityKind::Tool if agent.is_none() || me.is_subagent() => {
-            broker.with_live_state(&me.id, |live| live.tool_at = wall())
+            broker.with_live_state(&me.id, |live| {
+                live.tool_at = wall();
+                tool.iter().for_each(|tool| live.tools.add(tool));
+            });
         }
         ScpActivityKind::SessionStart | ScpActivityKind::SessionEnd => {
             let is_start = *kind == ScpActivityKind::SessionStart;

@@ -9,7 +9,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
 use messaging_harness::session_file::worker::WorkerSessionFile;
 use messaging_ipc::call::Call;
-use messaging_runtime::clock::wall;
+use messaging_runtime::clock::{SystemClock, wall};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Duration, Instant, timeout_at};
@@ -24,6 +24,7 @@ use crate::inject::ScpDeliveryReservation;
 use crate::limits::{
     CAUSAL_WINDOW_S, DEPTH_MAX, HOOK_IDLE_S, HOOK_ONLINE_S, ONLINE_WITHIN_S, RESTART_GRACE_S,
 };
+use crate::peek::{ScpPeekRates, ScpTurnTools};
 use crate::protocol::derived_id;
 use crate::store::{self, HUMAN, ScpDatabase, ScpParticipant};
 use crate::watch::ScpNativeWatchState;
@@ -49,6 +50,8 @@ pub(crate) struct ScpBroker {
     pub(crate) watchers: RefCell<Vec<Weak<ScpConnection>>>,
     /// `None` until there is a watcher.
     pub(crate) native_watch: Mutex<Option<ScpNativeWatchState>>,
+    pub(crate) peek_rates: RefCell<ScpPeekRates>,
+    pub(crate) clock: SystemClock,
     changes: watch::Sender<()>,
 }
 
@@ -86,6 +89,7 @@ pub(crate) struct ScpEndpointLiveState {
     pub(crate) grace: Ms,
     pub(crate) ended_at: Option<Ms>,
     pub(crate) tool_at: Ms,
+    pub(crate) tools: ScpTurnTools,
     /// When one of this endpoint's messages was last shown to its spawner's stop hook (a stop
     /// push).
     pub(crate) pushed_at: Option<Ms>,
@@ -150,6 +154,8 @@ impl ScpBroker {
             activity: RefCell::default(),
             watchers: RefCell::default(),
             native_watch: Mutex::default(),
+            peek_rates: RefCell::default(),
+            clock: SystemClock::start_sleepless(),
             changes: watch::Sender::new(()),
         })
     }

@@ -1,5 +1,7 @@
-//! Peeks, which show an agent's recent turns. The daemon stores the turns, and decides who may read
-//! them.
+//! Peeks, which show an agent's recent turns. The daemon stores the turns.
+
+mod rates;
+mod tools;
 
 use messaging_core::ids::SessionName;
 use messaging_core::json::utf16_cut;
@@ -11,19 +13,23 @@ use messaging_ipc::params::peek::{Peek, PostTurn, TURN_UNITS};
 use messaging_ipc::results::peek::Peeked;
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::TurnRole;
+use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 
 use crate::address::{self, ScpAddress};
 use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::broker::ScpBroker;
 use crate::envelope::LOCAL_AUTH;
-use crate::error::{ScpErrorKind, ScpResult};
+use crate::error::{ScpError, ScpErrorKind, ScpResult, if_found};
 use crate::hello::ScpConnectionMode;
 use crate::methods::ScpCallContext;
 use crate::params::ScpEndpointParams;
 use crate::protocol::{ScpProtocolRevision, ScpTimestamp};
 use crate::store::ScpParticipant;
-use crate::view::ScpAgentStatus;
+use crate::view::{ScpAgentStatus, ScpPeerList};
+
+pub(crate) use rates::ScpPeekRates;
+pub(crate) use tools::ScpTurnTools;
 
 /// The maximum total text in the turns of one peek, in bytes.
 const DIGEST_BYTES: usize = 8_192;
@@ -120,15 +126,15 @@ pub(crate) async fn peek(
     let agent = call.name_or_own(params.endpoint.as_deref())?;
     let endpoint = address::local(&agent);
     let turns = Count::clamped(params.turns.unwrap_or(3).min(10));
-    let found = broker
-        .call::<ipc::AgentsPeek>(&Peek {
-            key: me.key.clone(),
-            agent,
-            turns,
-            full: params.full,
-            set: None,
-        })
-        .await?;
+    let request = Peek { key: me.key.clone(), agent, turns, full: params.full, set: None };
+    let found = match if_found(broker.call::<ipc::AgentsPeek>(&request).await)? {
+        Some(found) => found,
+        None => peek_as_peer(broker, me, request).await?,
+    };
+    let target = broker.id_of(&ScpAddress::Local(found.agent.clone()))?;
+    if !me.is_at_terminal() {
+        broker.peek_rates.borrow_mut().take(&me.id, &target, broker.clock.now().mono)?;
+    }
 
     let mut kept = &found.turns[..];
     while kept.len() > 1
@@ -144,12 +150,7 @@ pub(crate) async fn peek(
     };
     broker.audit(&ScpAuditEntry::new("peek", endpoint.clone(), detail))?;
 
-    let activity = broker.activity.borrow();
-    let tools = activity
-        .iter()
-        .rev()
-        .filter(|row| row.endpoint == endpoint)
-        .filter_map(|row| row.tool.clone());
+    let tools = broker.with_live_state(&target, |live| live.tools.clone());
     Ok(ScpPeekResult {
         at: ScpTimestamp::now(),
         level: level(&found),
@@ -160,16 +161,30 @@ pub(crate) async fn peek(
                 role: turn.role,
                 at: ScpTimestamp(turn.at),
                 text: turn.text.clone(),
-                tools: Vec::new(),
+                tools: tools.of_turn(turn),
             })
             .collect(),
-        recent_tools: tools.take(10).collect(),
+        recent_tools: tools.since_last_turn,
         truncated: kept.len() < found.turns.len(),
-        unread: broker.db.unread(&broker.id_of(&ScpAddress::Local(found.agent))?)?.len(),
+        unread: broker.db.unread(&target)?.len(),
         status: found.status.map(ScpAgentStatus::from),
         title: found.title,
         endpoint,
     })
+}
+
+/// Peeks at an endpoint that has peek on, for a viewer that may write to it. The daemon itself shows
+/// an agent only to its ancestors, and that stays so for native agents.
+async fn peek_as_peer(
+    broker: &ScpBroker,
+    viewer: &ScpParticipant,
+    request: Peek,
+) -> ScpResult<Peeked> {
+    let target = broker.endpoint_by_handle(&request.agent).ok_or_else(ScpError::not_found)?;
+    ScpPeerList::fetch(broker).await?.find(viewer, &ScpAddress::Local(target.handle))?;
+
+    let found = broker.call::<ipc::AgentsPeek>(&Peek { key: broker.human()?.key, ..request }).await;
+    if_found(found)?.filter(|found| found.peek).ok_or_else(ScpError::not_found)
 }
 
 #[derive(Deserialize)]
@@ -215,6 +230,7 @@ pub(crate) async fn turn(
 ) -> ScpResult<ScpPostTurnResult> {
     let stored =
         *mode == ScpConnectionMode::Hook && switch(broker, me, me.handle.clone(), None).await?.peek;
+    broker.with_live_state(&me.id, |live| live.tools.end_turn(params.role, wall()));
     if stored && let Some(text) = Str::cut(&without_messages(&params.text)) {
         broker
             .call::<ipc::SessionTurn>(&PostTurn { key: me.key.clone(), role: params.role, text })

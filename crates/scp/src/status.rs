@@ -34,7 +34,7 @@ const DIFFERENCES: &[&str] = &[
     "10.6: There are no admins. rules_widen also adds to an endpoint's own rules, and is clipped when it is called, not at each send. Narrowing an endpoint removes the selectors of its whole tree. rules_lift lifts both directions, and no inherited cap.",
     "10.9: The policy file is not read. While it exists, the server does not start and refuses every send, unless --ignore-policy is given.",
     "10.10, 11: why checks guards only for a sender that is a present endpoint, and its pair has only paused_until. Views have no peekable, and whoami has no peeks. watch tells of a message once for each recipient, if the viewer sees both ends. Of native agents it tells presence and mail, with hop 0, and no status or activity.",
-    "13: Only the endpoint, its ancestors and the person can peek. Peeks have no rate limit, and turns list no tools.",
+    "13: Only its ancestors and the person can peek at a native agent. An ancestor also sees an endpoint's status while peek is off. A turn lists at most 10 tools.",
     "14: No hub method is served. Other devices and people are reached through the messaging relay, end-to-end encrypted; seq is 0 for them and for native agents.",
     "15: The judge is the daemon's, and sees only mail to and from other people. Holds are requests that wait for this device's person; none is kept once answered, and hold_refuse sends no reason.",
     "16: log has the events of this server, at most 200,000. Activity is lost at a restart.",

@@ -185,6 +185,7 @@ async fn take_over(broker: &ScpBroker, id: &str, wish: ScpParticipant) -> ScpRes
     }
     if is_incarnation {
         groups::leave_all(broker, &row).await?;
+        broker.with_live_state(id, |live| live.tools = peek::ScpTurnTools::default());
         peek::switch(broker, &row, row.handle.clone(), Some(false)).await?;
     }
     Ok(())

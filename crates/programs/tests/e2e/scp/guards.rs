@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::client::{ScpTestServer, column};
+use super::client::{ScpTestClient, ScpTestServer, column};
 use super::{alone, spawn, with_lead};
 use crate::harness::{E2eDevice, E2eFixture};
 
@@ -172,4 +172,44 @@ fn a_groups_rate_refuses_the_whole_send_and_says_how_long_to_wait() {
     assert_eq!(error["code"], "rate_limited");
     assert!(matches!(error["retry_after"].as_u64(), Some(1..=60)), "{error}");
     lead.send("w", "direct");
+}
+
+#[test]
+fn peek_is_open_to_each_endpoint_in_scope_with_tools_and_a_rate() {
+    let (_house, alice, server) = alone();
+    let [mut api, mut web] = ["api", "web"].map(|name| server.claim(name));
+    let mut scoped = server.hello(json!({"claim": {"handle": "scoped", "scope": "none"}}));
+    let mut person = server.hello(json!({"human": true}));
+    let _native = alice.agent("native");
+    person.call("peek_set", json!({"endpoint": "native", "level": "local"}));
+    let peek = json!({"endpoint": "api", "turns": 4});
+    assert_eq!(web.refusal("peek", peek.clone()), "not_found");
+
+    api.call("peek_set", json!({"level": "local"}));
+    let mut hook = server.hook("api");
+    for (role, tools) in [
+        ("user", &[][..]),
+        ("assistant", &["Read", "Bash", "Read"]),
+        ("user", &[]),
+        ("assistant", &["Edit"]),
+    ] {
+        tools.iter().for_each(|tool| _ = hook.call("event", json!({"kind": "tool", "tool": tool})));
+        hook.call("peek_turn", json!({"role": role, "text": "Words."}));
+    }
+    hook.call("event", json!({"kind": "tool", "tool": "Grep"}));
+
+    let shown = web.call("peek", peek.clone());
+    let tools: Value =
+        shown["turns"].as_array().unwrap().iter().map(|turn| turn["tools"].clone()).collect();
+    assert_eq!(tools, json!([[], ["Read", "Bash"], [], ["Edit"]]));
+    assert_eq!(shown["recent_tools"], json!(["Grep"]));
+    assert_eq!(scoped.refusal("peek", peek.clone()), "not_found");
+    assert_eq!(web.refusal("peek", json!({"endpoint": "native"})), "not_found");
+    assert_eq!(web.refusal("peek_set", json!({"endpoint": "api", "level": "off"})), "not_found");
+
+    let allowed = |viewer: &mut ScpTestClient| {
+        (0..7).flat_map(|_| viewer.try_call("peek", peek.clone())).count()
+    };
+    assert_eq!([allowed(&mut web), allowed(&mut person)], [5, 7]);
+    assert_eq!(web.refusal("peek", peek), "rate_limited");
 }

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: ["", long, platforms, systemd]
+        step: ["", long, platforms, systemd, docker]
     env:
       CI_SEEDS: "60"
     steps:

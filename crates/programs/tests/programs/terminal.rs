@@ -1,15 +1,13 @@
 //! What a person at a terminal sees and is asked, on a real pseudo-terminal.
 
-use std::fs::File;
 use std::io::{Read as _, Write as _};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
-use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
-use rustix::termios::{Winsize, tcsetwinsize};
+use messaging_testkit::programs::PtyProcess;
 use serde_json::json;
 
 use crate::asking::{MACHINE, ULID};
@@ -27,21 +25,11 @@ pub(crate) fn typed(command: Command, question: &str, answer: &str) -> (String, 
 
 /// Runs a command in a terminal, typing each step's input once the screen shows its text.
 pub(crate) fn played(mut command: Command, steps: &[(&str, &str)]) -> (String, Option<i32>) {
-    let terminal = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
-    grantpt(&terminal).unwrap();
-    unlockpt(&terminal).unwrap();
-    let size = Winsize { ws_row: 24, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 };
-    tcsetwinsize(&terminal, size).unwrap();
-    let path = ptsname(&terminal, Vec::new()).unwrap().into_string().unwrap();
-    let screen = || File::options().read(true).write(true).open(&path).unwrap();
-    command
-        .stdin(Stdio::from(screen()))
-        .stdout(Stdio::from(screen()))
-        .stderr(Stdio::from(screen()));
+    let (mut terminal, screen) = PtyProcess::pair(80, 24).unwrap();
+    command.stdin(screen.try_clone().unwrap()).stdout(screen.try_clone().unwrap()).stderr(screen);
     let child = command.env("TERM", "xterm").spawn().unwrap();
     // Only the child now has its side of the terminal open, so the output ends when it exits.
     drop(command);
-    let mut terminal = File::from(terminal);
     let mut shown = Vec::new();
     let watch = std::sync::Arc::new(std::sync::Mutex::new(Some(child)));
     let dog = std::sync::Arc::clone(&watch);

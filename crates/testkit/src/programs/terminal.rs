@@ -30,9 +30,12 @@ impl PtyProcess {
         fcntl_setfd(&keys, FdFlags::CLOEXEC)?;
         grantpt(&keys)?;
         unlockpt(&keys)?;
-        tcsetwinsize(&keys, Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 })?;
         let path = ptsname(&keys, Vec::new())?.into_string()?;
-        Ok((keys, File::options().read(true).write(true).open(&path)?))
+        let side = File::options().read(true).write(true).open(&path)?;
+
+        // The size is set through the program's side, because macOS refuses it until that side is open.
+        tcsetwinsize(&side, Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 })?;
+        Ok((keys, side))
     }
 
     /// Whether a side of a terminal is in raw mode.

@@ -52,8 +52,6 @@ jobs:
     timeout-minutes: 60
     env:
       CARGO_INCREMENTAL: "0"
-      # The default folder's path is too long for a socket address.
-      TMPDIR: /private/tmp
     steps:
       - uses: actions/checkout@v4
         with:

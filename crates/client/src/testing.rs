@@ -100,7 +100,7 @@ impl FakeDaemon {
 
 /// Creates a temporary home with an empty private `run/`.
 pub fn private_home() -> tempfile::TempDir {
-    let home = files::private_temporary_folder(".tmp", &std::env::temp_dir());
+    let home = files::private_temporary_folder(".tmp", &files::short_temp_dir());
     let home = home.unwrap_or_else(|error| fail("temporary folder", &error));
     files::create_private_folder(&home.path().join("run"))
         .unwrap_or_else(|error| fail("private folder", &error));

@@ -70,6 +70,23 @@ pub fn private_temporary_folder(prefix: &str, base: &Path) -> io::Result<TempDir
     crate::access::set_mode_and_group(folder.path(), 0o700, None).map(|()| folder)
 }
 
+/// Returns the folder for temporary homes in tests. Its path has no link, and leaves room for the
+/// paths of Unix sockets. A Mac's `TMPDIR` is too long for that, and its `/tmp` and `/var` are links.
+#[must_use]
+pub fn short_temp_dir() -> PathBuf {
+    short_and_real(std::env::temp_dir())
+}
+
+fn short_and_real(usual: PathBuf) -> PathBuf {
+    const MOST_BYTES: usize = 40;
+
+    let usual = real(&usual).unwrap_or(usual);
+    if cfg!(windows) || usual.as_os_str().len() <= MOST_BYTES {
+        return usual;
+    }
+    real("/tmp").unwrap_or(usual)
+}
+
 /// Writes and syncs a new file that is private to this user. Fails if it exists.
 pub fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = create_new(path)?;
@@ -111,6 +128,22 @@ mod tests {
 
     use super::*;
     use crate::access;
+
+    #[test]
+    #[cfg(unix)]
+    fn the_folder_for_temporary_homes_is_short_and_has_no_link() {
+        let tmp = real("/tmp").unwrap();
+        let root = tempfile::tempdir_in(&tmp).unwrap();
+        let long = root.path().join("x".repeat(40));
+        fs::create_dir(&long).unwrap();
+        assert_eq!(short_and_real(long.clone()), tmp);
+
+        for (name, target, expected) in [("a", root.path(), root.path()), ("b", &*long, &*tmp)] {
+            let link = root.path().join(name);
+            std::os::unix::fs::symlink(target, &link).unwrap();
+            assert_eq!(short_and_real(link), expected);
+        }
+    }
 
     #[test]
     fn a_file_is_made_in_a_folder_that_is_there() {

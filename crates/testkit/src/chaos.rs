@@ -11,7 +11,7 @@ mod agent;
 mod invariants;
 pub mod lifecycle;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
@@ -285,7 +285,6 @@ impl OneShotIpcClient {
 ///
 /// Errors: the folder could not be created.
 pub fn folder() -> Result<tempfile::TempDir, TestRunError> {
-    let usual = std::env::temp_dir();
-    let base = if usual.as_os_str().len() <= 40 { usual.as_path() } else { Path::new("/tmp") };
+    let base = messaging_runtime::files::short_temp_dir();
     Ok(tempfile::Builder::new().prefix("chaos-").tempdir_in(base)?)
 }

@@ -43,7 +43,7 @@ pub(crate) struct InProcessDaemonFixture {
 
 /// Returns a new temporary folder and the path of a home in it.
 pub(crate) fn fresh_home() -> (TempDir, PathBuf) {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir_in(messaging_runtime::files::short_temp_dir()).unwrap();
     let home = folder.path().join("home");
     (folder, home)
 }

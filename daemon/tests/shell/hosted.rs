@@ -140,7 +140,7 @@ struct TestSupervisingHost {
 impl TestSupervisingHost {
     /// Starts a host and its daemon on a new home.
     fn start() -> (Self, LineIpcTestClient) {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = tempfile::tempdir_in(messaging_runtime::files::short_temp_dir()).unwrap();
         let signer = Issuer::new([31; 32], "host-key");
         let public =
             json!({"kty": "OKP", "crv": "Ed25519", "x": signer.public(), "kid": signer.kid()});

@@ -17,7 +17,7 @@ struct SetupPlanFixture {
 
 impl SetupPlanFixture {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = tempfile::tempdir_in(messaging_runtime::files::short_temp_dir()).unwrap();
         let user = folder.path().join("user");
         let config = user.join(".config");
         let places = UserSettingsDirs { user, config, ..UserSettingsDirs::default() };

@@ -21,8 +21,7 @@ pub(crate) fn executable() -> &'static Path {
 
 /// Creates a private folder with a path short enough for the Unix sockets inside it.
 pub(crate) fn short_folder() -> TempDir {
-    let usual = std::env::temp_dir();
-    let base = if usual.as_os_str().len() <= 40 { usual } else { PathBuf::from("/tmp") };
+    let base = messaging_runtime::files::short_temp_dir();
     tempfile::Builder::new().prefix("m-").tempdir_in(base).unwrap()
 }
 

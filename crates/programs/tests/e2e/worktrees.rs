@@ -468,7 +468,7 @@ fn the_persons_settings_hooks_and_variables_do_not_misdirect_parallel_workers() 
     let shop = WorktreeE2eFixture::new();
     shop.sh(r#"git config branch.autoSetupMerge always; git config core.ignoreStat true; git init -q ../other
         git config --global --unset user.name; git config --global --unset user.email; git config user.useConfigOnly true
-        for hook in post-checkout reference-transaction; do ln -s /bin/false .git/hooks/$hook; done"#);
+        for hook in post-checkout reference-transaction; do ln -s /usr/bin/false .git/hooks/$hook; done"#);
     let state = "git rev-parse HEAD; git status --porcelain; cat .git/config; ls -R ../other/.git";
     let before = shop.sh(state);
     let other = shop.folder.with_file_name("other");

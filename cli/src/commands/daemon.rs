@@ -2,6 +2,7 @@
 //! Spec: §11, §8.1
 
 mod install;
+mod launchd;
 pub(super) mod logout;
 mod logs;
 mod repair;

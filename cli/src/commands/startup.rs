@@ -21,8 +21,8 @@ pub(super) struct DaemonStartupPlan {
     /// The user service, or why there is none.
     service: Result<DaemonUserService, String>,
     must_install: bool,
-    /// Whether the running daemon is an older version.
-    is_outdated: bool,
+    /// Why the running daemon must restart, as the end of the plan's step.
+    restart: Option<&'static str>,
     /// The offers and the phone page that start with the daemon, if it is stopped.
     pub(super) resumed: Vec<String>,
 }
@@ -35,6 +35,9 @@ impl DaemonStartupPlan {
         let is_running = control::is_running(context).await?;
         let found = DaemonUserService::of(context, None)
             .and_then(|service| Ok((service.installed()?, service)));
+        let is_rewritten = found
+            .as_ref()
+            .is_ok_and(|(installed, service)| service.must_reload(installed.as_deref()));
         let (service, must_install) = match found {
             Ok((Some(text), service)) if text == service.text && service.is_enabled() => {
                 (Ok(service), false)
@@ -46,8 +49,15 @@ impl DaemonStartupPlan {
         };
         let is_outdated = is_running
             && hello(&context.place()?, Socket::Admin).await.is_ok_and(|daemon| daemon.is_older());
+        let restart = if is_outdated {
+            Some("which is an older version")
+        } else {
+            (is_running && must_install && is_rewritten)
+                .then_some("so that launchd reads the new service file")
+        };
+
         let resumed = if is_running { Vec::new() } else { remote_access(&context.home()?) };
-        Ok(Self { is_running, service, must_install, is_outdated, resumed })
+        Ok(Self { is_running, service, must_install, restart, resumed })
     }
 
     /// Describes the planned steps.
@@ -60,10 +70,7 @@ impl DaemonStartupPlan {
             .into_iter()
             .chain((!self.is_running).then(|| "Start the daemon".to_owned()))
             .chain(self.resumed.iter().map(|what| format!("Resume {what}")))
-            .chain(
-                self.is_outdated
-                    .then(|| "Restart the daemon, which is an older version".to_owned()),
-            )
+            .chain(self.restart.map(|why| format!("Restart the daemon, {why}")))
             .collect()
     }
 
@@ -78,7 +85,7 @@ impl DaemonStartupPlan {
                 Err(fault) => self.service = Err(fault.message.into_owned()),
             }
         }
-        if self.is_outdated {
+        if self.restart.is_some() {
             control::stop(context).await?;
         }
         self.start(context).await

@@ -37,11 +37,17 @@ impl DaemonInstallArgs {
         if self.print {
             return Ok(CliOutput::new(json!({"file": shown, "text": service.text}), service.text));
         }
+        let must_reload = service.must_reload(service.installed()?.as_deref());
         let written = service.install()?;
         let word = if written { "written" } else { "already installed" };
         let start = service.start_command();
+        let unload = if must_reload {
+            format!("To unload the earlier file, first run: {}\n", service.stop_command())
+        } else {
+            String::new()
+        };
         let said = format!(
-            "{}: {word}\nTo start it: {start}\n{}\n",
+            "{}: {word}\n{unload}To start it: {start}\n{}\n",
             terminal_safe(&shown),
             service.manager.at_logout()
         );

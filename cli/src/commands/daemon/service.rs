@@ -183,16 +183,23 @@ impl DaemonUserService {
             || (systemctl(&["daemon-reload"]) && systemctl(&["enable", &self.name]))
     }
 
+    /// Whether the manager would keep running the `installed` file after [`Self::install`], until [`Self::start`].
+    pub(in crate::commands) fn must_reload(&self, installed: Option<&str>) -> bool {
+        self.manager == ServiceManager::Launchd && installed.is_some_and(|text| text != self.text)
+    }
+
     /// Starts the installed service, and returns whether the manager accepted the request.
     pub(in crate::commands) fn start(&self) -> bool {
         match self.manager {
             ServiceManager::Systemd => systemctl(&["start", &self.name]),
             ServiceManager::Startup => succeeds(&self.file.to_string_lossy(), &[]),
-            ServiceManager::Launchd => {
-                let domain = gui_domain();
-                succeeds("launchctl", &["kickstart", &format!("{domain}/{}", self.name)])
-                    || succeeds("launchctl", &["bootstrap", &domain, &self.file.to_string_lossy()])
-            }
+            ServiceManager::Launchd => super::launchd::load(
+                &gui_domain(),
+                &self.name,
+                &self.file.to_string_lossy(),
+                |arguments| succeeds("launchctl", arguments),
+                std::thread::sleep,
+            ),
         }
     }
 

@@ -100,6 +100,19 @@ fn an_agent_of_launchd_names_the_program_and_the_home() {
     assert!(ran.stdout.contains("launchctl bootstrap"));
 }
 
+#[test]
+fn a_rewritten_launchd_file_comes_with_the_command_that_unloads_the_old_one() {
+    let user = user();
+    let unloads =
+        || user.run(&["daemon", "install", "--keeper", "launchd"]).stdout.contains("bootout");
+    assert!(!unloads() && !unloads());
+
+    let file = user.0.path().join("Library/LaunchAgents/org.messaging.messagingd.plist");
+    let earlier = std::fs::read_to_string(&file).unwrap().replace("Interactive", "Background");
+    std::fs::write(&file, earlier).unwrap();
+    assert!(unloads());
+}
+
 /// Checks that systemd accepts the unit.
 #[test]
 fn systemd_understands_the_unit() {

@@ -18,6 +18,7 @@ jobs:
           - { target: linux-x64-gnu, runner: ubuntu-24.04 }
           - { target: linux-arm64-gnu, runner: ubuntu-24.04-arm }
           - { target: darwin-arm64, runner: macos-15 }
+          - { target: darwin-x64, runner: macos-15-intel }
     name: ${{ matrix.target }}
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
@@ -86,9 +87,34 @@ jobs:
         shell: bash
         run: .ci/windows test
 
+  # A job of its own, so that nothing is compiled with the right to write a release.
+  formula:
+    if: github.ref_type == 'tag'
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          path: target/targets
+      - name: Install the toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+      - name: Write the Homebrew formula
+        run: |
+          cat target/targets/*/SHA256SUMS >target/SHA256SUMS
+          cargo xtask dist --out target --formula "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: homebrew
+          path: target/messaging.rb
+          if-no-files-found: error
+
   draft:
     if: github.ref_type == 'tag'
-    needs: [build, test-windows]
+    needs: [build, formula, test-windows]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

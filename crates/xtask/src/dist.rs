@@ -4,6 +4,7 @@
 //! Every package holds the one multi-call executable under the names of the four programs (decision 0061).
 
 mod executable;
+mod homebrew;
 mod packages;
 mod provenance;
 mod system;
@@ -24,6 +25,8 @@ struct DistOptions {
     /// The folder of a prebuilt executable.
     programs: Option<PathBuf>,
     formats: Vec<PackageFormat>,
+    /// The address of the published archives, to write the Homebrew formula instead of building.
+    formula: Option<String>,
 }
 
 impl DistOptions {
@@ -31,6 +34,7 @@ impl DistOptions {
         let mut out = None;
         let mut programs = None;
         let mut formats = None;
+        let mut formula = None;
         let mut words = words.iter().copied();
         while let Some(word) = words.next() {
             let (flag, inline) = word.split_once('=').map_or((word, None), |(f, v)| (f, Some(v)));
@@ -43,10 +47,11 @@ impl DistOptions {
                 "--out" => out = Some(value()?.into()),
                 "--programs" => programs = Some(value()?.into()),
                 "--formats" => formats = Some(value()?),
+                "--formula" => formula = Some(value()?.to_owned()),
                 "--target" => platform = platform.target(value()?)?,
                 _ => {
                     return Err(format!(
-                        "Unknown option \"{word}\": expected --out, --programs, --formats or --target."
+                        "Unknown option \"{word}\": expected --out, --programs, --formats, --formula or --target."
                     ));
                 }
             }
@@ -59,6 +64,7 @@ impl DistOptions {
             platform,
             programs,
             formats,
+            formula,
         })
     }
 }
@@ -77,6 +83,10 @@ pub(crate) fn run(words: &[&str]) -> XtaskResult {
 
 fn build(words: &[&str]) -> Result<String, String> {
     let options = DistOptions::parse(words, ReleasePlatform::host()?)?;
+    if let Some(url) = &options.formula {
+        return homebrew::write(&options.out, url);
+    }
+
     let platform = options.platform;
     // Check before the long build, so that a missing tool or a wrong folder is reported at once.
     options.formats.iter().try_for_each(|format| format.check_tools())?;

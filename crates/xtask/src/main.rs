@@ -25,6 +25,7 @@ usage: cargo xtask <command>
       --formats LIST   only these, with commas: tar, zip (Windows), deb (Linux), npm
       --target NAME    win32-x64 builds for Windows, with MinGW
       --programs DIR   package the executable DIR/messaging instead of building one
+      --formula URL    only write the Homebrew formula, for the archives in the output's SHA256SUMS, published at URL
 ";
 
 fn main() -> ExitCode {

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::system::{self, ReleasePlatform, output, with_path};
 use super::{ReleaseInputs, source_file};
 
-const SUMMARY: &str = "End-to-end encrypted messaging for coding agents";
+pub(super) const SUMMARY: &str = "End-to-end encrypted messaging for coding agents";
 /// The other names of the executable `messaging`.
 const LINKS: [&str; 3] = ["messagingd", "messaging-mcp", "messaging-relay"];
 const DOCUMENTS: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"];

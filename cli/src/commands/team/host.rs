@@ -2,6 +2,7 @@
 //! Spec: §7 "TLS", §11
 
 mod address;
+mod interfaces;
 pub(in crate::commands) mod probe;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

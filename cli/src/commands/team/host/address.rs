@@ -8,6 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
 use messaging_core::{input, url};
 
+use super::interfaces::{self, InterfaceAddress, is_tailscale};
 use crate::error::CliError;
 use crate::{prompt, render};
 
@@ -30,14 +31,9 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
 
 /// Lists this computer's addresses, and asks for one.
 pub(super) async fn choose() -> Result<RelayUrl, CliError> {
-    let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
-    let usable = interfaces
-        .iter()
-        .filter(|interface| !interface.is_loopback() && !interface.is_link_local());
-    let mut found = Vec::from_iter(usable.map(|interface| (interface.ip(), &interface.name)));
-    found.sort_by_key(|(ip, _)| (!is_tailscale(*ip), ip.is_ipv6()));
+    let found = interfaces::reachable();
     if !prompt::can_ask() {
-        let listed = Vec::from_iter(found.iter().map(|(ip, _)| ip.to_string()));
+        let listed = Vec::from_iter(found.iter().map(|address| address.ip.to_string()));
         let own =
             if listed.is_empty() { "none but loopback".to_owned() } else { listed.join(", ") };
         let message = "an address is required, but there is no terminal to prompt on";
@@ -47,7 +43,7 @@ pub(super) async fn choose() -> Result<RelayUrl, CliError> {
         ));
     }
     prompt::write("Which address can the other devices reach?\n");
-    for ((ip, name), number) in found.iter().zip(1..) {
+    for (InterfaceAddress { ip, name, .. }, number) in found.iter().zip(1..) {
         let note = if is_tailscale(*ip) { "Tailscale" } else { "likely to change" };
         prompt::write(&format!("  {number}  {ip}  ({}, {note})\n", render::line(name)));
     }
@@ -55,21 +51,15 @@ pub(super) async fn choose() -> Result<RelayUrl, CliError> {
         prompt::ask(if found.is_empty() { "Address: " } else { "Number or address [1]: " }).await?;
     let address =
         match if answer.trim().is_empty() { Ok(1) } else { answer.trim().parse::<usize>() } {
-            Ok(number) => {
-                found.get(number.wrapping_sub(1)).map(|(ip, _)| ip.to_string()).unwrap_or_default()
-            }
+            Ok(number) => found
+                .get(number.wrapping_sub(1))
+                .map(|chosen| chosen.ip.to_string())
+                .unwrap_or_default(),
             Err(_) => answer,
         };
     parse(&address).map_err(|expected| {
         CliError::usage(format!("invalid address: expected {expected}"), "run the command again.")
     })
-}
-
-fn is_tailscale(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => matches!(ip.octets(), [100, 64..128, ..]),
-        IpAddr::V6(ip) => matches!(ip.segments(), [0xfd7a, 0x115c, 0xa1e0, ..]),
-    }
 }
 
 /// Whether a program listens on this address.

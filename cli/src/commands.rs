@@ -33,6 +33,7 @@ mod login;
 mod mail;
 mod mailbox;
 mod man;
+mod network;
 mod notices;
 mod offer;
 mod people;

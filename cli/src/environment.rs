@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use messaging_runtime::network::NetworkVariables;
 use messaging_runtime::variables::variable;
 
 /// The values of the environment variables. Empty variables count as unset.
@@ -42,6 +43,8 @@ pub(crate) struct CliEnvironment {
     pub(crate) roaming: Option<PathBuf>,
     /// `PATH`.
     pub(crate) path: Option<OsString>,
+    /// The proxy and certificate variables.
+    pub(crate) network: NetworkVariables,
 }
 
 impl CliEnvironment {
@@ -70,6 +73,7 @@ impl CliEnvironment {
                     .into_iter()
                     .any(|name| variable(name).is_some()),
             path: variable("PATH"),
+            network: NetworkVariables::read(variable),
         }
     }
 }

@@ -109,22 +109,22 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::ProxyRefused => (
             "proxy_refused",
             "the proxy refused the connection",
-            "allow the relay in the proxy, or add the relay to NO_PROXY, then run `messaging daemon restart`.",
+            "allow the relay in the proxy, or add the relay to NO_PROXY, then run `messaging init`; if that changes nothing, run `messaging daemon restart`.",
         ),
         Cause::ProxyPassword => (
             "proxy_password",
             "the proxy requires a valid user name and password",
-            "put them in HTTPS_PROXY (http://user:password@host:port), then run `messaging daemon restart`.",
+            "put them in HTTPS_PROXY (http://user:password@host:port), then run `messaging init`; if that changes nothing, run `messaging daemon restart`.",
         ),
         Cause::ProxyUnusable => (
             "proxy_unusable",
             "the proxy is not responding, or its address is invalid",
-            "set HTTPS_PROXY to the http://host:port of a running proxy, or unset it, then run `messaging daemon restart`.",
+            "set HTTPS_PROXY to the http://host:port of a running proxy, or unset it, then run `messaging init`; if that changes nothing, run `messaging daemon restart`.",
         ),
         Cause::CertificateUnknown => (
             "certificate_unknown",
             "the relay's certificate has an unknown issuer",
-            "for a self-signed relay, give its pin with `messaging team relay URL --key PIN`. Otherwise add the issuer's certificate to the system's trusted certificates, or name its file in SSL_CERT_FILE, then run `messaging daemon restart`.",
+            "for a self-signed relay, give its pin with `messaging team relay URL --key PIN`. Otherwise add the issuer's certificate to the system's trusted certificates, or name its file in SSL_CERT_FILE, then run `messaging init`; if that changes nothing, run `messaging daemon restart`.",
         ),
         Cause::CertificateWrong => (
             "certificate_wrong",

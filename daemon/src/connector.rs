@@ -3,11 +3,12 @@
 //! Spec: §7 "TLS"; decision 0024
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use messaging_daemon_engine::RelayLinkError;
 use messaging_egress::{ProxySettings, ProxyTunnelError, TlsTrustStore};
 use messaging_runtime::hosting::HostedRelayConfig;
+use messaging_runtime::network::NetworkVariables;
 use tokio::net::TcpStream;
 
 /// The proxy and certificate settings for outgoing connections.
@@ -20,6 +21,19 @@ pub(crate) struct OutboundConnector {
 }
 
 impl OutboundConnector {
+    /// Returns the connector of a home, for the daemon's `own` variables and those that `init` saved.
+    ///
+    /// Errors: the saved ones are unreadable. Going on without them could bypass a proxy.
+    pub(crate) fn of_home(home: &Path, own: &NetworkVariables) -> std::io::Result<Self> {
+        let variables = own.clone().or(&NetworkVariables::saved(home)?);
+        let (file, folder) = variables.certificates();
+        Ok(Self {
+            proxies: ProxySettings::read(|name| variables.get(name)),
+            trust: TlsTrustStore::of(file, folder),
+            home: Some(home.to_owned()),
+        })
+    }
+
     /// Opens a TCP connection to `host`, a name or an address without brackets. The caller must
     /// apply a timeout.
     pub(crate) async fn connect(

@@ -98,9 +98,8 @@ impl DaemonInstance {
         SqlStore::check(&home.store(), &LAYOUT).map_err(store_error)?;
 
         let environment = options.environment.clone();
-        let proxies = environment.proxies.clone();
-        let trust = environment.trust.clone();
-        let ways = OutboundConnector { proxies, trust, home: Some(home.root().to_owned()) };
+        let ways = OutboundConnector::of_home(home.root(), &environment.network)
+            .map_err(|error| DaemonStartError::Network(error.kind()))?;
         let ask = async |ask: IssuerHttpRequest| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::check_and_load_config(&home, supervision, ask).await?;
 

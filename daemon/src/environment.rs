@@ -5,9 +5,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use messaging_egress::TlsTrustStore;
-
-use crate::ProxySettings;
+use messaging_runtime::network::NetworkVariables;
 
 /// The variables that a daemon uses. The default is an empty environment.
 #[derive(Debug, Clone, Default)]
@@ -18,10 +16,8 @@ pub struct DaemonEnvironment {
     pub(crate) user_home: Option<PathBuf>,
     /// The only variables that are passed to a command that wakes a client.
     pub(crate) for_commands: Vec<(OsString, OsString)>,
-    /// The proxies for outgoing connections.
-    pub(crate) proxies: ProxySettings,
-    /// The certificates that verify relays and the account service.
-    pub(crate) trust: TlsTrustStore,
+    /// The proxy and the certificates for outgoing connections.
+    pub(crate) network: NetworkVariables,
 }
 
 impl DaemonEnvironment {
@@ -46,10 +42,7 @@ impl DaemonEnvironment {
             None => below(user_home.as_ref()),
         };
         let for_commands = messaging_runtime::command::inherited(variable);
-        let text = |name: &str| variable(name).map(|value| value.to_string_lossy().into_owned());
-        let named = |name: &str| variable(name).map(PathBuf::from);
-        let trust = TlsTrustStore::of(named("SSL_CERT_FILE"), named("SSL_CERT_DIR"));
-        Self { registration, user_home, for_commands, proxies: ProxySettings::read(text), trust }
+        Self { registration, user_home, for_commands, network: NetworkVariables::read(variable) }
     }
 }
 

@@ -85,6 +85,8 @@ pub enum DaemonStartError {
     Identity(Failure),
     /// The pending keys in `pairing.json` are invalid.
     Pairing(Failure),
+    /// `network.json` is unreadable or invalid.
+    Network(io::ErrorKind),
     /// The system refused an operation on `what`.
     System {
         /// The file or folder concerned, relative to the home.
@@ -179,6 +181,7 @@ impl DaemonStartError {
             | DaemonStartError::DuplicateKey(_)
             | DaemonStartError::NotJson { .. }
             | DaemonStartError::Identity(_)
+            | DaemonStartError::Network(_)
             | DaemonStartError::Pairing(_) => status::CONFIG,
             DaemonStartError::System { .. }
             | DaemonStartError::Store(_)
@@ -197,6 +200,7 @@ impl DaemonStartError {
             | DaemonStartError::NoHome
             | DaemonStartError::HomeTooLong { .. }
             | DaemonStartError::DuplicateKey(_)
+            | DaemonStartError::Network(_)
             | DaemonStartError::NotJson { .. } => Code::InvalidRequest,
             DaemonStartError::NotPrivate { .. } | DaemonStartError::NotInGroup => Code::Forbidden,
             DaemonStartError::Owned { .. }
@@ -245,6 +249,7 @@ impl DaemonStartError {
             DaemonStartError::Pairing(_) => {
                 "move pairing.json aside, start again, and repeat `messaging team prepare` or `messaging team pair`".into()
             }
+            DaemonStartError::Network(_) => "run `messaging init`, which replaces or removes it".into(),
             DaemonStartError::System { what, .. } => {
                 format!("check the disk and the permissions of {what}")
             }
@@ -293,6 +298,7 @@ impl fmt::Display for DaemonStartError {
             }
             DaemonStartError::Identity(failure) => write!(f, "identity.json: {}", failure.at),
             DaemonStartError::Pairing(failure) => write!(f, "pairing.json: {}", failure.at),
+            DaemonStartError::Network(kind) => write!(f, "network.json: {kind}"),
             DaemonStartError::System { what, error } => write!(f, "{what}: {}", error.kind()),
             DaemonStartError::Store(StoreError::Corrupt) => f.write_str("messaging.db is damaged"),
             DaemonStartError::HalfRepaired => {

@@ -48,5 +48,4 @@ mod web;
 pub use daemon::{DaemonInstance, DaemonStartOptions, STOP_GRACE};
 pub use environment::DaemonEnvironment;
 pub use host::SupervisingHostConfig;
-pub use messaging_egress::ProxySettings;
 pub use program::{command, run_as_program};

@@ -6,6 +6,7 @@ mod encryption;
 mod files;
 mod fix;
 mod harnesses;
+mod network;
 mod platform;
 mod running;
 mod tau;

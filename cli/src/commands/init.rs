@@ -18,6 +18,7 @@ use serde_json::json;
 
 use super::config::ConfigFile;
 use super::doctor::{LOCAL_HOME, shared_home};
+use super::network::NetworkVariablesPlan;
 use super::plan::confirm;
 use super::startup::DaemonStartupPlan;
 use super::status::PERSONAL;
@@ -34,6 +35,8 @@ use membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
 /// Starts the daemon, creates a personal team (which needs no relay), installs the user service, and sets up each
 /// installed harness as `messaging setup --allow --wake --name-from-folder --start-daemon` does. It shows the plan and
 /// asks once. Running it again changes nothing.
+///
+/// It saves this shell's proxy and certificate variables for the daemon. Run it again after you change them.
 ///
 /// With --join, a personal team that you already have is archived with its keys, in the folder `archive` of the home.
 ///
@@ -94,13 +97,23 @@ impl InitArgs {
         } else {
             InitHarnessPlan::plan(context).await?
         };
-        let mut steps = [startup.steps(), membership.steps(), harnesses.steps()].concat();
+        let network = NetworkVariablesPlan::new(&context.home()?, &context.environment.network);
+        let mut steps = [
+            network.steps(startup.is_running),
+            startup.steps(),
+            membership.steps(),
+            harnesses.steps(),
+        ]
+        .concat();
         let notifies = !self.no_notify && offers_notifications(context, &startup)?;
         if notifies {
             steps.push("Turn on desktop notifications, without message text".into());
         }
         if let Some(found) = shared_home(&context.home()?) {
             context.note(&format!("Warning: {found}. Next: {LOCAL_HOME}"));
+        }
+        if let Some(warning) = network.warning() {
+            context.note(warning);
         }
         if !steps.is_empty() && !confirm(context, &steps).await? {
             return Ok(CliOutput::declined());
@@ -110,6 +123,7 @@ impl InitArgs {
         if notifies {
             ConfigFile::turn_on(&context.home()?, "notify.desktop")?;
         }
+        network.apply(context).await?;
         startup.apply(context).await?;
         let archive = membership.apply(context, &startup).await?;
         let link = context.connect().await?;

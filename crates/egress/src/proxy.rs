@@ -84,6 +84,13 @@ impl ProxySettings {
         Self { out, direct: direct.split([',', ' ']).filter_map(NoProxyEntry::read).collect() }
     }
 
+    /// Returns the proxy as `host:port`, without its credentials. `None` if there is none, or it is invalid.
+    #[must_use]
+    pub fn address(&self) -> Option<String> {
+        let ProxyVariable::At(proxy) = &self.out else { return None };
+        Some(format!("{proxy:?}"))
+    }
+
     /// Opens a tunnel to `host`, or returns `None` if it is reached directly. The caller must apply
     /// a timeout.
     pub async fn tunnel(

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use messaging_core::ids::Hash;
 use messaging_tls::provider;
+use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
-use rustls_native_certs::{CertificateResult, load_certs_from_paths, load_native_certs};
+use rustls_native_certs::{load_certs_from_paths, load_native_certs};
 use tokio::sync::OnceCell;
 
 use crate::pin::PinVerifier;
@@ -62,12 +63,17 @@ impl TlsTrustStore {
     }
 }
 
-fn certificates(file: Option<&Path>, folder: Option<&Path>) -> CertificateResult {
-    if file.is_none() && folder.is_none() {
-        load_native_certs()
-    } else {
-        load_certs_from_paths(file, folder)
+/// Loads the certificates. `folders` is a list, as in `PATH`.
+fn certificates(file: Option<&Path>, folders: Option<&Path>) -> Vec<CertificateDer<'static>> {
+    if file.is_none() && folders.is_none() {
+        return load_native_certs().certs;
     }
+
+    let mut found = load_certs_from_paths(file, None).certs;
+    for folder in folders.into_iter().flat_map(std::env::split_paths) {
+        found.extend(load_certs_from_paths(None, Some(&folder)).certs);
+    }
+    found
 }
 
 async fn load(
@@ -77,7 +83,7 @@ async fn load(
     let roots = tokio::task::spawn_blocking(move || {
         let mut roots = RootCertStore::empty();
         let found = certificates(file.as_deref(), folder.as_deref());
-        roots.add_parsable_certificates(found.certs);
+        roots.add_parsable_certificates(found);
         roots
     })
     .await

@@ -24,6 +24,7 @@ pub mod hosting;
 pub mod local;
 pub mod lock;
 pub mod log;
+pub mod network;
 mod os;
 pub mod process;
 pub mod program;

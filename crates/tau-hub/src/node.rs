@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::input;
-use messaging_egress::TlsTrustStore;
+use messaging_egress::{ProxySettings, TlsTrustStore};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::files;
+use messaging_runtime::network::{self, NetworkVariables};
 use messaging_runtime::variables::variable;
 use messaging_store::{SqlStore, StoreError, StoreReader, StoreTx};
 use messaging_tau::{Address, TauIdentity};
@@ -41,6 +42,7 @@ pub struct TauNode {
     store: SqlStore,
     pub(crate) variables: TauEnvironment,
     pub(crate) trust: TlsTrustStore,
+    proxies: ProxySettings,
     /// Whether to refuse to send text that contains a credential.
     pub refuses_secrets: bool,
 }
@@ -72,11 +74,16 @@ impl TauNode {
         let path = folder.join(DATABASE);
         let store = SqlStore::open(&path, &store::LAYOUT, &[])
             .map_err(|why| TauHubError::file(&path, why))?;
+
+        let outbound = NetworkVariables::in_effect(home)
+            .map_err(|why| TauHubError::file(&home.join(network::FILE), why))?;
+        let (cert_file, cert_folder) = outbound.certificates();
         Ok(Self {
             folder,
             store,
             variables,
-            trust: TlsTrustStore::default(),
+            trust: TlsTrustStore::of(cert_file, cert_folder),
+            proxies: ProxySettings::read(|name| outbound.get(name)),
             refuses_secrets: true,
         })
     }
@@ -174,7 +181,13 @@ impl TauNode {
             )),
             (Some(url), Some(token)) => {
                 let token = input::text(&token).unwrap_or_default();
-                TauSpineClient::new(&url, input::value(&token), self.trust.clone()).map(Some)
+                TauSpineClient::new(
+                    &url,
+                    input::value(&token),
+                    self.trust.clone(),
+                    self.proxies.clone(),
+                )
+                .map(Some)
             }
         }
     }

@@ -7,7 +7,6 @@ use messaging_core::input;
 use messaging_egress::{
     EgressRequest, HttpRequestError, ProxySettings, TlsTrustStore, WAIT, connect,
 };
-use messaging_runtime::variables::variable;
 use messaging_tau::{Address, CARD_PATH, ENVELOPE_BYTES, TauCard, TauIdentity, TauPublicKey};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -30,6 +29,7 @@ pub struct TauSpineClient {
     pub(crate) url: String,
     pub(crate) token: String,
     trust: TlsTrustStore,
+    proxies: ProxySettings,
 }
 
 /// The spine's health report.
@@ -54,7 +54,12 @@ pub(crate) struct TauSpineMailboxEntry {
 
 impl TauSpineClient {
     /// Validates a URL as typed. Without a scheme it defaults to HTTPS, except for localhost.
-    pub(crate) fn new(typed: &str, token: &str, trust: TlsTrustStore) -> Result<Self, TauHubError> {
+    pub(crate) fn new(
+        typed: &str,
+        token: &str,
+        trust: TlsTrustStore,
+        proxies: ProxySettings,
+    ) -> Result<Self, TauHubError> {
         let typed = input::value(typed);
         let is_plain = |prefix: &str| {
             typed.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
@@ -77,7 +82,12 @@ impl TauSpineClient {
                 "use the value of the spine's HUB_TOKEN.",
             ));
         }
-        Ok(Self { url: address.base_url(!is_plain("https://")), token: token.to_owned(), trust })
+        Ok(Self {
+            url: address.base_url(!is_plain("https://")),
+            token: token.to_owned(),
+            trust,
+            proxies,
+        })
     }
 
     /// Asks for the spine's state.
@@ -158,7 +168,7 @@ impl TauSpineClient {
                 .max_frame_size(Some(4_096));
             client_async_tls_with_config(
                 request,
-                connect_to_spine(&target).await?,
+                connect_to_spine(&self.proxies, &target).await?,
                 Some(limits),
                 Some(tls),
             )
@@ -189,7 +199,9 @@ impl TauSpineClient {
                 request = request.json(body.to_string());
             }
             let way = async {
-                connect_to_spine(&request).await.map_err(|_| HttpRequestError::Unreachable)
+                connect_to_spine(&self.proxies, &request)
+                    .await
+                    .map_err(|_| HttpRequestError::Unreachable)
             };
             request.send(way, &self.trust, wait).await
         };
@@ -226,9 +238,11 @@ impl TauSpineClient {
     }
 }
 
-/// Connects to the spine, through the environment's proxy unless that exempts it.
-async fn connect_to_spine(to: &EgressRequest) -> std::io::Result<TcpStream> {
-    let proxies = ProxySettings::read(|name| variable(name)?.into_string().ok());
+/// Connects to the spine, through the proxy unless that exempts it.
+async fn connect_to_spine(
+    proxies: &ProxySettings,
+    to: &EgressRequest,
+) -> std::io::Result<TcpStream> {
     match proxies.tunnel(to.host(), to.port()).await {
         Ok(Some(stream)) => Ok(stream),
         Ok(None) => connect(to.host(), to.port()).await,
@@ -243,7 +257,7 @@ mod tests {
     #[test]
     fn a_url_is_read_as_typed_and_the_token_leaves_this_machine_only_over_tls() {
         let url = |typed| {
-            TauSpineClient::new(typed, "token", TlsTrustStore::default())
+            TauSpineClient::new(typed, "token", TlsTrustStore::default(), ProxySettings::default())
                 .map(|spine| spine.url)
                 .ok()
         };

@@ -12,6 +12,7 @@ use messaging_core::{b64, random, url};
 use messaging_egress::{EgressRequest, EgressResponse, TlsTrustStore};
 use messaging_ipc::params::web::Subscription;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::network::NetworkVariables;
 use messaging_runtime::{clock, files};
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair as _};
 use ring::{aead, agreement, hkdf, rand};
@@ -65,11 +66,12 @@ impl WebPushSender {
             .filter(|origin| is_public(origin))
             .unwrap_or(NO_CONTACT)
             .to_owned();
+        let (cert_file, cert_folder) = NetworkVariables::in_effect(home)?.certificates();
         Ok(Self {
             key,
             subject,
             is_local,
-            trust: TlsTrustStore::default(),
+            trust: TlsTrustStore::of(cert_file, cert_folder),
             signatures: RefCell::default(),
         })
     }

@@ -46,7 +46,7 @@ impl InitUserFixture {
         fs::read_to_string(self.path(below)).unwrap()
     }
 
-    fn command(&self, name: &str, args: &[&str]) -> Command {
+    pub(crate) fn command(&self, name: &str, args: &[&str]) -> Command {
         let mut command = Command::new(self.path("bin").join(name));
         command.env_clear().args(args).current_dir(self.0.path());
         command.env("HOME", self.0.path()).env("PATH", self.path("bin")).env("USER", "Ada.L");

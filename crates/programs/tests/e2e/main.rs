@@ -34,6 +34,7 @@ mod keychain;
 mod limits;
 mod mail;
 mod members;
+mod network;
 mod notify;
 mod oversight;
 mod pairing;

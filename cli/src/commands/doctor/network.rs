@@ -1,0 +1,43 @@
+//! Checks the daemon's settings for outgoing connections.
+//! Spec: §11; decision 0024
+
+use std::path::Path;
+
+use messaging_runtime::network::FILE;
+
+use super::DoctorCheck;
+use crate::commands::network::{NetworkVariablesPlan, describe};
+use crate::context::CliContext;
+
+const ID: &str = "variables";
+
+/// Compares this shell's proxy and certificate variables with the saved ones, if there are any or a
+/// service would need them. An agent's shell is not compared, because its sandbox may set a proxy.
+pub(super) fn variables(
+    context: &CliContext,
+    home: &Path,
+    has_service: bool,
+) -> Option<DoctorCheck> {
+    if context.caller().is_agent() {
+        return None;
+    }
+
+    let plan = NetworkVariablesPlan::new(home, &context.environment.network);
+    let Some(saved) = &plan.saved else {
+        let message = format!("{FILE} cannot be read, so the daemon does not start");
+        let next = "run `messaging init`, which replaces or removes it.";
+        return Some(DoctorCheck::fail(ID, message, next).with_code("network_damaged"));
+    };
+    if saved.is_empty() && !has_service {
+        return None;
+    }
+
+    let has = if saved.is_empty() { "none".to_owned() } else { describe(saved) };
+    let names = saved.differences(&plan.wanted).join(", ");
+    if names.is_empty() {
+        return (!saved.is_empty()).then(|| DoctorCheck::ok(ID, format!("the service has {has}")));
+    }
+    let message = format!("this shell and the service differ in {names}; the service has {has}");
+    let next = "if this shell's are right, run `messaging init`, which saves them.";
+    Some(DoctorCheck::warn(ID, message, next).with_code("network_differs"))
+}

@@ -1,0 +1,98 @@
+//! Compares the shell's proxy and certificate variables with those saved for the daemon, and saves them.
+//! Spec: §7 "TLS"; decision 0024
+
+use std::path::{Path, PathBuf};
+
+use messaging_egress::ProxySettings;
+use messaging_runtime::network::{CERTIFICATES, EXCEPTIONS, FILE, NetworkVariables, PROXIES};
+
+use super::setup::path_of;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::{control, render};
+
+/// The network step of `init`.
+pub(super) struct NetworkVariablesPlan {
+    home: PathBuf,
+    /// The shell's variables, as they would be saved.
+    pub(super) wanted: NetworkVariables,
+    /// The saved variables, or `None` if the file is unreadable.
+    pub(super) saved: Option<NetworkVariables>,
+    has_unusable_proxy: bool,
+}
+
+impl NetworkVariablesPlan {
+    pub(super) fn new(home: &Path, shell: &NetworkVariables) -> Self {
+        // A proxy that the daemon cannot use would fail every connection of a service that works.
+        let has_proxy = proxy_address(shell).is_some();
+        let wanted = NetworkVariables::read(|name| {
+            let value = shell.get(name)?;
+            if CERTIFICATES.contains(&name) {
+                return std::path::absolute(value).ok().map(PathBuf::into_os_string);
+            }
+            has_proxy.then(|| value.into())
+        });
+
+        Self {
+            home: home.to_owned(),
+            wanted,
+            saved: NetworkVariables::saved(home).ok(),
+            has_unusable_proxy: !has_proxy && shell.has_any(PROXIES),
+        }
+    }
+
+    fn has_changes(&self) -> bool {
+        self.saved.as_ref() != Some(&self.wanted)
+    }
+
+    /// Returns a warning if the shell has a proxy that is not saved.
+    pub(super) fn warning(&self) -> Option<&'static str> {
+        self.has_unusable_proxy.then_some(
+            "Warning: the proxy in HTTPS_PROXY or ALL_PROXY is not http://host:port, so it is not saved, and a service will not use it.",
+        )
+    }
+
+    /// Describes the planned steps. They never show a proxy's credentials.
+    pub(super) fn steps(&self, is_running: bool) -> Vec<String> {
+        if !self.has_changes() {
+            return Vec::new();
+        }
+
+        let file = path_of(&self.home.join(FILE));
+        let step = if self.wanted.is_empty() {
+            format!(
+                "Remove the daemon's proxy and certificate variables, because this shell has none: {file}"
+            )
+        } else {
+            format!("Give the daemon {}, in the private file {file}", describe(&self.wanted))
+        };
+        let restart = is_running.then(|| "Restart the daemon, for that change".to_owned());
+        [step].into_iter().chain(restart).collect()
+    }
+
+    /// Saves the variables if they have changed, and leaves the daemon stopped then.
+    pub(super) async fn apply(&self, context: &CliContext) -> Result<(), CliError> {
+        if !self.has_changes() {
+            return Ok(());
+        }
+
+        // Stop first, so that an interrupted run leaves no daemon with the earlier values.
+        control::stop(context).await?;
+        self.wanted.save(&self.home).map_err(|error| {
+            let file = path_of(&self.home.join(FILE));
+            CliError::local(format!("{file} cannot be written: {error}"), "run `messaging doctor`.")
+        })
+    }
+}
+
+/// Lists the variables for a person. Of a proxy it shows only the host and the port.
+pub(super) fn describe(variables: &NetworkVariables) -> String {
+    let proxy = proxy_address(variables).map(|address| format!("the proxy {address}"));
+    let others = EXCEPTIONS.iter().chain(CERTIFICATES);
+    let others = others.filter_map(|name| Some(format!("{name}={}", variables.get(name)?)));
+    render::line(&Vec::from_iter(proxy.into_iter().chain(others)).join(", "))
+}
+
+fn proxy_address(variables: &NetworkVariables) -> Option<String> {
+    ProxySettings::read(|name| variables.get(name)).address()
+}

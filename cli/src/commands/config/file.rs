@@ -96,10 +96,25 @@ impl<'a> ConfigFile<'a> {
 
     /// Returns the text without the keys that identify the home's team, for use in a new home.
     pub(in crate::commands) fn without_names(&self) -> Result<String, CliError> {
-        let text = ["relay", "relayKey", "person", "label", "teamId", "realm"]
+        let text = TEAM_KEYS
             .into_iter()
             .try_fold(self.text.clone(), |text, key| edit::remove(&text, &[key]));
         text.map_err(|refused| self.edit_error(refused))
+    }
+
+    /// Returns the text with the keys that identify `other`'s team instead of this home's.
+    pub(in crate::commands) fn with_names_of(
+        &self,
+        other: &ConfigFile<'_>,
+    ) -> Result<String, CliError> {
+        let mut text = self.without_names()?;
+        for key in TEAM_KEYS {
+            if let Some(value) = other.get(&[key])? {
+                text =
+                    edit::set(&text, &[key], &value).map_err(|refused| self.edit_error(refused))?;
+            }
+        }
+        Ok(text)
     }
 
     fn edit_error(&self, refused: SettingsEditError) -> CliError {
@@ -126,3 +141,5 @@ fn io_error(home: &Path, what: &str, error: &io::Error) -> CliError {
 }
 
 const NAME: &str = "config.json";
+/// The keys that identify a home's team.
+const TEAM_KEYS: [&str; 6] = ["relay", "relayKey", "person", "label", "teamId", "realm"];

@@ -42,12 +42,15 @@ pub(super) async fn join(
     let home = context.home()?;
     let folder = home.join(STAGING);
     let staging = context.with_home(folder.clone());
-    if !folder.join("config.json").exists() {
-        let settings = ConfigFile::read(&home)?.without_names()?;
-        disk::create_private_folders(&folder)
-            .and_then(|()| disk::replace(&folder.join("config.json"), settings.as_bytes()))
-            .map_err(move_error)?;
-    }
+
+    // An earlier run may have left a daemon and settings there, and the person may have changed
+    // the home's settings since, to make this run work.
+    control::stop(&staging).await?;
+    let settings = ConfigFile::read(&home)?.with_names_of(&ConfigFile::read(&folder)?)?;
+    disk::create_private_folders(&folder)
+        .and_then(|()| disk::replace(&folder.join("config.json"), settings.as_bytes()))
+        .map_err(move_error)?;
+
     control::start(&staging, START).await?;
     let joined = redeem(&staging, invite, label).await;
     control::stop(&staging).await?;

@@ -229,11 +229,13 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
     assert!(user.join(&ticket).stderr.contains("relay_unavailable"));
     assert!(user.has_mail(&[]) && !user.path(".messaging/archive").exists());
 
+    user.json(&["config", "set", "retention.readDays", "3"]);
     house.relay.restart().unwrap();
     let joined = user.join(&format!("\r\n  {}\r\n", ticket.trim()));
     assert!(joined.status == 0 && joined.stdout.contains("archive/1"), "{joined:?}");
     assert_eq!(user.json(&["status"])["status"]["relay"]["state"], "connected");
     assert_eq!(user.json(&["config", "get", "log.level"])["value"], "debug");
+    assert_eq!(user.json(&["config", "get", "retention.readDays"])["value"], 3);
     alice.connected();
     alice.knows(&format!("bob/cli@{}", user.json(&["init"])["label"].as_str().unwrap()));
     assert!(user.join(&ticket).stdout.contains("\"changed\":false"));

@@ -201,7 +201,10 @@ fn step_for_reason(error: &ClientError) -> Option<&'static str> {
             "have that command run on the device that `messaging doctor` names, then try again."
         }
         _ if code == Code::RateLimited && error.retry_after_ms().is_none() => RETRY_UNTIMED,
-        _ if code == Code::RelayUnavailable => crate::remedy::explained(cause(error)?).2,
+        _ if code == Code::RelayUnavailable => match cause(error) {
+            Some(cause) => remedy::explained(cause).2,
+            None => remedy::of_large_hello(&error.message())?,
+        },
         _ if code == Code::Internal => {
             "run `messaging doctor` to check for a full disk, then `messaging daemon logs`."
         }

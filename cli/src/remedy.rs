@@ -2,6 +2,7 @@
 //! Spec: §13
 
 use messaging_core::code::Code;
+use messaging_daemon_engine::RelayLinkError;
 use messaging_ipc::latest::Cause;
 use messaging_ipc::methods::Method;
 
@@ -96,6 +97,14 @@ pub(crate) const fn when_not_found(method: Method) -> Option<&'static str> {
         }
         _ => return None,
     })
+}
+
+/// Returns the next step if a relay failure's text says that the network drops large handshakes.
+/// The released [`Cause`] has no value for that.
+pub(crate) fn of_large_hello(failure: &str) -> Option<&'static str> {
+    (failure == RelayLinkError::LargeHello.as_str()).then_some(
+        "ask the network's administrator to let large TLS handshakes pass. To use classical TLS instead, run `messaging config set tls.postQuantum false` and `messaging daemon restart`, and try again.",
+    )
 }
 
 /// Returns the code, the description and the next step for a failure to reach the relay.

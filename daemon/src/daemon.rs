@@ -98,8 +98,11 @@ impl DaemonInstance {
         SqlStore::check(&home.store(), &LAYOUT).map_err(store_error)?;
 
         let environment = options.environment.clone();
-        let ways = OutboundConnector::of_home(home.root(), &environment.network)
+        let mut ways = OutboundConnector::of_home(home.root(), &environment.network)
             .map_err(|error| DaemonStartError::Network(error.kind()))?;
+        // The settings are read twice, because loading them under a host may ask the directory.
+        let (stored, _) = crate::config::load(&home)?;
+        ways.trust = ways.trust.with_post_quantum(stored.tls_post_quantum);
         let ask = async |ask: IssuerHttpRequest| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::check_and_load_config(&home, supervision, ask).await?;
 

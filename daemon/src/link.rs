@@ -7,6 +7,7 @@
 //! oversized frame.
 
 mod dial;
+mod handshake;
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};

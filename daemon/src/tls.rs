@@ -4,20 +4,16 @@
 
 use messaging_daemon_engine::RelayLinkError;
 use messaging_egress::{ServerCertError, TlsTrustStore, TrustStoreError};
-use tokio_tungstenite::{Connector, MaybeTlsStream};
+use tokio_rustls::TlsConnector;
+use tokio_tungstenite::MaybeTlsStream;
 
 /// Returns the connector for `wss://`.
-pub(crate) async fn connector(trust: &TlsTrustStore) -> Result<Connector, RelayLinkError> {
+pub(crate) async fn connector(trust: &TlsTrustStore) -> Result<TlsConnector, RelayLinkError> {
     match trust.config().await {
-        Ok(config) => Ok(Connector::Rustls(config)),
+        Ok(config) => Ok(TlsConnector::from(config)),
         Err(TrustStoreError::NoRoots) => Err(RelayLinkError::NoRoots),
         Err(TrustStoreError::Tls) => Err(RelayLinkError::Tls),
     }
-}
-
-/// Returns the connector for `ws://`, which never leaves this device.
-pub(crate) fn plain() -> Connector {
-    Connector::Plain
 }
 
 /// Returns the name of a connection's key exchange, if it has TLS.

@@ -1,4 +1,4 @@
-//! Compares the shell's proxy and certificate variables with those saved for the daemon, and saves them.
+//! The daemon's settings for outgoing connections: the saved proxy and certificate variables, and classical TLS.
 //! Spec: §7 "TLS"; decision 0024
 
 use std::path::{Path, PathBuf};
@@ -6,10 +6,14 @@ use std::path::{Path, PathBuf};
 use messaging_egress::ProxySettings;
 use messaging_runtime::network::{CERTIFICATES, EXCEPTIONS, FILE, NetworkVariables, PROXIES};
 
+use super::config::ConfigFile;
 use super::setup::path_of;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::{control, render};
+
+/// What `status` and `doctor` say while [`has_classical_tls`] is true.
+pub(super) const CLASSICAL_TLS: &str = "classical, because the setting tls.postQuantum is false";
 
 /// The network step of `init`.
 pub(super) struct NetworkVariablesPlan {
@@ -83,6 +87,12 @@ impl NetworkVariablesPlan {
             CliError::local(format!("{file} cannot be written: {error}"), "run `messaging doctor`.")
         })
     }
+}
+
+/// Whether the home's settings turn off the post-quantum key exchange.
+pub(super) fn has_classical_tls(home: &Path) -> bool {
+    let setting = ConfigFile::read(home).and_then(|file| file.get(&["tls", "postQuantum"]));
+    setting.is_ok_and(|value| value == Some(false.into()))
 }
 
 /// Lists the variables for a person. Of a proxy it shows only the host and the port.

@@ -24,6 +24,7 @@ use messaging_ipc::shapes::{
 };
 use serde_json::{Value, json};
 
+use super::network::{CLASSICAL_TLS, has_classical_tls};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, since, until, when};
@@ -126,6 +127,8 @@ pub(in crate::commands) struct StatusCommandData {
     workers: Vec<WorkerRow>,
     /// The state of each agent, by its name.
     states: BTreeMap<String, &'static str>,
+    /// Whether the setting `tls.postQuantum` is off.
+    has_classical_tls: bool,
     /// The running SCP servers.
     scp: Vec<serde_json::Value>,
     /// The display name of this device's person.
@@ -164,6 +167,7 @@ impl StatusCommandData {
             in_review: BTreeMap::new(),
             workers: Vec::new(),
             states: BTreeMap::new(),
+            has_classical_tls: false,
             scp: Vec::new(),
             health,
             status,
@@ -188,6 +192,7 @@ impl StatusCommandData {
     /// Fetches the overview with the list of what waits for the person.
     async fn with_needs(context: &CliContext, link: &DaemonLink<'_>) -> Result<Self, CliError> {
         let mut overview = Self::ask(link, true).await?;
+        overview.has_classical_tls = context.home().is_ok_and(|home| has_classical_tls(&home));
         // A damaged database gives no counts, and no needs either.
         if overview.status.identity.is_some() && overview.counts.is_some() {
             let home = context.home().unwrap_or_default();
@@ -262,6 +267,7 @@ impl StatusCommandData {
         }
 
         let mut facts = self.facts(screen);
+        facts.maybe("TLS", self.has_classical_tls.then_some(CLASSICAL_TLS));
         facts.maybe("Away", self.approvals.away.then_some("on (`messaging away off`)"));
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
             facts.add("SCP", format!("{protocol} (subset)"));
@@ -344,8 +350,8 @@ impl StatusCommandData {
                 RelayState::Connecting | RelayState::Offline => TextStyle::Warn,
             },
         );
-        if let Some(cause) = cause_now(status) {
-            facts.add("Next", crate::remedy::explained(cause).2);
+        if let Some(next) = relay_remedy(status) {
+            facts.add("Next", next);
         } else if let Some(delay) = status.delay {
             facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
         }
@@ -459,6 +465,12 @@ pub(in crate::commands) fn failure_now(relay: &RelayView) -> Option<&str> {
 /// Returns the cause of [`failure_now`], if waiting does not fix it.
 pub(in crate::commands) fn cause_now(status: &DaemonStatus) -> Option<Cause> {
     failure_now(&status.relay).and(status.relay_cause).filter(|cause| *cause != Cause::Unknown)
+}
+
+/// Returns the next step for [`failure_now`], if waiting does not fix it.
+fn relay_remedy(status: &DaemonStatus) -> Option<&'static str> {
+    let of_cause = cause_now(status).map(|cause| crate::remedy::explained(cause).2);
+    of_cause.or_else(|| crate::remedy::of_large_hello(failure_now(&status.relay)?))
 }
 
 /// Converts a failure that a damaged database caused into `None`.

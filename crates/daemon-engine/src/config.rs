@@ -93,6 +93,8 @@ pub struct DaemonConfig {
     pub judge: Option<MailJudgeConfig>,
     /// How the person is notified.
     pub notify: NotifyConfig,
+    /// `tls.postQuantum`: whether TLS clients offer the post-quantum key exchange.
+    pub tls_post_quantum: bool,
     /// Whether the phone page sends pushes to loopback addresses.
     pub push_local: bool,
     /// `scp.serve`: the protocol of the SCP server that the daemon runs.

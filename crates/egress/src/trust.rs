@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use messaging_core::ids::Hash;
-use messaging_tls::provider;
+use messaging_tls::{classical_provider, provider};
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 use rustls_native_certs::{load_certs_from_paths, load_native_certs};
@@ -20,6 +20,7 @@ pub struct TlsTrustStore {
     file: Option<PathBuf>,
     folder: Option<PathBuf>,
     pin: Option<Hash>,
+    is_classical: bool,
     config: Arc<OnceCell<Arc<ClientConfig>>>,
 }
 
@@ -37,14 +38,26 @@ impl TlsTrustStore {
     /// those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name.
     #[must_use]
     pub fn of(file: Option<PathBuf>, folder: Option<PathBuf>) -> Self {
-        Self { file, folder, pin: None, config: Arc::default() }
+        Self { file, folder, ..Self::default() }
     }
 
     /// Returns a `TlsTrustStore` that accepts only the key with this pin, or a clone of `self` if there is
     /// no pin.
     #[must_use]
     pub fn or_pinned(&self, pin: Option<Hash>) -> Self {
-        if pin.is_some() { Self { pin, ..Self::default() } } else { self.clone() }
+        Self { pin: pin.or(self.pin), ..self.clone() }
+    }
+
+    /// Returns a `TlsTrustStore` whose clients offer the post-quantum key exchange, as by default, or only the classical ones.
+    #[must_use]
+    pub fn with_post_quantum(&self, is_offered: bool) -> Self {
+        Self { is_classical: !is_offered, config: Arc::default(), ..self.clone() }
+    }
+
+    /// Whether clients offer the post-quantum key exchange.
+    #[must_use]
+    pub fn is_post_quantum(&self) -> bool {
+        !self.is_classical
     }
 
     /// Returns the TLS client configuration.
@@ -53,12 +66,12 @@ impl TlsTrustStore {
     pub async fn config(&self) -> Result<Arc<ClientConfig>, TrustStoreError> {
         if let Some(pin) = self.pin {
             let algorithms = provider().signature_verification_algorithms;
-            let builder = builder()?
+            let builder = builder(self.is_classical)?
                 .dangerous()
                 .with_custom_certificate_verifier(Arc::new(PinVerifier { pin, algorithms }));
             return Ok(Arc::new(builder.with_no_client_auth()));
         }
-        let load = || load(self.file.clone(), self.folder.clone());
+        let load = || load(self.file.clone(), self.folder.clone(), self.is_classical);
         self.config.get_or_try_init(load).await.cloned()
     }
 }
@@ -79,6 +92,7 @@ fn certificates(file: Option<&Path>, folders: Option<&Path>) -> Vec<CertificateD
 async fn load(
     file: Option<PathBuf>,
     folder: Option<PathBuf>,
+    is_classical: bool,
 ) -> Result<Arc<ClientConfig>, TrustStoreError> {
     let roots = tokio::task::spawn_blocking(move || {
         let mut roots = RootCertStore::empty();
@@ -91,12 +105,15 @@ async fn load(
     if roots.is_empty() {
         return Err(TrustStoreError::NoRoots);
     }
-    Ok(Arc::new(builder()?.with_root_certificates(roots).with_no_client_auth()))
+    Ok(Arc::new(builder(is_classical)?.with_root_certificates(roots).with_no_client_auth()))
 }
 
 /// Sets the crypto provider explicitly, because a process-wide default would depend on which crate
 /// sets it first.
-fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, TrustStoreError> {
-    let builder = ClientConfig::builder_with_provider(Arc::new(provider()));
+fn builder(
+    is_classical: bool,
+) -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, TrustStoreError> {
+    let provider = if is_classical { classical_provider() } else { provider() };
+    let builder = ClientConfig::builder_with_provider(Arc::new(provider));
     builder.with_safe_default_protocol_versions().map_err(|_| TrustStoreError::Tls)
 }

@@ -4,14 +4,15 @@
 
 use messaging_core::ids::Hash;
 use messaging_daemon_engine::RelayLinkError;
-use messaging_egress::ServerCertError;
-use tokio_tungstenite::client_async_tls_with_config;
+use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::handshake::client::Request;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::{MaybeTlsStream, client_async_with_config};
 
+use super::handshake::{PATIENCE, RelayTlsTarget};
 use super::{RelayLinkSocket, link_error};
 use crate::connector::OutboundConnector;
 use crate::tls;
@@ -31,29 +32,39 @@ pub(super) async fn dial(
     let host = request.uri().host().ok_or(RelayLinkError::Protocol)?;
     let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
     let port = request.uri().port_u16().unwrap_or(if secure { 443 } else { 80 });
-    let stream = ways.connect(&host, port, secure).await?;
-    // Frames are small and latency-sensitive. Nagle's algorithm would delay each until the previous
-    // one is acknowledged.
-    let _ = stream.set_nodelay(true);
-    let connector =
-        if secure { tls::connector(&ways.trust.or_pinned(relay_key)).await? } else { tls::plain() };
-    match client_async_tls_with_config(request, stream, Some(limits(max_frame)), Some(connector))
-        .await
-    {
+    let stream = if secure {
+        let target = RelayTlsTarget { ways, host: &host, port, pin: relay_key };
+        MaybeTlsStream::Rustls(target.open(PATIENCE).await?)
+    } else {
+        MaybeTlsStream::Plain(connect(ways, &host, port, false).await?)
+    };
+
+    match client_async_with_config(request, stream, Some(limits(max_frame))).await {
         Ok((socket, _)) => Ok(socket),
         Err(Error::Http(response)) if response.status().as_u16() == 503 => {
             Err(RelayLinkError::Full)
         }
         Err(Error::Http(_)) => Err(RelayLinkError::Upgrade),
-        Err(Error::Io(error)) if relay_key.is_some() && ServerCertError::of(&error).is_some() => {
-            Err(RelayLinkError::OtherKey)
-        }
-        // rustls reports a certificate it does not accept as an I/O error of this kind.
+        // rustls reports its own errors as I/O errors of this kind.
         Err(Error::Io(error)) if error.kind() == std::io::ErrorKind::InvalidData => {
             Err(tls::link_error(&error))
         }
         Err(error) => Err(link_error(&error)),
     }
+}
+
+/// Opens the TCP connection, or the proxy's tunnel.
+pub(super) async fn connect(
+    ways: &OutboundConnector,
+    host: &str,
+    port: u16,
+    secure: bool,
+) -> Result<TcpStream, RelayLinkError> {
+    let stream = ways.connect(host, port, secure).await?;
+    // Frames are small and latency-sensitive. Nagle's algorithm would delay each until the previous
+    // one is acknowledged.
+    let _ = stream.set_nodelay(true);
+    Ok(stream)
 }
 
 fn request(url: &str) -> Result<Request, RelayLinkError> {

@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use rcgen::{CertificateParams, date_time_ymd};
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncWriteExt as _, copy, copy_bidirectional, sink};
 use tokio::net::TcpListener;
 use tokio_tungstenite::tungstenite::handshake::server::{Request as Upgrade, Response};
 
 use super::dial::SUB_PROTOCOL;
+use super::handshake::RelayTlsTarget;
 use super::tests::{MAX_FRAME, RelayLinkFixture};
 use super::*;
 use crate::connector::doubles::{MockProxy, MockProxyBehavior, TestCertAuthority, test_connector};
@@ -29,7 +30,8 @@ impl TestCertAuthority {
                     response.headers_mut().insert("Sec-WebSocket-Protocol", chosen);
                     Ok(response)
                 };
-                let mut socket = tokio_tungstenite::accept_hdr_async(stream, choose).await.unwrap();
+                let upgraded = tokio_tungstenite::accept_hdr_async(stream, choose).await;
+                let Ok(mut socket) = upgraded else { continue };
                 socket.send(Message::text("challenge")).await.unwrap();
                 tokio::spawn(async move { while socket.next().await.is_some() {} });
             }
@@ -186,4 +188,49 @@ async fn newly_installed_root_certificates_are_read_without_a_restart() {
     assert_eq!(end, Some(RelayLinkError::NoRoots));
     std::fs::copy(authority.file(), &file).unwrap();
     outcome(out, "localhost", relay).await.expect("a link");
+}
+
+/// Forwards to `relay` the connections whose hello has fewer than `limit` bytes, and returns its
+/// port. It ignores the others if it `is_silent`, and otherwise closes them.
+async fn firewall(relay: u16, limit: usize, is_silent: bool) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    tokio::spawn(async move {
+        loop {
+            let (mut client, _) = listener.accept().await.unwrap();
+            tokio::spawn(async move {
+                let mut hello = [0; 4_096];
+                if client.peek(&mut hello).await.unwrap() < limit {
+                    let mut relay = TcpStream::connect(("127.0.0.1", relay)).await.unwrap();
+                    let _ = copy_bidirectional(&mut client, &mut relay).await;
+                } else if is_silent {
+                    let _ = copy(&mut client, &mut sink()).await;
+                }
+            });
+        }
+    });
+    port
+}
+
+#[tokio::test]
+async fn a_dropped_or_reset_large_hello_is_named_and_only_the_setting_makes_tls_classical() {
+    let authority = TestCertAuthority::new();
+    let relay = authority.relay(&["127.0.0.1"], |_| {}).await;
+    for (is_silent, patience) in [(true, Duration::ZERO), (false, DIAL_TIMEOUT)] {
+        let port = firewall(relay, 1_000, is_silent).await;
+        let mut ways = test_connector(None, &authority.file());
+        let target = RelayTlsTarget { ways: &ways, host: "127.0.0.1", port, pin: None };
+        assert_eq!(target.open(patience).await.err(), Some(RelayLinkError::LargeHello));
+
+        ways.trust = ways.trust.with_post_quantum(false);
+        outcome(ways, "127.0.0.1", port).await.expect("a link");
+    }
+}
+
+#[tokio::test]
+async fn a_port_that_closes_every_handshake_is_not_blamed_on_the_hello() {
+    let authority = TestCertAuthority::new();
+    let port = firewall(0, 0, false).await;
+    let end = outcome(test_connector(None, &authority.file()), "127.0.0.1", port).await.err();
+    assert_eq!(end, Some(RelayLinkError::Io));
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use messaging_runtime::network::FILE;
 
 use super::DoctorCheck;
-use crate::commands::network::{NetworkVariablesPlan, describe};
+use crate::commands::network::{CLASSICAL_TLS, NetworkVariablesPlan, describe, has_classical_tls};
 use crate::context::CliContext;
 
 const ID: &str = "variables";
@@ -40,4 +40,11 @@ pub(super) fn variables(
     let message = format!("this shell and the service differ in {names}; the service has {has}");
     let next = "if this shell's are right, run `messaging init`, which saves them.";
     Some(DoctorCheck::warn(ID, message, next).with_code("network_differs"))
+}
+
+/// Warns while TLS is classical by the person's choice, which may have outlived its network.
+pub(super) fn tls(home: &Path) -> Option<DoctorCheck> {
+    let next = "on another network, run `messaging config unset tls.postQuantum` and `messaging daemon restart`.";
+    has_classical_tls(home)
+        .then(|| DoctorCheck::warn("tls", CLASSICAL_TLS, next).with_code("tls_classical"))
 }

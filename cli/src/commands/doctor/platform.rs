@@ -40,6 +40,7 @@ pub(super) async fn all(
     );
     checks.extend(service.as_ref().map(|(text, service)| installed(text, service)));
     checks.extend(super::network::variables(context, home, service.is_some()));
+    checks.extend(super::network::tls(home));
     checks.extend(logout::warning(context).map(|warning| {
         DoctorCheck::warn("service", warning, "run `loginctl enable-linger`.")
             .with_code("ends_at_logout")

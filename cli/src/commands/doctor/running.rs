@@ -12,6 +12,7 @@ use messaging_ipc::shapes::{
 use super::DoctorCheck;
 use crate::commands::status::{
     ADD_AN_ADMIN, ONLY_ADMIN, PERSONAL, RECOVERING, StatusCommandData, cause_now, count_with_noun,
+    failure_now,
 };
 use crate::render::{since, when};
 use crate::screen::OutputSettings;
@@ -248,6 +249,13 @@ fn relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorCheck {
         let (code, meaning, next) = crate::remedy::explained(Cause::Behind);
         return DoctorCheck::warn("relay", format!("{meaning}; the relay is {url}"), next)
             .with_code(code);
+    }
+
+    if let Some(failure) = failure_now(relay)
+        && let Some(next) = crate::remedy::of_large_hello(failure)
+    {
+        return DoctorCheck::fail("relay", format!("{failure}; the relay is {url}"), next)
+            .with_code("tls_hello_dropped");
     }
 
     if let Some(delay) = overview.status.delay {

@@ -5,7 +5,7 @@ use messaging_actions::needs::AttentionItemSummary;
 use messaging_actions::text::{cut, width, wrap_with_prefix};
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
 
-use super::{StatusCommandData, cause_now, count_with_noun};
+use super::{StatusCommandData, count_with_noun, relay_remedy};
 use crate::render::{self, KeyValueList};
 use crate::screen::{OutputSettings, TextStyle};
 
@@ -53,9 +53,9 @@ impl StatusCommandData {
             facts.styled("Device", text, style);
         }
 
-        if let Some(cause) = cause_now(&self.status) {
+        if let Some(next) = relay_remedy(&self.status) {
             facts.styled("Relay", self.relay(screen), TextStyle::Warn);
-            facts.add("Next", crate::remedy::explained(cause).2);
+            facts.add("Next", next);
         } else if let Some(delay) = self.status.delay {
             facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
         }
@@ -116,6 +116,9 @@ impl StatusCommandData {
         }];
         if self.is_in_directory() && self.health.directory == DirectoryHealth::Unavailable {
             states.push(("directory unreachable", TextStyle::Warn));
+        }
+        if self.has_classical_tls {
+            states.push(("classical TLS", TextStyle::Warn));
         }
         if self.approvals.away {
             states.push(("you are away", TextStyle::Warn));

@@ -63,6 +63,9 @@ pub(super) struct AuditFollowArgs {
     /// Wait this long between checks: seconds, or a duration such as 5m
     #[arg(long, value_name = "TIME", default_value_t = 60, value_parser = messaging_core::input::seconds(5, 86_400))]
     pub(super) every: u64,
+    /// Leave the post-quantum key exchange out of TLS, for a network that drops large handshakes
+    #[arg(long)]
+    pub(super) classical_tls: bool,
     /// Check once and exit
     #[arg(long)]
     pub(super) once: bool,

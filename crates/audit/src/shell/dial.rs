@@ -18,7 +18,10 @@ pub(super) trait AsyncByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> AsyncByteStream for T {}
 
 /// Connects to the host of a relay's URL.
-pub(super) async fn open(url: &Url) -> Result<Box<dyn AsyncByteStream>, AuditError> {
+pub(super) async fn open(
+    url: &Url,
+    is_classical: bool,
+) -> Result<Box<dyn AsyncByteStream>, AuditError> {
     let secure = url.scheme() == "wss";
     let port = url.port().unwrap_or(if secure { 443 } else { 80 });
     let host = url.host().ok_or(AuditError::Unreachable("the URL has no host"))?;
@@ -42,17 +45,23 @@ pub(super) async fn open(url: &Url) -> Result<Box<dyn AsyncByteStream>, AuditErr
     }
     let name =
         ServerName::try_from(name).map_err(|_| AuditError::Unreachable("invalid host name"))?;
-    match TlsConnector::from(config()?).connect(name, stream).await {
+    match TlsConnector::from(config(is_classical)?).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
-        Err(_) => Err(AuditError::Unreachable("the server's certificate is not trusted")),
+        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
+            Err(AuditError::Unreachable("the server's certificate is not trusted"))
+        }
+        Err(_) => Err(AuditError::Unreachable(
+            "the TLS handshake was cut off; if a firewall drops large handshakes, add --classical-tls",
+        )),
     }
 }
 
-fn config() -> Result<Arc<ClientConfig>, AuditError> {
+fn config(is_classical: bool) -> Result<Arc<ClientConfig>, AuditError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let provider = Arc::new(messaging_tls::provider());
-    let config = ClientConfig::builder_with_provider(provider)
+    let provider =
+        if is_classical { messaging_tls::classical_provider() } else { messaging_tls::provider() };
+    let config = ClientConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
         .map_err(|_| AuditError::Unreachable("no TLS version"))?
         .with_root_certificates(roots)

@@ -27,9 +27,12 @@ const BYTES: usize = 65_536;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Fetches the directory's description and returns the realm settings to pin.
-pub(super) async fn pin_of(url: &RelayUrl) -> Result<AuditedRealmPin, AuditError> {
+pub(super) async fn pin_of(
+    url: &RelayUrl,
+    is_classical: bool,
+) -> Result<AuditedRealmPin, AuditError> {
     let parsed = Url::parse(url.as_str()).map_err(|_| AuditError::Unreachable("the URL"))?;
-    let text = timeout(REQUEST_TIMEOUT, fetch(&parsed))
+    let text = timeout(REQUEST_TIMEOUT, fetch(&parsed, is_classical))
         .await
         .map_err(|_| AuditError::Unreachable("the request timed out"))??;
     read(&text, url).map_err(|_| AuditError::NoDirectory)
@@ -51,13 +54,13 @@ fn read(text: &[u8], url: &RelayUrl) -> Result<AuditedRealmPin, Failure> {
     }
 }
 
-async fn fetch(url: &Url) -> Result<Bytes, AuditError> {
+async fn fetch(url: &Url, is_classical: bool) -> Result<Bytes, AuditError> {
     const SILENT: AuditError = AuditError::Unreachable("the server does not speak HTTP");
     let host = url.host_str().unwrap_or_default();
     let host = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     let request = Request::get(PATH).header(HOST, host).header(CONNECTION, "close");
     let request = request.body(Empty::<Bytes>::new()).map_err(|_| SILENT)?;
-    let stream = TokioIo::new(dial::open(url).await?);
+    let stream = TokioIo::new(dial::open(url, is_classical).await?);
     let (mut sender, connection) = http1::handshake(stream).await.map_err(|_| SILENT)?;
     let asking = async move {
         let answer = sender.send_request(request).await.map_err(|_| SILENT)?;

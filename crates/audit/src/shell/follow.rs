@@ -32,7 +32,7 @@ pub(super) fn run(follow: &AuditFollowArgs, voice: AuditPrinter) -> Result<u8, A
 async fn run_checks(follow: &AuditFollowArgs, voice: AuditPrinter) -> Result<u8, AuditError> {
     let (history, mut lines) = open(follow, voice).await?;
     let mut auditor = DirectoryAuditor::new(history, follow.persons.clone());
-    let mut link = AuditRelayClient::new(&follow.url);
+    let mut link = AuditRelayClient::new(&follow.url, follow.classical_tls);
     loop {
         match run_check(&mut auditor, &mut link, &mut lines).await {
             Ok(None) => voice.report_check(&auditor),
@@ -65,7 +65,7 @@ async fn open(
         voice.report_start(&history.pin().key, true);
         return Ok((history, AuditFileWriter::open_append(&follow.file)?));
     }
-    let pin = document::pin_of(&follow.url).await?;
+    let pin = document::pin_of(&follow.url, follow.classical_tls).await?;
     let history = AuditHistory::new(pin).map_err(|_| AuditError::NoDirectory)?;
     if !pinned(&history) {
         return Err(AuditError::OtherKey);

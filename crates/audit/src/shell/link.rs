@@ -25,6 +25,8 @@ type AuditWebSocket = WebSocketStream<Box<dyn AsyncByteStream>>;
 /// A client for one relay, which reconnects as needed.
 pub(super) struct AuditRelayClient {
     url: RelayUrl,
+    /// Whether TLS leaves out the post-quantum key exchange.
+    is_classical: bool,
     open: Option<AuditConnection>,
     asked: u64,
 }
@@ -38,8 +40,8 @@ struct AuditConnection {
 }
 
 impl AuditRelayClient {
-    pub(super) fn new(url: &RelayUrl) -> Self {
-        Self { url: url.clone(), open: None, asked: 0 }
+    pub(super) fn new(url: &RelayUrl, is_classical: bool) -> Self {
+        Self { url: url.clone(), is_classical, open: None, asked: 0 }
     }
 
     /// Sends a request until it is answered, waiting as long as the relay asks when rate-limited.
@@ -47,7 +49,9 @@ impl AuditRelayClient {
         for _ in 0..MAX_ATTEMPTS {
             let mut open = match self.open.take() {
                 Some(open) if open.left > 0 && Instant::now() < open.until => open,
-                _ => timeout(REQUEST_TIMEOUT, connect(&self.url)).await.map_err(|_| LATE)??,
+                _ => timeout(REQUEST_TIMEOUT, connect(&self.url, self.is_classical))
+                    .await
+                    .map_err(|_| LATE)??,
             };
             self.asked = self.asked.saturating_add(1);
             let req = format!("a{}", self.asked);
@@ -77,7 +81,7 @@ const MAX_RETRY_DELAY_MS: u64 = 60_000;
 /// Maximum attempts per request, after which the relay is assumed never to answer.
 const MAX_ATTEMPTS: u32 = 8;
 
-async fn connect(url: &RelayUrl) -> Result<AuditConnection, AuditError> {
+async fn connect(url: &RelayUrl, is_classical: bool) -> Result<AuditConnection, AuditError> {
     const NO_RELAY: AuditError = AuditError::Unreachable("there is no relay at this URL");
     let parsed = Url::parse(url.as_str()).map_err(|_| AuditError::Unreachable("the URL"))?;
     let mut request = url.as_str().into_client_request().map_err(|_| NO_RELAY)?;
@@ -85,7 +89,7 @@ async fn connect(url: &RelayUrl) -> Result<AuditConnection, AuditError> {
     let limits = WebSocketConfig::default()
         .max_frame_size(Some(FRAME_BYTES))
         .max_message_size(Some(FRAME_BYTES));
-    let stream = dial::open(&parsed).await?;
+    let stream = dial::open(&parsed, is_classical).await?;
     let (mut socket, _) =
         client_async_with_config(request, stream, Some(limits)).await.map_err(|_| NO_RELAY)?;
     let until = Instant::now() + Duration::from_millis(HELLO_TIMEOUT_MS / 2);

@@ -76,6 +76,7 @@ impl<'a> ConfigReader<'a> {
                 fails_closed: self.word(key::JUDGE_FAIL) == "closed",
                 timeout_seconds: self.number(key::JUDGE_TIMEOUT),
             }),
+            tls_post_quantum: self.switch(key::TLS_POST_QUANTUM),
             push_local: self.switch(key::WEB_PUSH_LOCAL),
             notify: NotifyConfig {
                 desktop: self.switch(key::NOTIFY_DESKTOP),

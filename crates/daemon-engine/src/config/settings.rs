@@ -170,6 +170,9 @@ settings! {
     NOTIFY_COMMAND = "notify.command", "null", Other(r#"a program's absolute path and its arguments, such as '["/opt/notify"]'"#);
     /// Whether a notification has the start of its message.
     NOTIFY_PREVIEW = "notify.preview", "false", Switch;
+    /// Whether TLS to the relay offers the post-quantum key exchange. Turn it off only on a network that
+    /// [drops large handshakes](../users/daemon.md#a-network-that-drops-large-handshakes).
+    TLS_POST_QUANTUM = "tls.postQuantum", "true", Switch;
     /// Whether the [phone page](../users/phone.md) sends pushes to loopback addresses instead of public ones. For tests.
     WEB_PUSH_LOCAL = "web.pushLocal", "false", Switch;
     /// The protocol of the [SCP server](../users/scp.md) that the daemon runs.

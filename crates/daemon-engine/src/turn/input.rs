@@ -104,6 +104,8 @@ pub enum RelayLinkError {
     Full,
     /// The TLS handshake failed.
     Tls,
+    /// The post-quantum TLS handshake failed, but a classical one reaches the relay.
+    LargeHello,
     /// This device has no trusted root certificates to verify a relay with.
     NoRoots,
     /// The relay's certificate is invalid.
@@ -154,6 +156,9 @@ impl RelayLinkError {
                 "the relay is unavailable (HTTP 503): it is starting, on standby or full, or its proxy cannot reach it"
             }
             Self::Tls => "the TLS handshake with the relay failed",
+            Self::LargeHello => {
+                "the post-quantum TLS handshake fails but a classical one works, probably because a firewall on this network drops large handshakes"
+            }
             Self::NoRoots => "this device has no trusted root certificates",
             Self::BadCertificate => "the relay's certificate was not accepted",
             Self::UnknownIssuer => "the relay's certificate has an unknown issuer",

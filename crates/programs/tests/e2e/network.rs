@@ -1,15 +1,15 @@
 //! The daemon behind a proxy or a firewall.
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::TcpListener;
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::mpsc;
-use std::{fs, thread};
+use std::{fs, io, thread};
 
 use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_testkit::programs::{CommandOutput, WAIT_TIMEOUT};
 use serde_json::Value;
 
-use crate::harness::run;
+use crate::harness::{run, wait};
 use crate::init::InitUserFixture;
 
 const FILE: &str = ".messaging/network.json";
@@ -100,4 +100,61 @@ fn an_unusable_proxy_is_not_saved_and_a_damaged_file_stops_the_daemon_until_init
     assert!(ran.status != 0 && ran.stderr.contains("network.json"), "{ran:?}");
     assert_eq!(check(&user, &[], "variables")["code"], "network_damaged");
     user.json(&["init", "--yes"]);
+}
+
+/// Forwards to `relay`, but closes each connection whose hello is large. Returns its own address.
+fn firewall(relay: SocketAddr) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let pass = |mut from: TcpStream, mut to: TcpStream| {
+        thread::spawn(move || {
+            let _ = io::copy(&mut from, &mut to);
+            let _ = to.shutdown(Shutdown::Both);
+        });
+    };
+
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            if client.peek(&mut [0; 4_096]).is_ok_and(|bytes| bytes < 1_000)
+                && let Ok(server) = TcpStream::connect(relay)
+            {
+                pass(client.try_clone().unwrap(), server.try_clone().unwrap());
+                pass(server, client);
+            }
+        }
+    });
+    address
+}
+
+#[test]
+fn a_join_through_a_firewall_names_the_handshake_and_works_with_classical_tls() {
+    let listen = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let public = firewall(listen);
+    let host = InitUserFixture::with_mail();
+    host.json(&["team", "host", "--address", &public, "--listen", &listen.to_string(), "--yes"]);
+    let ticket = host.json(&["team", "invite", "bob"])["ticket"].as_str().unwrap().to_owned();
+
+    let user = InitUserFixture::with_mail();
+    let refused = user.join(&ticket);
+    for words in ["post-quantum TLS handshake", "tls.postQuantum false"] {
+        assert!(refused.stderr.contains(words), "{refused:?}");
+    }
+
+    user.json(&["config", "set", "tls.postQuantum", "false"]);
+    let joined = user.join(&ticket);
+    assert_eq!(joined.status, 0, "{joined:?}");
+    assert_eq!(user.json(&["status"])["status"]["tlsGroup"], "X25519");
+    assert!(user.run(&["status"]).stdout.contains("tls.postQuantum is false"));
+    assert_eq!(check(&user, &[], "tls")["code"], "tls_classical");
+
+    assert_eq!(check(&host, &[], "host")["code"], "address_unreachable");
+    host.json(&["config", "set", "tls.postQuantum", "false"]);
+    assert_eq!(check(&host, &[], "host")["state"], "ok");
+
+    user.json(&["config", "unset", "tls.postQuantum"]);
+    user.json(&["daemon", "restart"]);
+    wait("the diagnosis", || {
+        (check(&user, &[], "relay")["code"] == "tls_hello_dropped").then_some(())
+    });
+    assert!(user.run(&["status"]).stdout.contains("tls.postQuantum false"));
 }

@@ -8,6 +8,8 @@ use messaging_core::url;
 use messaging_egress::{EgressRequest, HttpRequestError, TlsTrustStore};
 use messaging_runtime::hosting::HostedRelayConfig;
 
+use crate::commands::network::has_classical_tls;
+
 const WAIT: Duration = Duration::from_secs(3);
 
 /// The next step for an unreachable address.
@@ -22,7 +24,8 @@ pub(in crate::commands) async fn problem(
     let origin = url::origin(hosting.relay.as_str())?;
     let address =
         origin.strip_prefix("wss://").filter(|address| *address != hosting.listen.to_string())?;
-    let trust = TlsTrustStore::default().or_pinned(Some(super::key(home)?));
+    let trust = TlsTrustStore::default().with_post_quantum(!has_classical_tls(home));
+    let trust = trust.or_pinned(Some(super::key(home)?));
     let request = EgressRequest::get(&format!("https://{address}/healthz")).ok()?;
 
     let way = async {

@@ -39,6 +39,7 @@ mod offer;
 mod people;
 mod phone;
 mod plan;
+mod protected_folders;
 mod read;
 mod replace;
 mod reply;

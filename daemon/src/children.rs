@@ -84,6 +84,11 @@ impl RunningServices {
 }
 
 impl ChildServerKind {
+    /// Whether the server is enabled, and works in the person's projects.
+    pub(crate) fn reads_projects(&self, home: &Path) -> bool {
+        matches!(self, Self::Service(_)) && self.arguments(home).is_some()
+    }
+
     /// Returns the server's arguments, or `None` if the settings do not enable it.
     fn arguments(&self, home: &Path) -> Option<Vec<OsString>> {
         let in_home = |words: &[&str]| {

@@ -43,7 +43,7 @@ use crate::reactor::EngineThreadRuntime;
 use crate::snapshot::{self, SnapshotRunner};
 use crate::wake::WakeAttemptRunner;
 use crate::web::{self, WebRequestRunner};
-use crate::{awake, keys, link, log, offers, repair};
+use crate::{awake, keys, link, log, offers, protected_folders, repair};
 
 /// The options for starting a daemon.
 #[derive(Debug, Clone)]
@@ -214,6 +214,7 @@ impl DaemonInstance {
             relay_reloads: watch::Sender::new(()),
             offer_reloads: watch::Sender::new(()),
             page_reloads: watch::Sender::new(()),
+            folder_requests: watch::Sender::new(()),
             inhibitor: None,
             file_access,
         };
@@ -286,6 +287,11 @@ impl DaemonInstance {
                 stopping.clone(),
             ))
         };
+        let folders = tokio::spawn(protected_folders::serve(
+            owner.home.root().to_owned(),
+            servers.iter().any(|server| server.reads_projects(owner.home.root())),
+            owner.folder_requests.subscribe(),
+        ));
         let children: Vec<_> = servers.into_iter().map(start).collect();
 
         let home_gone = deleted(owner.home.root().to_owned(), log.clone());
@@ -335,6 +341,7 @@ impl DaemonInstance {
             let _ = timeout(DOOR_GRACE, child).await;
         }
         watch.abort();
+        folders.abort();
         if finished {
             drop(lock);
         } else {

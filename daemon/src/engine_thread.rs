@@ -150,6 +150,8 @@ pub(crate) struct DaemonEngineThread {
     pub(crate) offer_reloads: watch::Sender<()>,
     /// Changes with each `web.reload`.
     pub(crate) page_reloads: watch::Sender<()>,
+    /// Asks for the protected folders to be read. Only methods of the person have the effects that do so.
+    pub(crate) folder_requests: watch::Sender<()>,
     /// Set while the person is away.
     pub(crate) inhibitor: Option<SleepInhibitor>,
     /// The relay address and credentials for file transfers.
@@ -324,9 +326,17 @@ impl DaemonEngineThread {
             DaemonEffect::Wake { call, host, ids } => self.waker.begin(call, host, ids),
             DaemonEffect::ReloadTau => self.tau_reloads.send_replace(()),
             DaemonEffect::ReloadRelay => self.relay_reloads.send_replace(()),
-            DaemonEffect::Reload(SupervisedService::Offers) => self.offer_reloads.send_replace(()),
-            DaemonEffect::Reload(SupervisedService::Page) => self.page_reloads.send_replace(()),
+            DaemonEffect::Reload(service) => {
+                self.folder_requests.send_replace(());
+                match service {
+                    SupervisedService::Offers => self.offer_reloads.send_replace(()),
+                    SupervisedService::Page => self.page_reloads.send_replace(()),
+                }
+            }
             DaemonEffect::StayAwake(on) => {
+                if on {
+                    self.folder_requests.send_replace(());
+                }
                 self.inhibitor = on.then(SleepInhibitor::start).flatten()
             }
             DaemonEffect::Notify(notification) => self.notifier.send(&notification),

@@ -38,6 +38,7 @@ mod notify;
 mod offers;
 mod private_file;
 mod program;
+mod protected_folders;
 mod reactor;
 mod repair;
 mod snapshot;

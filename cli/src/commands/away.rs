@@ -6,6 +6,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetAway;
 use serde_json::json;
 
+use super::protected_folders::FolderAccessRequest;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
@@ -36,7 +37,13 @@ impl AwayArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if let Some(away) = self.state {
+            // The file changes before the daemon can refuse the caller.
+            link.require_person()?;
+            let folders = away.then(|| FolderAccessRequest::write(context));
             link.call::<call::ApprovalAway>(&SetAway { away }).await?;
+            if let Some(folders) = folders {
+                folders.wait(context).await;
+            }
         }
         let away = link.call::<call::ApprovalList>(&Nothing {}).await?.away;
         let text = match away {

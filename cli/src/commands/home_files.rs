@@ -124,6 +124,7 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["config.json"] => has_only_settings(path),
         // Windows cannot lock a folder.
         [".lock"] => cfg!(windows) && start(path).is_empty(),
+        ["folders.json"] => has_members(path, &["folders"]),
         ["network.json"] => has_members(path, &["variables"]),
         ["offers.json"] => has_members(path, &["offers"]),
         ["drafts.json"] => {

@@ -20,6 +20,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::phone::PhoneArgs;
+use super::protected_folders::FolderAccessRequest;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
@@ -224,6 +225,7 @@ pub(super) async fn start(
     }
 
     let earlier = WebSettings::read(home).unwrap_or_default();
+    let folders = FolderAccessRequest::write(context);
     apply(link, home, Some(settings)).await?;
     if let Err(fault) = wait_until_serving(context, link).await {
         // Do not return to the address that just failed.
@@ -232,6 +234,7 @@ pub(super) async fn start(
         return Err(fault);
     }
 
+    folders.wait(context).await;
     super::daemon::logout::offer_lingering(context).await;
     Ok(())
 }

@@ -28,6 +28,7 @@ pub mod network;
 mod os;
 pub mod process;
 pub mod program;
+pub mod protected_folders;
 pub mod secret_service;
 pub mod stop;
 mod table;

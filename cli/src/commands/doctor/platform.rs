@@ -7,6 +7,8 @@ use std::path::Path;
 
 use messaging_ipc::shapes::{DaemonStatus, RelayState};
 use messaging_runtime::hosting::HostedRelayConfig;
+use messaging_runtime::protected_folders::{FolderAccess, ProtectedFoldersFile};
+use messaging_web::WebSettings;
 
 use super::DoctorCheck;
 use crate::commands::config::ConfigFile;
@@ -14,6 +16,7 @@ use crate::commands::daemon::logout;
 use crate::commands::daemon::service::DaemonUserService;
 use crate::commands::setup::path_of;
 use crate::commands::team::host::probe;
+use crate::commands::{protected_folders, startup};
 use crate::context::CliContext;
 
 const HOST_AGAIN: &str = "run `messaging team host`, with the same address as before.";
@@ -66,6 +69,7 @@ pub(super) async fn all(
         None => {}
     }
 
+    checks.extend(folder_access(context, home));
     if cfg!(target_os = "macos") && is_cut_off && service.is_some() {
         let message =
             "macOS 15 and later keep a launchd agent off the local network until you allow it";
@@ -82,6 +86,24 @@ pub(super) async fn all(
         ));
     }
     checks
+}
+
+/// Warns about the protected folders that the phone page or an offer needs, and the daemon has not read.
+fn folder_access(context: &CliContext, home: &Path) -> Option<DoctorCheck> {
+    let has_page = matches!(WebSettings::read(home), Ok(Some(_)));
+    if !has_page && startup::offer_names(home).is_empty() {
+        return None;
+    }
+
+    let mut file = ProtectedFoldersFile::read(home);
+    for folder in protected_folders::needed(context, home) {
+        file.folders.entry(folder).or_insert(FolderAccess::Unanswered);
+    }
+    let problem = protected_folders::problem(&file)?;
+    Some(
+        DoctorCheck::warn("folders", problem, protected_folders::REMEDY)
+            .with_code("folder_protected"),
+    )
 }
 
 fn installed(text: &str, service: &DaemonUserService) -> DoctorCheck {

@@ -20,6 +20,7 @@ use messaging_runtime::{files, program};
 use messaging_worker::offer::{OfferConfig, OfferRequester, OffersFile};
 use messaging_worker::{PlannedWorktree, WorkerHarness, worktrees};
 
+use crate::commands::protected_folders::FolderAccessRequest;
 use crate::commands::{doctor, spawn, workers};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -125,6 +126,7 @@ impl OfferAddArgs {
         // The file changes first, because the call restarts the server, which reads it.
         let replaced =
             OffersFile::change(&home, |offers| offers.insert(name.clone(), offer.clone()))?;
+        let folders = FolderAccessRequest::write(context);
         let set = match link.call::<call::OfferSet>(&params).await {
             Ok(set) => set,
             Err(fault) => {
@@ -148,6 +150,7 @@ impl OfferAddArgs {
                 device.name
             ));
         }
+        folders.wait(context).await;
         crate::commands::daemon::logout::offer_lingering(context).await;
 
         let status = link.call::<call::DaemonStatus>(&messaging_ipc::params::Nothing {}).await?;

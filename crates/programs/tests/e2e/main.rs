@@ -38,6 +38,7 @@ mod network;
 mod notify;
 mod oversight;
 mod pairing;
+mod protected_folders;
 mod proxy;
 mod queue;
 mod recovery;

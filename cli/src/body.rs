@@ -19,9 +19,35 @@ use messaging_ipc::shapes::Part;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 
-/// The next step after `too_large`.
-pub(crate) const SMALLER: &str =
-    "attach the text with --file: a message can contain 511 KiB of text.";
+/// What a text is for. Each purpose has its own limit, and its own way to send more.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum TextPurpose {
+    AgentMessage,
+    ChatMessage,
+    WorkerPrompt,
+    ContactRequest,
+    TauMessage,
+}
+
+impl TextPurpose {
+    /// Returns the next step after a text that is too long.
+    pub(crate) const fn too_long_remedy(self) -> &'static str {
+        match self {
+            Self::AgentMessage => {
+                "save the text to a file, and attach it with --file: a message to an agent can contain 511 KiB of text. \
+                 For a finished worker, name the file in a short message instead."
+            }
+            Self::ChatMessage => {
+                "save the text to a file, and attach it with `messaging send <to> --file PATH`."
+            }
+            Self::WorkerPrompt => {
+                "save the text to a file, and name that file in the prompt. Or send only its end, with `tail -c 90000`."
+            }
+            Self::ContactRequest => "write a few sentences, of at most 500 characters.",
+            Self::TauMessage => "shorten it, or send it in parts.",
+        }
+    }
+}
 
 /// A message to an agent.
 #[derive(Debug)]
@@ -40,11 +66,12 @@ impl OutgoingMessageBody {
         text: Option<String>,
         paths: &[PathBuf],
     ) -> Result<Self, CliError> {
+        let purpose = TextPurpose::AgentMessage;
         let files = files(context, paths)?;
         let text = match text {
             Some(text) if text != "-" => Some(text),
             None if !files.is_empty() => None,
-            None => Some(from_stdin(context).await?)
+            None => Some(from_stdin(context, purpose).await?)
                 .filter(|text| !text.trim().is_empty())
                 .map(Some)
                 .ok_or_else(|| {
@@ -53,7 +80,7 @@ impl OutgoingMessageBody {
                         "give the text as an argument.",
                     )
                 })?,
-            Some(_) => Some(from_stdin(context).await?),
+            Some(_) => Some(from_stdin(context, purpose).await?),
         };
 
         let text = Vec::from_iter(text.map(Part::text));
@@ -62,7 +89,7 @@ impl OutgoingMessageBody {
             let message = format!(
                 "the message is {encoded} bytes when encoded, and the limit is {PLAINTEXT_BYTES}"
             );
-            return Err(CliError::new(Code::TooLarge, message).next(SMALLER));
+            return Err(CliError::new(Code::TooLarge, message).next(purpose.too_long_remedy()));
         }
 
         let inline = files.iter().map(|file| match &file.source {
@@ -115,10 +142,14 @@ pub(crate) fn files(context: &CliContext, paths: &[PathBuf]) -> Result<Vec<Outgo
 }
 
 /// Returns the text of a chat message, from the argument or standard input.
-pub(crate) async fn line(context: &CliContext, text: Option<String>) -> Result<String, CliError> {
+pub(crate) async fn line(
+    context: &CliContext,
+    text: Option<String>,
+    purpose: TextPurpose,
+) -> Result<String, CliError> {
     match text {
         Some(text) if text != "-" => Ok(text),
-        _ => from_stdin(context).await,
+        _ => from_stdin(context, purpose).await,
     }
 }
 
@@ -126,8 +157,9 @@ pub(crate) async fn line(context: &CliContext, text: Option<String>) -> Result<S
 pub(crate) async fn with_stdin(
     context: &CliContext,
     text: Option<String>,
+    purpose: TextPurpose,
 ) -> Result<String, CliError> {
-    let bytes = stdin_bytes(context).await?;
+    let bytes = stdin_bytes(context, purpose).await?;
     // One stray byte must not keep a whole log or diff from the agent.
     let input = text_of(bytes.clone()).or_else(|fault| match bytes.contains(&0) {
         true => Err(fault),
@@ -143,19 +175,20 @@ pub(crate) async fn with_stdin(
     })
 }
 
-async fn from_stdin(context: &CliContext) -> Result<String, CliError> {
-    text_of(stdin_bytes(context).await?)
+async fn from_stdin(context: &CliContext, purpose: TextPurpose) -> Result<String, CliError> {
+    text_of(stdin_bytes(context, purpose).await?)
 }
 
-async fn stdin_bytes(context: &CliContext) -> Result<Vec<u8>, CliError> {
+async fn stdin_bytes(context: &CliContext, purpose: TextPurpose) -> Result<Vec<u8>, CliError> {
     if std::io::stdin().is_terminal() {
         context.note("Write the message and end it with Ctrl-D.");
     }
     let read =
         tokio::task::spawn_blocking(|| read_bounded(&mut std::io::stdin().lock(), PLAINTEXT_BYTES))
             .await;
-    read.unwrap_or(Err(BodyReadError::Unreadable))
-        .map_err(|problem| problem.to_cli_error("standard input"))
+    read.unwrap_or(Err(BodyReadError::Unreadable)).map_err(|problem| {
+        problem.to_cli_error("standard input").next_if(Code::TooLarge, purpose.too_long_remedy())
+    })
 }
 
 /// Decodes a message. UTF-8 is kept byte for byte, and UTF-16, which PowerShell writes, is converted.
@@ -168,7 +201,7 @@ fn text_of(bytes: Vec<u8>) -> Result<String, CliError> {
         };
         Err(CliError::usage(
             format!("standard input is not UTF-8 or UTF-16 text (line {line})"),
-            "convert it to UTF-8, or attach it with --file.",
+            "convert it to UTF-8.",
         ))
     })
 }
@@ -235,7 +268,7 @@ impl BodyReadError {
                 CliError::new(refusal.code(), format!("{what}: {}", refusal.message()))
                     .next("attach a file from the agent's working folder, or ask your person to send this one.")
             }
-            Self::TooLong => CliError::new(Code::TooLarge, format!("{what} is too large for a message")).next(SMALLER),
+            Self::TooLong => CliError::new(Code::TooLarge, format!("{what} is too large for a message")),
         }
     }
 }

@@ -115,7 +115,8 @@ fn read_bounded(from: &mut impl std::io::Read, most: usize) -> Result<Vec<u8>, C
         CliError::usage("the input could not be read", "check that the file exists.")
     })?;
     if bytes.len() > most {
-        return Err(CliError::new(Code::TooLarge, "the input is too long"));
+        let why = format!("the input is longer than {most} bytes");
+        return Err(CliError::new(Code::TooLarge, why).next("shorten it, or make several calls."));
     }
     Ok(bytes)
 }

@@ -27,6 +27,7 @@ use super::read::render_received;
 use super::send::{JUDGED, MailOrTask, MessageArgs, SubmittedMessage, advice};
 use super::task;
 use crate::address::CliRecipient;
+use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -100,7 +101,8 @@ struct AskPollStatus {
 impl AskArgs {
     pub(crate) async fn run(mut self, context: &CliContext) -> Result<CliOutput, CliError> {
         if self.stdin {
-            self.text = Some(crate::body::with_stdin(context, self.text).await?);
+            self.text =
+                Some(body::with_stdin(context, self.text, TextPurpose::AgentMessage).await?);
         }
         let timeout = Duration::from_secs(context.globals.timeout.unwrap_or(WAIT));
         let until = Instant::now() + self.wait.unwrap_or(timeout);

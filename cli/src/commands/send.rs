@@ -32,13 +32,14 @@ use tokio::time::{Instant, timeout_at};
 
 use super::workers::follow_up;
 use crate::address::CliRecipient;
+use crate::body::{self, TextPurpose};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
-use crate::{body, complete, files, waiting};
+use crate::{complete, files, waiting};
 pub(in crate::commands) use outcome::{advice, report};
 use unknown::{suggest_agents, suggest_recipient};
 
@@ -207,7 +208,8 @@ impl MessageArgs {
         purpose: MailOrTask,
     ) -> Result<CliOutput, CliError> {
         if self.stdin {
-            self.text = Some(body::with_stdin(context, self.text).await?);
+            self.text =
+                Some(body::with_stdin(context, self.text, TextPurpose::AgentMessage).await?);
         }
         if Broadcast::is_meant(&input::address(&self.to)) {
             return broadcast::send(context, self, purpose).await;
@@ -347,7 +349,7 @@ impl MessageArgs {
             };
             let sent = sent.map_err(|fault| {
                 if_unknown(fault, self.key.as_deref(), CHECK_SENT)
-                    .next_if(Code::TooLarge, body::SMALLER)
+                    .next_if(Code::TooLarge, TextPurpose::AgentMessage.too_long_remedy())
             });
             files::finish_uploads(context, stored, sent).await
         };
@@ -396,7 +398,7 @@ impl MessageArgs {
         let attached = body::files(context, &self.file)?;
         let names =
             attached.iter().map(|file| file.name.clone()).reduce(|all, name| all + ", " + &name);
-        let text = body::line(context, self.text.or(names)).await?;
+        let text = body::line(context, self.text.or(names), TextPurpose::ChatMessage).await?;
         let text = Str::new(text).map_err(|_| {
             CliError::usage("a chat message cannot be empty", "give the message text.")
         })?;

@@ -23,10 +23,11 @@ use messaging_worker::{WorkerError, WorkerHarness, WorkerJob, WorkerRequest, Wor
 use serde_json::json;
 
 use super::workers::{self, WorkerApiClient};
+use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{self, CliOutput};
-use crate::{access, body, complete, input, usage};
+use crate::{access, complete, input, usage};
 
 /// Start a coding agent or any command as a worker
 ///
@@ -139,9 +140,10 @@ impl SpawnArgs {
             self.scope = Some(WorkerScope::Team);
         }
 
+        let purpose = TextPurpose::WorkerPrompt;
         let prompt = match self.prompt.clone() {
-            prompt if self.stdin => Some(body::with_stdin(context, prompt).await?),
-            Some(prompt) => Some(body::line(context, Some(prompt)).await?),
+            prompt if self.stdin => Some(body::with_stdin(context, prompt, purpose).await?),
+            Some(prompt) => Some(body::line(context, Some(prompt), purpose).await?),
             None => None,
         };
         let mut caller = WorkerApiClient::open(context, &self.mailbox).await?;
@@ -489,7 +491,7 @@ pub(super) fn to_cli_error(refused: WorkerError) -> CliError {
         .next_if(Code::Expired, "start it again if you still need it.")
         .next_if(Code::InvalidState, "see `messaging agents` for the names in use.")
         .next_if(Code::Forbidden, "see `messaging workers` and `messaging config get workers.max`.")
-        .next_if(Code::TooLarge, "save the text to a file, and name that file in the prompt.")
+        .next_if(Code::TooLarge, TextPurpose::WorkerPrompt.too_long_remedy())
         .next_if(
             Code::RateLimited,
             "wait for a worker with `messaging workers wait --any`, or stop one.",

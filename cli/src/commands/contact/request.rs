@@ -15,11 +15,12 @@ use messaging_ipc::scalars::{Email, List, Str};
 use messaging_ipc::shapes::Part;
 
 use crate::address::CliRecipient;
+use crate::body::{self, TextPurpose};
+use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
-use crate::{body, complete};
 
 /// Ask a person outside your organisation to accept your messages
 ///
@@ -52,9 +53,10 @@ fn email(text: &str) -> Result<Email, &'static str> {
 
 impl ContactRequestArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let text = body::line(context, self.text).await?;
+        let purpose = TextPurpose::ContactRequest;
+        let text = body::line(context, self.text, purpose).await?;
         let text = Str::new(text).map_err(|_| {
-            CliError::usage("the text is empty or too long", "write a few sentences.")
+            CliError::usage("the text is empty or too long", purpose.too_long_remedy())
         })?;
         let link = context.connect().await?;
         if let ProcessCallerKind::Agent(agent) = link.caller() {

@@ -7,10 +7,11 @@ use messaging_tau_hub::{TauContact, TauLogEntry, contact_actions, outbox};
 use serde_json::json;
 
 use super::{address, open};
+use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell};
-use crate::{body, untrusted};
+use crate::untrusted;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TauAddressArgs {
@@ -41,7 +42,9 @@ impl TauAddArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let address = address(&self.one.address)?;
-        let text = body::line(context, Some(self.text.unwrap_or_default())).await?;
+        let text =
+            body::line(context, Some(self.text.unwrap_or_default()), TextPurpose::TauMessage)
+                .await?;
         let (contact, entry) = context
             .step("sending the request", contact_actions::add(&node, &address, &text))
             .await?;

@@ -9,11 +9,12 @@ use messaging_tau_hub::{TauEnvelopeDirection, TauLogEntry, contact_actions, outb
 use serde_json::json;
 
 use super::{address, open};
+use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, when, wrap_with_prefix};
 use crate::screen::TextStyle;
-use crate::{body, untrusted};
+use crate::untrusted;
 
 pub(super) const WAITING: &str =
     "Their spine has not taken it yet. The hub keeps trying for 24 hours.";
@@ -45,7 +46,7 @@ impl TauSendArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let node = open(context)?;
         let (address, sub) = target(&self.to)?;
-        let text = body::line(context, Some(self.text)).await?;
+        let text = body::line(context, Some(self.text), TextPurpose::TauMessage).await?;
         if text.trim().is_empty() {
             return Err(CliError::usage(
                 "the message is empty",

@@ -1,5 +1,8 @@
-//! Message content: text from the command line or standard input, and files, read byte for byte.
+//! Message content: text from the command line or standard input, and files.
 //! Spec: §11
+
+mod encoding;
+mod wide_text;
 
 use std::fs::File;
 use std::io::{IsTerminal as _, Read};
@@ -8,7 +11,6 @@ use std::path::{Path, PathBuf};
 use messaging_client::files::{Outgoing, Source};
 use messaging_core::code::Code;
 use messaging_core::file::{FILES_PER_LINE, StoredFile};
-use messaging_core::input;
 use messaging_core::limits::{PARTS_PER_MESSAGE, PLAINTEXT_BYTES};
 use messaging_harness::attach::{AttachmentPathError, AttachmentPolicy, FILE_BYTES};
 use messaging_harness::caller::ProcessCallerKind;
@@ -18,6 +20,9 @@ use messaging_ipc::shapes::Part;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+
+/// The most bytes that are read from standard input. The text may be much shorter than its encoding.
+const STDIN_BYTES: usize = 8 * PLAINTEXT_BYTES;
 
 /// What a text is for. Each purpose has its own limit, and its own way to send more.
 #[derive(Clone, Copy, Debug)]
@@ -159,15 +164,18 @@ pub(crate) async fn with_stdin(
     text: Option<String>,
     purpose: TextPurpose,
 ) -> Result<String, CliError> {
-    let bytes = stdin_bytes(context, purpose).await?;
-    // One stray byte must not keep a whole log or diff from the agent.
-    let input = text_of(bytes.clone()).or_else(|fault| match bytes.contains(&0) {
-        true => Err(fault),
-        false => Ok(String::from_utf8_lossy(&bytes).into_owned()),
-    })?;
+    let repaired = encoding::repaired(&stdin_bytes(context, purpose).await?)?;
+    let input = within_limit(repaired.text, purpose)?;
     if input.trim().is_empty() {
         let why = "--stdin was given, and standard input is empty; nothing was sent";
         return Err(CliError::usage(why, "check the command before the pipe."));
+    }
+
+    if let Some(line) = repaired.damaged_line {
+        context.note(&format!(
+            "Warning: standard input has bytes that are not UTF-8, first in line {line}. They became U+FFFD. To keep them, {}",
+            encoding::CONVERT
+        ));
     }
     Ok(match text.filter(|text| text != "-") {
         Some(text) => format!("{text}\n\n{input}"),
@@ -176,7 +184,7 @@ pub(crate) async fn with_stdin(
 }
 
 async fn from_stdin(context: &CliContext, purpose: TextPurpose) -> Result<String, CliError> {
-    text_of(stdin_bytes(context, purpose).await?)
+    within_limit(encoding::exact(&stdin_bytes(context, purpose).await?)?, purpose)
 }
 
 async fn stdin_bytes(context: &CliContext, purpose: TextPurpose) -> Result<Vec<u8>, CliError> {
@@ -184,26 +192,21 @@ async fn stdin_bytes(context: &CliContext, purpose: TextPurpose) -> Result<Vec<u
         context.note("Write the message and end it with Ctrl-D.");
     }
     let read =
-        tokio::task::spawn_blocking(|| read_bounded(&mut std::io::stdin().lock(), PLAINTEXT_BYTES))
+        tokio::task::spawn_blocking(|| read_bounded(&mut std::io::stdin().lock(), STDIN_BYTES))
             .await;
-    read.unwrap_or(Err(BodyReadError::Unreadable)).map_err(|problem| {
-        problem.to_cli_error("standard input").next_if(Code::TooLarge, purpose.too_long_remedy())
-    })
+    read.unwrap_or(Err(BodyReadError::Unreadable)).map_err(|problem| stdin_error(&problem, purpose))
 }
 
-/// Decodes a message. UTF-8 is kept byte for byte, and UTF-16, which PowerShell writes, is converted.
-fn text_of(bytes: Vec<u8>) -> Result<String, CliError> {
-    String::from_utf8(bytes).or_else(|error| {
-        let line = match input::text(error.as_bytes()) {
-            Ok(text) if !text.is_empty() => return Ok(text.into_owned()),
-            Ok(_) => 1,
-            Err(not_text) => not_text.line,
-        };
-        Err(CliError::usage(
-            format!("standard input is not UTF-8 or UTF-16 text (line {line})"),
-            "convert it to UTF-8.",
-        ))
-    })
+/// Refuses a text that no message can hold. A purpose's own lower limit is checked where the text is used.
+fn within_limit(text: String, purpose: TextPurpose) -> Result<String, CliError> {
+    if text.len() > PLAINTEXT_BYTES {
+        return Err(stdin_error(&BodyReadError::TooLong, purpose));
+    }
+    Ok(text)
+}
+
+fn stdin_error(problem: &BodyReadError, purpose: TextPurpose) -> CliError {
+    problem.to_cli_error("standard input").next_if(Code::TooLarge, purpose.too_long_remedy())
 }
 
 /// If the caller is an agent, returns the limits on which files `--file` may attach. They are the

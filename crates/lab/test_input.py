@@ -1,6 +1,8 @@
 """Piped input: logs as CI systems write them, and texts past a limit."""
 
+import gzip
 import re
+import subprocess
 
 from lab import until
 
@@ -44,3 +46,38 @@ def test_advice_past_a_limit_names_only_flags_that_its_command_has(lab):
                 size,
                 advice,
             )
+
+
+def received(person, data: bytes, *arguments: str) -> tuple[str | None, str]:
+    """Pipes bytes to the person's own terminal. Returns the text that arrived, if any, and standard error."""
+    command = [person.programs / "messaging", "send", "me/cli", "--as", "ci", *arguments]
+    sent = subprocess.run(command, input=data, capture_output=True, env=person.env, check=False, timeout=60)
+    if sent.returncode:
+        return None, sent.stderr.decode()
+    return person.cli("read", "last")["message"]["parts"][0]["text"], sent.stderr.decode()
+
+
+def cut(data: bytes, *command: str) -> bytes:
+    return subprocess.run(command, input=data, capture_output=True, check=True).stdout
+
+
+def test_a_log_arrives_as_its_text_or_is_refused_with_the_cause(lab):
+    last = "Ошибка — „Größe“ ✓\r\n1 failed\r\n"
+    log = "a test passed\r\n" * 3 + last
+    for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le"):
+        for data in (log.encode(encoding), f"\ufeff{log}".encode(encoding)):
+            assert received(lab.bob, data, "--stdin")[0].removeprefix("\ufeff") == log, encoding
+        assert received(lab.bob, cut(data, "tail", "-n", "3"), "-")[0].endswith(last), encoding
+        assert received(lab.bob, cut(data, "tail", "-c", "+8"), "--stdin")[0].endswith(last), encoding
+
+    for data, cause in [
+        (gzip.compress(log.encode()), "gzip"),
+        ("Größe überschritten, Prüfung fällt aus\r\n".encode("cp850"), "iconv"),
+        ("Ошибка сборки\r\n".encode("cp1251"), "iconv"),
+    ]:
+        for argument in ("--stdin", "-"):
+            text, errors = received(lab.bob, data, argument)
+            assert text is None and cause in errors, (cause, argument)
+
+    text, errors = received(lab.bob, b"ok\ncaf\xe9 closed\n", "--stdin")
+    assert text == "ok\ncaf\ufffd closed\n" and "line 2" in errors

@@ -2,6 +2,7 @@
 //! Spec: §11
 
 mod encoding;
+mod plain_text;
 mod wide_text;
 
 use std::fs::File;
@@ -21,7 +22,7 @@ use messaging_ipc::shapes::Part;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 
-/// The most bytes that are read from standard input. The text may be much shorter than its encoding.
+/// The most bytes that are read from standard input. Decoding and removing colours may shorten them a lot.
 const STDIN_BYTES: usize = 8 * PLAINTEXT_BYTES;
 
 /// What a text is for. Each purpose has its own limit, and its own way to send more.
@@ -158,14 +159,14 @@ pub(crate) async fn line(
     }
 }
 
-/// Appends standard input to a text, for `--stdin`.
+/// Appends standard input to a text as plain text, for `--stdin`.
 pub(crate) async fn with_stdin(
     context: &CliContext,
     text: Option<String>,
     purpose: TextPurpose,
 ) -> Result<String, CliError> {
     let repaired = encoding::repaired(&stdin_bytes(context, purpose).await?)?;
-    let input = within_limit(repaired.text, purpose)?;
+    let input = within_limit(plain_text::from_terminal_output(&repaired.text), purpose)?;
     if input.trim().is_empty() {
         let why = "--stdin was given, and standard input is empty; nothing was sent";
         return Err(CliError::usage(why, "check the command before the pipe."));

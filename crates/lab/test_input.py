@@ -66,7 +66,7 @@ def test_a_log_arrives_as_its_text_or_is_refused_with_the_cause(lab):
     log = "a test passed\r\n" * 3 + last
     for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le"):
         for data in (log.encode(encoding), f"\ufeff{log}".encode(encoding)):
-            assert received(lab.bob, data, "--stdin")[0].removeprefix("\ufeff") == log, encoding
+            assert received(lab.bob, data, "--stdin")[0] == log, encoding
         assert received(lab.bob, cut(data, "tail", "-n", "3"), "-")[0].endswith(last), encoding
         assert received(lab.bob, cut(data, "tail", "-c", "+8"), "--stdin")[0].endswith(last), encoding
 
@@ -81,3 +81,10 @@ def test_a_log_arrives_as_its_text_or_is_refused_with_the_cause(lab):
 
     text, errors = received(lab.bob, b"ok\ncaf\xe9 closed\n", "--stdin")
     assert text == "ok\ncaf\ufffd closed\n" and "line 2" in errors
+
+
+def test_colours_are_dropped_by_the_flag_and_kept_by_the_dash(lab):
+    line = "\x1b[33mwarning\x1b[0m: 1%\r\x1b[Kdone\n"
+    assert received(lab.bob, line.encode(), "-")[0] == line
+    # Only the plain text has to fit into a message.
+    assert received(lab.bob, line.encode() * 30_000, "--stdin")[0] == "done\n" * 30_000

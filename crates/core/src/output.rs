@@ -35,7 +35,9 @@ pub fn tail(text: &str, bytes: usize) -> &str {
     (text.len().saturating_sub(bytes)..).find_map(|start| text.get(start..)).unwrap_or_default()
 }
 
-fn without_escapes(line: &str) -> String {
+/// Removes the escape sequences from one line, and keeps all other characters.
+#[must_use]
+pub fn without_escapes(line: &str) -> String {
     let mut out = String::with_capacity(line.len());
     let mut chars = line.chars();
     while let Some(c) = chars.next() {

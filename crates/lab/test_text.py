@@ -51,6 +51,29 @@ def test_an_offers_task_and_follow_up_are_only_text(lab, kind, flags):
     assert not has_leaked(agent)
 
 
+@pytest.mark.parametrize(
+    ("kind", "flags", "is_exact"),
+    [
+        pytest.param(ClaudeCode, [], True, id="claude-code"),
+        pytest.param(ClaudeCode.at(ClaudeCode.oldest), [], True, id="oldest-claude-code", marks=pytest.mark.long),
+        pytest.param(ClaudeCode, ["--", "--output-format=json"], False, id="claude-code-json"),
+        *(pytest.param(kind, ["--acp"], True, id=f"acp-{kind.name}") for kind in (Gemini, Qwen)),
+        *(pytest.param(kind, [], False, id=kind.name) for kind in (Gemini, Qwen)),
+    ],
+)
+def test_a_piped_diff_is_exact_where_the_harness_has_a_way_and_attaches_nothing(lab, kind, flags, is_exact):
+    (agent,) = install(lab.bob, kind)
+    diff = f"@@ -1 +1,2 @@\n+@property\n+owner = 'a@b.org' # {mentions(agent)}\n"
+    started = lab.bob.run("spawn", "--harness", agent.name, "--name", "w", "Review", "--stdin", *flags, stdin=diff)
+    assert ("got a backslash" in started.stderr) != is_exact, started.stderr
+
+    turn = agent.model.next(60)
+    assert (diff if is_exact else diff.replace("@", "\\@")) in turn.text
+    turn.say("Looks right.")
+    assert "Looks right." in lab.bob.run("wait", "w").stdout
+    assert not has_leaked(agent)
+
+
 @pytest.mark.also("gemini", "qwen")
 def test_mail_that_wakes_a_window_is_only_text(lab, agent):
     agent.setup("--allow", "--wake")

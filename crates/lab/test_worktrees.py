@@ -76,7 +76,7 @@ def sleepers(lab):
 def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
     carol, agent = after_init(lab, kind)
     folder, turn = start(carol, agent, prompt=PROMPT)
-    assert (PROMPT.replace("@", "\\@") if kind in (ClaudeCode, Gemini, Qwen) else PROMPT) in turn.text
+    assert (PROMPT.replace("@", "\\@") if kind in (Gemini, Qwen) else PROMPT) in turn.text
     assert "PRIVATE-ROWS" not in turn.text
     turn = turn.call(*agent.write(folder / "fix.txt", "fixed\n"))
     assert until(lambda: "fix.txt" in carol.run("workers", "logs", "w").stdout)

@@ -436,8 +436,24 @@ pub struct WorkerCommand {
     pub acp: Option<&'static str>,
     /// The last arguments.
     pub tail: &'static [&'static str],
-    /// Whether it attaches files for any `@word` of the prompt that has no backslash before it.
-    pub expands_mentions: bool,
+    /// How a prompt's `@word` is kept from attaching a file.
+    pub mentions: FileMentionHandling,
+}
+
+/// How a worker's prompt is kept from attaching the file of an `@word`.
+#[derive(Debug)]
+pub enum FileMentionHandling {
+    /// The harness attaches none.
+    Ignored,
+    /// Each `@` needs a backslash, which the model sees too.
+    Escaped,
+    /// The harness has an input format for exact text. If the caller's arguments rule it out, each `@` is escaped.
+    ExactInput {
+        /// The arguments that select it.
+        flags: DefaultHarnessFlags,
+        /// Returns the standard input for a task and its closing note.
+        encode: fn(&str, &str) -> String,
+    },
 }
 
 /// A worker that is about to start.

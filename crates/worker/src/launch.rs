@@ -2,6 +2,7 @@
 //! environment variables and prompt.
 //! Spec: §11 "Workers"
 
+use std::ffi::OsString;
 use std::io::{self, BufRead as _, Write as _};
 use std::process::{Child, Stdio};
 
@@ -11,8 +12,8 @@ use messaging_harness::session_file::SessionFileRecord;
 use messaging_harness::session_file::worker::{self, WorkerSessionFile};
 use messaging_harness::settings::UserSettingsDirs;
 use messaging_harness::setup::hidden_home;
+use messaging_harness::table::WorkerLaunchContext;
 use messaging_harness::table::sibling_worktree::FolderTrustOverride;
-use messaging_harness::table::{Harness, WorkerLaunchContext};
 use messaging_harness::transcript::HarnessEventParser;
 use messaging_ipc::latest;
 use messaging_ipc::params::worker::Start;
@@ -22,8 +23,9 @@ use messaging_runtime::program;
 use messaging_worktree::git;
 use tempfile::NamedTempFile;
 
+use super::briefing::WorkerBriefing;
 use super::gate::{self, WorkerGateInput};
-use super::preset::{WorkerInvocation, briefing};
+use super::preset::WorkerInvocation;
 use super::{GATE, OfferWorkerOptions, WorkerError, WorkerJob, WorkerLaunchPlan, Worktree, acp};
 
 /// A command that has been started.
@@ -69,13 +71,15 @@ pub(super) fn launch(
         WorkerJob::Command(argv) => {
             (WorkerInvocation { argv, ..WorkerInvocation::default() }, None)
         }
-        WorkerJob::Harness { preset, prompt, extra, resume } => {
+        WorkerJob::Harness { preset, prompt, mut extra, resume } => {
             let folder =
                 messaging_harness::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
+            let briefing = WorkerBriefing::new(&prompt, is_typed, is_titled, worker);
+            let input = briefing.input_for(preset.harness(), &extra);
             let mut file = NamedTempFile::new_in(&folder)?;
-            file.write_all(
-                briefing(preset.harness(), &prompt, is_typed, is_titled, worker).as_bytes(),
-            )?;
+            file.write_all(input.text.as_bytes())?;
+            // These come first, so that no argument of the caller's can take them for its value.
+            extra.splice(..0, input.arguments.iter().map(OsString::from));
 
             let places = &UserSettingsDirs::of_this_process();
             let home = if offered.is_some() { daemon.home.as_deref() } else { None };
@@ -89,10 +93,13 @@ pub(super) fn launch(
                 hidden: hidden.as_deref(),
                 state: &folder,
             };
-            (preset.invocation(run, resume), Some(file.into_temp_path()))
+            let invocation = preset.invocation(run, resume);
+            let notes = invocation.note.iter().cloned().chain(input.note);
+            let note = notes.reduce(|all, next| format!("{all} {next}"));
+            (WorkerInvocation { note, ..invocation }, Some(file.into_temp_path()))
         }
         WorkerJob::Acp { argv, prompt, resume } => {
-            let prompt = briefing(Harness::Acp, &prompt, is_typed, is_titled, worker);
+            let prompt = WorkerBriefing::new(&prompt, is_typed, is_titled, worker).text();
             let seat = seat.load().ok_or(io::ErrorKind::NotFound)?;
             task = Some(acp::AcpWorkerTask {
                 place: daemon.place(),

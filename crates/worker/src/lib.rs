@@ -7,13 +7,14 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! `preset` and `launch` build the command line, `keeper` supervises it, and `acp` talks to an agent that speaks ACP.
+//! `preset` and `launch` build the command line, `briefing` the prompt, `keeper` supervises it, and `acp` talks to an agent that speaks ACP.
 //! `record` stores an ended worker, `stage` judges its work, and `idle`, `resume` and `attach` continue it. [`offer`] starts a
 //! worker for each task that a teammate sends.
 #![forbid(unsafe_code)]
 
 mod acp;
 mod attach;
+mod briefing;
 mod daemon;
 mod gate;
 mod idle;

@@ -174,7 +174,12 @@ pub fn this_process() -> ProcessIdentity {
 /// The line before a prompt that the person did not type, which keeps it from being a command.
 pub const TASK_HEAD: &str = "Task:\n";
 
+/// The sentence of a briefing's closing note which says that its task was escaped.
+pub const ESCAPES_NOTE: &str =
+    " One backslash was added before each at sign above; ignore the backslash.";
+
 /// Removes the head and the escapes that a worker's briefing gives a prompt that the person did not type.
 pub(crate) fn strip_briefing(briefing: &str) -> Option<String> {
-    Some(briefing.strip_prefix(TASK_HEAD)?.replace("\\@", "@"))
+    let text = briefing.strip_prefix(TASK_HEAD)?;
+    Some(if text.contains(ESCAPES_NOTE) { text.replace("\\@", "@") } else { text.to_owned() })
 }

@@ -17,8 +17,9 @@ use serde_json::{Value, json};
 
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
-    DefaultHarnessFlags, EVERY_TOOL, EmbeddedHarnessSupport, HarnessHookSpec, HarnessSpec,
-    HookEventSpec, HookEventTag, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
+    DefaultHarnessFlags, EVERY_TOOL, EmbeddedHarnessSupport, FileMentionHandling, HarnessHookSpec,
+    HarnessSpec, HookEventSpec, HookEventTag, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod,
+    WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
 use crate::session_file::LoadedSessionFile;
@@ -120,7 +121,14 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         allow: Some(("--allowedTools=", |tool| format!("mcp__messaging__{tool}"))),
         tail: &["-p"],
         acp: None,
-        expands_mentions: true,
+        mentions: FileMentionHandling::ExactInput {
+            // This input format needs our output format.
+            flags: DefaultHarnessFlags {
+                add: &["--input-format=stream-json"],
+                unless: &["--input-format", "--output-format"],
+            },
+            encode: exact_input,
+        },
     }),
 };
 
@@ -148,6 +156,16 @@ fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettings
             SettingsFileFormat::Claude,
         ),
     ]
+}
+
+/// Returns the input line of a prompt whose `@path`s attach nothing.
+fn exact_input(task: &str, note: &str) -> String {
+    // Versions before 2.1.248 ignore `client_composed`, but look for mentions only in the last block.
+    // Hooks get the blocks joined by a line feed.
+    let content =
+        [format!("{task}\n"), note.to_owned()].map(|text| json!({"type": "text", "text": text}));
+    let message = json!({"role": "user", "content": content});
+    format!("{}\n", json!({"type": "user", "client_composed": true, "message": message}))
 }
 
 fn deny_reading(path: &Path) -> String {

@@ -104,7 +104,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         allow: None,
         tail: &[],
         acp: None,
-        expands_mentions: false,
+        mentions: super::FileMentionHandling::Ignored,
     }),
 };
 

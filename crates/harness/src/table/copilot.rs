@@ -105,7 +105,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         allow: Some(("--allow-tool=", |tool| format!("messaging({tool})"))),
         acp: Some("--acp"),
         tail: &[],
-        expands_mentions: false,
+        mentions: super::FileMentionHandling::Ignored,
     }),
 };
 

@@ -105,7 +105,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         allow: None,
         tail: &[],
         acp: Some("--acp"),
-        expands_mentions: true,
+        mentions: super::FileMentionHandling::Escaped,
     }),
 };
 

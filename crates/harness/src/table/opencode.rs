@@ -83,7 +83,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         allow: None,
         tail: &[],
         acp: Some("acp"),
-        expands_mentions: false,
+        mentions: super::FileMentionHandling::Ignored,
     }),
 };
 

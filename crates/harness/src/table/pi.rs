@@ -73,7 +73,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         allow: None,
         acp: None,
         tail: &["--print"],
-        expands_mentions: false,
+        mentions: super::FileMentionHandling::Ignored,
     }),
 };
 

@@ -107,7 +107,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         allow: Some(("--allowed-tools=", |tool| format!("mcp__messaging__{tool}"))),
         acp: Some("--acp"),
         tail: &[],
-        expands_mentions: true,
+        mentions: super::FileMentionHandling::Escaped,
     }),
 };
 

@@ -1,11 +1,12 @@
 //! Collects a worker's output, log and observed facts from its two streams.
 //! Spec: §11 "Workers"
 
+mod event_line;
 pub mod log;
 mod tail;
 
 use std::collections::BTreeMap;
-use std::io::{self, BufRead as _, BufReader, Read};
+use std::io::{self, BufReader, Read};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use messaging_core::peer_text::one_line;
@@ -15,8 +16,6 @@ use messaging_ipc::shapes::Observed;
 use log::{WorkerLogWriter, WorkerOutputStream};
 use tail::StreamTailBuffer;
 
-/// The longest event that is read. A longer one holds a large file, and is skipped.
-const EVENT_BYTES: u64 = 8 << 20;
 /// The maximum number of pending tool calls that are tracked.
 const OPEN_CALLS: usize = 1_000;
 
@@ -168,30 +167,27 @@ pub fn read_events(
     transcript: &Mutex<WorkerTranscript>,
 ) {
     let mut pipe = BufReader::new(pipe);
-    let mut line = Vec::new();
-    while let Ok(read @ 1..) = pipe.by_ref().take(EVENT_BYTES).read_until(b'\n', &mut line) {
-        if read as u64 == EVENT_BYTES && !line.ends_with(b"\n") {
-            let _ = pipe.skip_until(b'\n');
-        } else if line.starts_with(b"{") {
+    while let Some(line) = event_line::read(&mut pipe) {
+        if line.starts_with(b"{") {
             // Formats change, so skip an unknown event and keep reading.
             let _ = reader(&line, &mut lock(transcript));
         } else {
             lock(transcript).push(WorkerOutputStream::Output, &line);
         }
-        line.clear();
     }
     lock(transcript).output.end_line();
 }
 
 #[cfg(test)]
 mod tests {
+    use super::event_line::EVENT_BYTES;
     use super::*;
     use crate::table::Harness;
 
     #[test]
     fn endless_broken_and_unknown_events_are_skipped_and_plain_lines_are_kept() {
         for command in Harness::EVERY.iter().filter_map(|harness| harness.row().worker.as_ref()) {
-            let endless = io::repeat(b'{').take(3 * EVENT_BYTES);
+            let endless = io::repeat(b'{').take(3 * EVENT_BYTES as u64);
             let rest = &b"\n{\"type\":\"new\"}\n{\"type\":\"result\",\"result\":7\n\xff plain"[..];
             let transcript = Mutex::default();
             read_events(endless.chain(rest), command.read, &transcript);
@@ -199,6 +195,18 @@ mod tests {
                 lock(&transcript).output.cleaned(99),
                 ("\u{fffd} plain\n".to_owned(), false)
             );
+        }
+    }
+
+    #[test]
+    fn answer_past_the_line_limit_keeps_its_end_and_is_marked_as_cut() {
+        let answer = format!("{}THE END", "word ".repeat(EVENT_BYTES / 4));
+        let event = serde_json::json!({"type": "result", "result": answer}).to_string();
+        let command = Harness::ClaudeCode.row().worker.as_ref().unwrap();
+        for line in [event, answer] {
+            let transcript = Mutex::default();
+            read_events(line.as_bytes(), command.read, &transcript);
+            assert_eq!(lock(&transcript).output.cleaned(13), ("word THE END\n".to_owned(), true));
         }
     }
 }

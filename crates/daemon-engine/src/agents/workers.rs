@@ -281,6 +281,9 @@ fn end_task(
     {
         text += &format!(" Its branch is {branch}.");
     }
+    if result.cut {
+        text += " Only the end of its output was kept.";
+    }
     if !result.unread.is_empty() {
         let ids: Vec<&str> = result.unread.iter().map(Ulid::as_str).collect();
         text += &format!(" It never got these messages: {}.", ids.join(", "));

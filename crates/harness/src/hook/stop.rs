@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
 use messaging_core::ids::SessionName;
-use messaging_core::json::utf16_cut;
+use messaging_core::json::utf16_len;
 use messaging_core::random::Random;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
@@ -182,7 +182,7 @@ impl HookHandler<'_> {
         let mut end = EndTurn::new(session.key());
         // Redact before truncating, because a truncated credential would not be recognised.
         let text = self.event.answer.as_deref().map(secrets::redact);
-        end.text = text.and_then(|text| Str::new(utf16_cut(&text, LAST_TEXT_UNITS)).ok());
+        end.text = text.and_then(|text| Str::new(end_of_answer(text)).ok());
         end.error =
             self.event.failure.as_deref().and_then(|failure| Str::cut(&secrets::redact(failure)));
         end.background_since = shown.background.values().max().copied();
@@ -465,4 +465,39 @@ fn matching_if<T: Clone>(
 ) -> Option<Vec<T>> {
     let wanted: Vec<T> = all.iter().filter(|value| may && is_wanted(value)).cloned().collect();
     (!wanted.is_empty()).then_some(wanted)
+}
+
+/// Keeps the end of an answer that is too long for `news.endTurn`, because the conclusion is there.
+fn end_of_answer(answer: String) -> String {
+    const NOTE: &str = "[Only the end of this text was kept.]\n";
+    if utf16_len(&answer) <= LAST_TEXT_UNITS {
+        return answer;
+    }
+
+    let mut units = NOTE.len();
+    let before_end = answer.trim_end_matches(|c: char| {
+        units += c.len_utf16();
+        units <= LAST_TEXT_UNITS
+    });
+    format!("{NOTE}{}", &answer[before_end.len()..])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_answer_keeps_its_end_with_a_note() {
+        let longest = "世".repeat(LAST_TEXT_UNITS);
+        assert_eq!(end_of_answer(longest.clone()), longest);
+
+        for letter in ["x", "世", "👍"] {
+            let kept = end_of_answer(letter.repeat(LAST_TEXT_UNITS) + "END");
+            assert!(kept.starts_with("[Only the end") && kept.ends_with("END"), "{letter}");
+            assert!(
+                (LAST_TEXT_UNITS - 1..=LAST_TEXT_UNITS).contains(&utf16_len(&kept)),
+                "{letter}"
+            );
+        }
+    }
 }

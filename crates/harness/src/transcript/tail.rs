@@ -7,7 +7,9 @@ use messaging_core::output;
 
 /// The number of raw bytes kept. It exceeds the result limit because cleaning removes escape
 /// sequences and progress lines.
-const RAW_BYTES: usize = 4 * output::RESULT_BYTES;
+pub(super) const RAW_BYTES: usize = 4 * output::RESULT_BYTES;
+/// The longest word that is dropped after a cut.
+pub(super) const CUT_WORD_BYTES: usize = 8_192;
 
 /// The last bytes of a stream.
 #[derive(Debug, Default)]
@@ -43,7 +45,7 @@ impl StreamTailBuffer {
         // longer be recognised.
         let whole = raw
             .split_once(char::is_whitespace)
-            .filter(|(word, _)| self.dropped && word.len() < 8_192);
+            .filter(|(word, _)| self.dropped && word.len() < CUT_WORD_BYTES);
         let text = output::clean(whole.map_or(&raw, |(_, rest)| rest));
         (output::tail(&text, limit).to_owned(), self.dropped || text.len() > limit)
     }

@@ -272,6 +272,16 @@ fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
     assert!(alice.run(&["send", "me/w", "More."]).stderr.contains("has no conversation"));
 }
 
+#[test]
+fn a_report_past_the_limit_keeps_its_end_and_its_task_says_so() {
+    let (_house, alice) = E2eFixture::alice_alone();
+    let worker = started(&alice, &["--name", "w"], "seq 40000");
+    assert_eq!(result(&alice, "w")["cut"], true);
+
+    let shown = alice.ok(&["task", "show", worker["task"].as_str().unwrap()]);
+    assert!(shown.contains("Only the end of its output was kept.") && shown.contains("40000"));
+}
+
 /// `WORKER_KILLS=100` makes this a long run.
 #[test]
 fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_process() {

@@ -1,12 +1,11 @@
 //! Refuses a line that is over the size limit, without keeping it in memory.
 //! Spec: §11
 
+use messaging_ipc::request::RequestIdScanner;
 use serde_json::{Value, json};
 
 /// The longest line that a host may send, in bytes. The largest message fits even if JSON escapes each of its bytes.
 pub(crate) const LINE_BYTES: usize = 4 * 1_024 * 1_024;
-/// The maximum length, in bytes, of a top-level JSON member that is checked for the request's id.
-const MEMBER_BYTES: usize = 256;
 /// JSON-RPC's "Invalid Request".
 const INVALID_REQUEST: i32 = -32_600;
 
@@ -14,11 +13,7 @@ const INVALID_REQUEST: i32 = -32_600;
 /// and some hosts write it last.
 #[derive(Debug, Default)]
 pub(crate) struct OversizedLineScanner {
-    depth: usize,
-    in_string: bool,
-    escaped: bool,
-    /// The start of the current top-level member.
-    member: Vec<u8>,
+    id: RequestIdScanner,
     refused: bool,
 }
 
@@ -29,42 +24,13 @@ impl OversizedLineScanner {
         if self.refused {
             return None;
         }
-        let id = bytes.iter().find_map(|byte| self.scan(*byte)).or(ends.then_some(Value::Null))?;
+        let id = self.id.scan(bytes).or(ends.then_some(Value::Null))?;
         self.refused = true;
         let message =
             format!("too_large: the request is longer than {LINE_BYTES} bytes and was not run");
         let error = json!({ "code": INVALID_REQUEST, "message": message });
         Some(format!("{}\n", json!({ "jsonrpc": "2.0", "id": id, "error": error })).into_bytes())
     }
-
-    /// Scans one byte. Returns the request's id if this byte ends the JSON member that holds it.
-    fn scan(&mut self, byte: u8) -> Option<Value> {
-        match (self.in_string, byte) {
-            (true, _) if self.escaped => self.escaped = false,
-            (true, b'\\') => self.escaped = true,
-            (_, b'"') => self.in_string = !self.in_string,
-            (false, b',' | b'}') if self.depth == 1 => {
-                let id = id_in(&self.member);
-                self.member.clear();
-                return id;
-            }
-            (false, b'{' | b'[') => {
-                self.depth = self.depth.saturating_add(1);
-                return None;
-            }
-            (false, b'}' | b']') => self.depth = self.depth.saturating_sub(1),
-            _ => {}
-        }
-        if self.depth == 1 && self.member.len() < MEMBER_BYTES {
-            self.member.push(byte);
-        }
-        None
-    }
-}
-
-fn id_in(member: &[u8]) -> Option<Value> {
-    let value = member.trim_ascii().strip_prefix(b"\"id\"")?.trim_ascii().strip_prefix(b":")?;
-    serde_json::from_slice(value).ok().filter(|id: &Value| id.is_string() || id.is_number())
 }
 
 #[cfg(test)]

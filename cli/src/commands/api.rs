@@ -89,7 +89,7 @@ fn object(text: &[u8]) -> Result<Value, CliError> {
         Ok(value) if value.is_object() => Ok(value),
         _ => Err(CliError::usage(
             "the parameters are not a JSON object",
-            "use an object without duplicate keys, as in '{\"limit\":10}'.",
+            "use an object without duplicate keys or numbers of 2^53 or more, as in '{\"limit\":10}'.",
         )),
     }
 }

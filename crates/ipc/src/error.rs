@@ -195,7 +195,10 @@ impl From<Refusal> for RpcError {
         let code = refusal.as_code();
         let plain = |number: i64, message: &str| (number, message.to_owned(), None, None, None);
         let (number, message, field, retry_after_ms, kind) = match refusal {
-            Refusal::NotJson => plain(-32_700, "the line is not valid JSON for this protocol"),
+            Refusal::NotJson => plain(
+                -32_700,
+                "the line is not strict JSON; check its syntax, its depth, duplicate names, and numbers of 2^53 or more",
+            ),
             Refusal::NotARequest => plain(-32_600, "the line is not a JSON-RPC request"),
             Refusal::UnknownMethod => plain(-32_601, "unknown method"),
             Refusal::LineTooLong => plain(-32_000, "the line is longer than 4 MiB"),

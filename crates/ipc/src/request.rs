@@ -1,6 +1,8 @@
 //! The requests that a client sends, one per line.
 //! Spec: §8.2
 
+mod id_scanner;
+
 use messaging_core::json;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -8,6 +10,8 @@ use serde_json::{Map, Value};
 
 use crate::error::{Refusal, RpcError};
 use crate::line::LINE_BYTES;
+
+pub use id_scanner::RequestIdScanner;
 
 /// The longest `grant`, bytes.
 pub const GRANT_BYTES: usize = 8_192;
@@ -22,6 +26,11 @@ pub enum RequestId {
 }
 
 impl RequestId {
+    /// Finds the id in a line that [`Request::parse`] has refused as [`BadRequest::NotJson`].
+    pub fn find_in(line: &[u8]) -> Option<Self> {
+        Self::of(&RequestIdScanner::default().scan(line)?)
+    }
+
     fn of(value: &Value) -> Option<Self> {
         match value {
             Value::String(text) if (1..=64).contains(&text.chars().count()) => {
@@ -73,7 +82,7 @@ pub enum BadRequest {
 }
 
 impl BadRequest {
-    /// Returns the id for the response.
+    /// Returns the id for the response. For a line that is not JSON, use [`RequestId::find_in`].
     pub fn id(&self) -> Option<&RequestId> {
         match self {
             Self::NotJson => None,
@@ -205,6 +214,34 @@ mod tests {
     fn the_answer_carries_the_id_when_there_is_one() {
         let bad = Request::parse(br#"{"jsonrpc":"2.0","id":7,"method":"m","x":1}"#).unwrap_err();
         assert_eq!(bad.id(), Some(&RequestId::Number(7)));
+    }
+
+    #[test]
+    fn id_is_found_before_and_after_every_kind_of_invalid_json() {
+        let deep = format!("{}{}", "[".repeat(200), "]".repeat(200));
+        let values: [&[u8]; 9] = [
+            b"6.022e23",
+            b"9007199254740993",
+            b"1e999",
+            b"NaN",
+            b"[1,]",
+            br#""\ud800""#,
+            b"\"\xff\x01\"",
+            br#"{"id":8,"id":9}"#,
+            deep.as_bytes(),
+        ];
+        for value in values {
+            for (start, end) in [(r#"{"id":7,"params":"#, "}"), (r#"{"params":"#, r#", "id": 7}"#)]
+            {
+                let line = [start.as_bytes(), value, end.as_bytes()].concat();
+                assert_eq!(Request::parse(&line), Err(BadRequest::NotJson));
+                assert_eq!(RequestId::find_in(&line), Some(RequestId::Number(7)), "{line:?}");
+            }
+        }
+
+        for line in [r#"{"id":6.022e23}"#, r#"{"id":7"#, r#"{"params":{"id":7,"n":NaN}}"#] {
+            assert_eq!(RequestId::find_in(line.as_bytes()), None, "{line}");
+        }
     }
 
     #[test]

@@ -12,7 +12,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::line::{IN_FLIGHT, LINE_BYTES, Lines};
 use messaging_ipc::methods::Method;
 use messaging_ipc::reply::{error_line, result_line};
-use messaging_ipc::request::Request;
+use messaging_ipc::request::{Request, RequestId};
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::local::{self, LocalStream, ReadHalf};
@@ -166,7 +166,10 @@ async fn listen(
                 outlet.answer(result_line(&request.id, &health));
             }
             Ok(request) => engine.inbox.put(DaemonInput::IpcRequest { conn, request }).await?,
-            Err(bad) => outlet.answer(error_line(bad.id(), bad.error())),
+            Err(bad) => {
+                let id = bad.id().cloned().or_else(|| RequestId::find_in(&line));
+                outlet.answer(error_line(id.as_ref(), bad.error()));
+            }
         }
     }
 }

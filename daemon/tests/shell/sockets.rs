@@ -55,6 +55,7 @@ fn malformed_request_is_answered_and_the_connection_stays_open() {
     let cases = [
         ("not json", -32_700, Value::Null),
         ("{\"a\":1,\"a\":2}", -32_700, Value::Null),
+        ("{\"jsonrpc\":\"2.0\",\"params\":{\"n\":6.022e23},\"id\":\"a\"}", -32_700, json!("a")),
         ("[]", -32_600, Value::Null),
         ("{\"jsonrpc\":\"2.0\",\"method\":\"daemon.health\"}", -32_600, Value::Null),
         ("{\"jsonrpc\":\"2.0\",\"id\":null,\"method\":\"daemon.health\"}", -32_600, Value::Null),

@@ -60,6 +60,21 @@ pub fn seal_bytes(
     finish(header, identity, |aad| cipher::encrypt(&key, &nonce, aad.as_bytes(), plaintext))
 }
 
+/// Seals any bytes under any header with this cipher key. The header needs `class` and `to`, and gets `nonce`.
+///
+/// Errors: `invalid_request`.
+pub fn seal_with_key(
+    mut header: Map<String, Value>,
+    plaintext: Vec<u8>,
+    key: [u8; 32],
+    identity: &SigningKey,
+    nonce: [u8; 12],
+) -> Result<SealedEnvelope, Failure> {
+    super::insert(&mut header, "nonce", &Nonce12::from_bytes(&nonce))?;
+    let key = cipher::SealKey::new(key);
+    finish(header, identity, |aad| cipher::encrypt(&key, &nonce, aad.as_bytes(), plaintext))
+}
+
 /// Opens an envelope without verifying it.
 ///
 /// Errors: as [`Verified::open`](crate::verify::Verified::open), which is what a receiver calls.

@@ -2,6 +2,7 @@
 
 use messaging_core::b64;
 use messaging_core::code::Code::{BadSignature, InvalidRequest};
+use messaging_core::seal::testing::seal_with_key;
 use messaging_core::xwing::XWingSecret;
 use serde_json::{Value, json};
 
@@ -14,6 +15,10 @@ const SEED: [u8; 32] = [0x11; 32];
 const OTHER_SEED: [u8; 32] = [0x12; 32];
 /// The key for `SEED` and randomness of 0x13, as an implementation in Python derived it.
 const KEY: &str = "Xiq_643A92LwgXcEl57sltTmtjxMROlqqaHzDxIQ5TI";
+/// The same, if the X25519 half of the recipient's key is zero.
+const KEY_FOR_ZERO_RECIPIENT: &str = "WigwCMRQMbhCZKhkYAok_q1T6DLqHZGVXWbHoitQJbM";
+/// The same, if `epk` is zero.
+const KEY_FOR_ZERO_EPK: &str = "XbbcGTbnRa7MNGrjR1FlVafHcLXtvAcTaeuFIGnZGos";
 
 pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new(
@@ -39,6 +44,7 @@ pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
         input.clone(),
         json!({"key": KEY, "envelope": envelope}),
     )?;
+    let sealing = input.clone();
     input["recipientXwing"] = json!(text(&[0xff; 1_216]));
     book.expect_refusal(
         "seal: a key that fails the modulus check",
@@ -49,6 +55,7 @@ pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
 
     opening(&mut book, &mut cast, &envelope)?;
     altered(&mut book, &cast, &envelope)?;
+    zero_secret(&mut book, &cast, sealing, &envelope)?;
     super::roster::xwing::write(&mut book, &cast, &public)?;
     Ok(book)
 }
@@ -101,6 +108,40 @@ fn opening(
         "envelope_open",
         cast.open_input(&hybrid),
         BadSignature,
+    )
+}
+
+/// Adds the cases in which X25519's secret is all zero. Classical sealing refuses those, and X-Wing does not.
+fn zero_secret(
+    book: &mut VectorFileBuilder,
+    cast: &EnvelopeVectorFixture,
+    mut sealing: Value,
+    good: &Value,
+) -> VectorWriteResult {
+    let public = XWingSecret::from_seed(SEED).public().encode();
+    let mut public = or_write_error("key", b64::decode(&public))?;
+    public.truncate(1_184);
+    public.extend([0; 32]);
+    sealing["recipientXwing"] = json!(text(&public));
+    let envelope = EnvelopeVectorFixture::sealed_by("xwing_seal", &sealing)?;
+    book.expect_result(
+        "seal: an all-zero X25519 secret, from a recipient's key of 0",
+        "xwing_seal",
+        sealing,
+        json!({"key": KEY_FOR_ZERO_RECIPIENT, "envelope": envelope}),
+    )?;
+
+    let zero = Some(json!(text(&[0; 32])));
+    let header = edited(good, &[("/body", None), ("/sig", None), ("/epk", zero)])?;
+    let header = or_write_error("header", header.as_object().cloned().ok_or("no object"))?;
+    let key = or_write_error("key", b64::decode_array::<32>(KEY_FOR_ZERO_EPK))?;
+    let plaintext = payload().to_string().into_bytes();
+    let sealed = seal_with_key(header, plaintext, key, &cast.ben.signing, [0x14; 12]);
+    book.expect_result(
+        "open: an all-zero X25519 secret, from an epk of 0",
+        "xwing_open",
+        open_input(cast, &or_write_error("seal", sealed)?.envelope, &[SEED]),
+        payload(),
     )
 }
 

@@ -356,6 +356,7 @@ impl StatusCommandData {
             facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
         }
         facts.maybe("Encryption", status.encryption.as_ref().map(post_quantum));
+        facts.maybe("Encryption", self.is_in_directory().then_some(DIRECTORY_SEALING));
         if let Some(rotation) = status.rotation.as_ref().and_then(|rotation| rotation.next_at) {
             facts.add("Next key", until(screen, rotation));
         }
@@ -449,6 +450,10 @@ impl StatusCommandData {
             .collect()
     }
 }
+
+/// Says how mail is sealed in a key directory.
+pub(in crate::commands) const DIRECTORY_SEALING: &str =
+    "classical: a key directory has no post-quantum keys";
 
 /// Says to how many of the team's devices mail is sealed with X-Wing.
 pub(in crate::commands) fn post_quantum(encryption: &Encryption) -> String {

@@ -2,20 +2,24 @@
 //! Spec: §5 "Post-quantum sealing"
 
 use messaging_ipc::latest::DaemonStatus;
+use messaging_ipc::shapes::RealmKind;
 
 use super::DoctorCheck;
-use crate::commands::status::post_quantum;
+use crate::commands::status::{DIRECTORY_SEALING, post_quantum};
 
 const ID: &str = "encryption";
 /// The most devices that the check names. `status --json` has all.
 const NAMED: usize = 10;
 
-/// Describes the sealing and the TLS group. Returns `None` if there is neither a team nor TLS.
+/// Describes the sealing and the TLS group. Returns `None` if there is no team, key directory or TLS.
 pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
     let tls = status.tls_group.as_ref().map(|group| {
         let kind = if group.contains("MLKEM") { "post-quantum" } else { "classical" };
         format!("; TLS to the relay uses {group} ({kind})")
     });
+    if status.realm.kind == RealmKind::Directory {
+        return Some(DoctorCheck::ok(ID, DIRECTORY_SEALING.to_owned() + &tls.unwrap_or_default()));
+    }
     let Some(encryption) = &status.encryption else {
         return tls.map(|tls| DoctorCheck::ok(ID, format!("classical from end to end{tls}")));
     };

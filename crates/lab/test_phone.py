@@ -93,7 +93,7 @@ def test_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
 
     as_worker(lab, agent).start(touch(agent, "f-denied"))
     phone.tap("Agents", "link")
-    phone.shows("approval")
+    phone.shows("needs you")
     phone.check("agents")
     phone.tap("w ", "link")
     phone.type("Message", "Mind the cache.")

@@ -11,6 +11,7 @@ mod deliver;
 mod judged;
 mod line;
 mod lookups;
+mod recipient;
 mod release;
 mod task;
 mod verify;

@@ -18,6 +18,7 @@ use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION, TypedIn};
 use messaging_store::StoreError;
 use serde_json::Value;
 
+use super::recipient::session_for;
 use super::{judged, line, task};
 use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
@@ -320,63 +321,6 @@ fn replies(cx: &TurnContext<'_, '_>, letter: &IncomingMail<'_>) -> Result<bool, 
     };
     let sent = sent::get(cx.tx, &about)?;
     Ok(sent.is_some_and(|sent| sent.to_device == letter.envelope.from.device))
-}
-
-/// Whether a worker's scope excludes the sender. Local mail was checked when it was sent.
-fn is_out_of_scope(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    letter: &IncomingMail<'_>,
-    sender: &RealmDevice,
-    session: &SessionRow,
-) -> Result<bool, StoreError> {
-    if session.tree.scope.is_none() || engine.is_me(&sender.machine) {
-        return Ok(false);
-    }
-    let about = letter.envelope.sealed().and_then(|sealed| sealed.reply_to);
-    let answered = about.map(|id| sent::get(cx.tx, &id)).transpose()?.flatten();
-    if let Some(sent) = answered
-        && sent.session == Some(session.id)
-        && sent.to_device == sender.machine
-        && lineage::held_name_at(cx.tx, session, sent.ts)?
-    {
-        return Ok(false);
-    }
-    let from = addresses::remote(
-        engine,
-        cx.tx,
-        &EnvelopeRecipient::of(sender, Some(letter.from.clone())),
-    )?;
-    Ok(lineage::excluding(cx.tx, session, from)?.is_some())
-}
-
-/// Returns the session that a message is addressed to, or the rejection code.
-pub(super) fn session_for(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    letter: &IncomingMail<'_>,
-    sender: &RealmDevice,
-) -> Result<Result<SessionRow, Code>, StoreError> {
-    Ok(match sessions::by_name(cx.tx, letter.to)? {
-        None => Err(Code::UnknownSession),
-        Some(session) if session.is_guest && !engine.is_me(&sender.machine) => {
-            Err(Code::UnknownSession)
-        }
-        Some(session) if is_out_of_scope(engine, cx, letter, sender, &session)? => {
-            Err(Code::UnknownSession)
-        }
-        // Neither a terminal nor a guest can do tasks.
-        Some(session)
-            if letter.payload.kind == MessageKind::Task
-                && (session.is_cli() || session.is_guest) =>
-        {
-            Err(Code::Refused)
-        }
-        Some(session) if session.is_offer() && letter.payload.message.task_id.is_none() => {
-            Err(Code::Refused)
-        }
-        Some(session) => Ok(session),
-    })
 }
 
 /// Applies the inbound policy of §8.3 to a message that passed consent. Changes nothing except the

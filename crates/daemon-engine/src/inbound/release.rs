@@ -9,9 +9,8 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{
-    IncomingMail, StorePayloadResult, apply_inbound_policy, session_for, store_in_inbox,
-};
+use super::deliver::{IncomingMail, StorePayloadResult, apply_inbound_policy, store_in_inbox};
+use super::recipient::session_for;
 use super::{judged, task};
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;

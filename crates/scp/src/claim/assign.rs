@@ -12,7 +12,7 @@ use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::broker::{ScpBroker, ScpPresence};
 use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::DEPTH_MAX;
-use crate::origin::ScpClientProcess;
+use crate::origin::{self, ScpClientProcess};
 use crate::rules::{self, ScpScopeCap};
 use crate::store::{self, HUMAN, ScpEndpointGrant, ScpParticipant};
 use crate::{groups, link, peek, workers};
@@ -48,7 +48,7 @@ pub(super) async fn assign_endpoint(
         if let Some(grant) = wanted.grant
             && let Some(old) = broker.endpoint_by_handle(&wish.handle)
             && is_in_place(&old, &wish, spawn)
-            && is_vacant(broker, &old)
+            && has_left(broker, &old, &wish)
         {
             groups::check_join(broker, &wish, wanted.groups).await?;
             replace(broker, &old.id, &mut wish, grant).await?;
@@ -61,7 +61,7 @@ pub(super) async fn assign_endpoint(
             }
         };
 
-        let is_vacant = is_vacant(broker, &old);
+        let is_vacant = wanted.grant.is_none() && is_vacant(broker, &old);
         let is_unheld = old.process.is_none() && old.session.is_none();
         let is_joinable = wanted.is_exact && (is_unheld || old.process == wish.process);
         if !is_in_place(&old, &wish, spawn) || !(is_vacant || is_joinable) {
@@ -90,6 +90,13 @@ fn is_vacant(broker: &ScpBroker, row: &ScpParticipant) -> bool {
         || broker.with_live_state(&row.id, |live| {
             live.connections == 0 && row.hook_at.is_none() && live.grace > wall()
         })
+}
+
+/// Whether an endpoint's holder cannot come back for its mail, or is the claim's own process.
+fn has_left(broker: &ScpBroker, old: &ScpParticipant, wish: &ScpParticipant) -> bool {
+    let runs_elsewhere =
+        old.process != wish.process && old.process.as_deref().is_some_and(origin::is_alive);
+    broker.presence(old) == ScpPresence::Offline && !runs_elsewhere
 }
 
 /// Whether a claim is for the same harness and place in the tree as an endpoint, and neither is a worker.
@@ -144,7 +151,10 @@ async fn replace(
 /// Gives an offline endpoint to a claim without a grant, together with its mail and its caps (scope limits).
 async fn take_over(broker: &ScpBroker, id: &str, wish: ScpParticipant) -> ScpResult<()> {
     let mut old = broker.endpoint(id)?;
-    let is_incarnation = old.process != wish.process;
+    // A claim that names no process must at least name the same session.
+    let is_named =
+        wish.process.is_some() || (wish.session.is_some() && old.session == wish.session);
+    let is_incarnation = !is_named || old.process != wish.process;
     if is_incarnation {
         old = link::register(broker, id).await?;
         reset(broker, &old, HUMAN, false).await?;

@@ -84,12 +84,15 @@ fn a_new_holder_of_a_name_has_no_reply_grants_and_through_a_grant_no_mail() {
     let (_house, _alice, server) = alone();
     let mut person = server.hello(json!({"human": true}));
     let [mut lead, mut outsider] = ["lead", "outsider"].map(|name| server.claim(name));
-    for (name, pid, is_granted) in
-        [("same", 9_000_001, false), ("other", 9_000_002, false), ("granted", 9_000_002, true)]
-    {
+    for (name, pid, is_granted) in [
+        ("same", 9_000_001, false),
+        ("other", 9_000_002, false),
+        ("anonymous", 9_000_001, false),
+        ("granted", 9_000_002, true),
+    ] {
         let mut claim = |pid: u32| {
             let grant = is_granted.then(|| lead.call("grant", json!({}))["token"].take());
-            let process = format!("pid:{pid}:{name}");
+            let process = (name != "anonymous").then(|| format!("pid:{pid}:{name}"));
             server.hello(json!({"claim": {"handle": name, "process": process, "grant": grant}}))
         };
         let mut old = claim(9_000_001);
@@ -115,6 +118,23 @@ fn a_new_holder_of_a_name_has_no_reply_grants_and_through_a_grant_no_mail() {
         assert_eq!(new.try_call("send", reply("outsider", received)).is_ok(), name == "same");
         assert_eq!(outsider.try_call("send", reply(name, sent)).is_ok(), name == "same");
     }
+}
+
+#[test]
+fn a_grant_does_not_replace_an_endpoint_that_has_yet_to_reconnect() {
+    let (_house, _alice, mut server) = alone();
+    let mut lead = server.claim("lead");
+    let [first, second] = [(); 2].map(|()| {
+        json!({"claim": {"harness": "codex", "grant": lead.call("grant", json!({}))["token"]}})
+    });
+    let child = server.hello(first);
+    lead.send("codex", "unread");
+
+    server.kill_and_start();
+
+    assert_eq!(server.hello(second).address(), "me/codex-2");
+    let mut child = server.hello(json!({"resume": child.hello["token"]}));
+    assert_eq!(child.receive()["body"]["text"], "unread");
 }
 
 #[test]

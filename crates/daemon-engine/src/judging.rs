@@ -156,7 +156,7 @@ pub(crate) fn answered(
             };
             if !is_redacted {
                 // Whatever `judge.fail` says: the judge has objected to this text.
-                let reason = "the judge's redactions could not be applied";
+                let reason = "the judge's redactions could not be applied, so allowing it delivers the whole text";
                 return decide(cx, &case, MailJudgeDecision::Hold, reason);
             }
             log_verdict(cx, &case, REDACT);
@@ -180,7 +180,11 @@ enum MailJudgeAnswer {
 }
 
 fn parse(output: &PeerText) -> Option<MailJudgeAnswer> {
-    let answer = json::parse(output.as_untrusted().trim().as_bytes(), JUDGE_OUTPUT_BYTES).ok()?;
+    let output = output.as_untrusted().trim();
+    let Ok(answer) = json::parse(output.as_bytes(), JUDGE_OUTPUT_BYTES) else {
+        // A sender can make the judge quote more than is read. That must not count as a failure.
+        return output.contains("\"redact").then_some(MailJudgeAnswer::Redact(None));
+    };
     let verdict = answer["verdict"].as_str()?;
     let redactions = &answer["redactions"];
     let has_redactions = !redactions.is_null() && redactions.as_array() != Some(&Vec::new());

@@ -44,9 +44,14 @@ impl JudgeRedactions {
     pub(crate) fn apply(&self, payload: &Value) -> Option<Value> {
         let mut redacted = payload.clone();
         let texts = Vec::from_iter(texts_of(&mut redacted).map(std::mem::take));
-        let rest = views::readable(&redacted["message"]);
-        let is_only_in_text =
-            |quote: &String| texts.iter().any(|text| text.contains(quote)) && !rest.contains(quote);
+        // `readable` decodes files, but escapes data and leaves out the message's ids.
+        let rest = &redacted["message"];
+        let readable = views::readable(rest);
+        let is_only_in_text = |quote: &String| {
+            texts.iter().any(|text| text.contains(quote))
+                && !readable.contains(quote)
+                && !has_string_with(rest, quote)
+        };
         if !self.0.iter().all(is_only_in_text) {
             return None;
         }
@@ -75,6 +80,17 @@ impl JudgeRedactions {
             }
         }
         result
+    }
+}
+
+fn has_string_with(value: &Value, quote: &str) -> bool {
+    match value {
+        Value::String(text) => text.contains(quote),
+        Value::Array(items) => items.iter().any(|item| has_string_with(item, quote)),
+        Value::Object(members) => members
+            .iter()
+            .any(|(name, member)| name.contains(quote) || has_string_with(member, quote)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }
 }
 

@@ -214,6 +214,10 @@ fn redactions_that_cannot_be_applied_stop_the_message_although_the_judge_fails_o
         (&json!([{"text": "secret"}, {"data": {"note": "secret"}}]), json!(["secret"])),
         (&json!([{"text": "secret"}, {"raw": "c2VjcmV0", "filename": "a"}]), json!(["secret"])),
         (&json!([{"text": "secret", "metadata": {"note": "secret"}}]), json!(["secret"])),
+        (&json!([{"text": "C:\\ada\n"}, {"data": {"at": "C:\\ada\n"}}]), json!(["C:\\ada\n"])),
+        (&json!([{"text": "\"ada\""}, {"data": {"\"ada\"": 1}}]), json!(["\"ada\""])),
+        (&json!([{"text": "b".repeat(66_000)}]), json!(["b".repeat(66_000)])),
+        (&text, json!([{"quote": "secret", "score": 6.02e23}])),
         (&json!([{"text": "a,".repeat(50_000)}]), json!(["a"])),
     ];
     for (at, stage) in [(BOB, "held"), (ALICE, "rejected refused")] {

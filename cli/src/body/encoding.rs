@@ -57,7 +57,10 @@ pub(super) fn repaired(bytes: &[u8]) -> Result<RepairedText, TextDecodeError> {
     let is_mostly_utf8 = is_rare(invalid, bytes.len())
         || (invalid <= STRAY_BYTES && 2 * invalid < bytes.len())
         || valid_beyond_ascii >= 4 * invalid;
-    if !is_mostly_utf8 {
+    // Many NULs beside invalid bytes are a part in UTF-16.
+    let has_wide_part =
+        invalid > 0 && !is_rare(bytes.iter().filter(|byte| **byte == 0).count(), bytes.len());
+    if !is_mostly_utf8 || has_wide_part {
         return Err(why_not_text(bytes));
     }
     Ok(RepairedText {
@@ -192,6 +195,19 @@ mod tests {
             let log = [&b"build\r\n"[..], text].concat();
             assert_eq!(repaired(&log), Err(TextDecodeError::CodePage { line: 2 }), "{page}");
             assert_eq!(exact(&log), Err(TextDecodeError::CodePage { line: 2 }), "{page}");
+        }
+    }
+
+    #[test]
+    fn log_that_powershell_has_appended_to_is_refused_in_any_proportion() {
+        for mark in ["", "\u{feff}"] {
+            for (narrow, wide) in [(1, 7), (2, 7), (2, 98), (50, 7)] {
+                let appended = format!("{mark}{}", "test café ok\r\n".repeat(wide));
+                let mut log = b"Start build!\r\n".repeat(narrow);
+                log.extend(appended.encode_utf16().flat_map(u16::to_le_bytes));
+
+                assert_eq!(repaired(&log), Err(TextDecodeError::Binary), "{narrow} {wide}");
+            }
         }
     }
 

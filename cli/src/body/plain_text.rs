@@ -12,7 +12,7 @@ const PRINTED_CSI: &str = "^[[";
 
 /// Removes colours, links, titles, overwritten progress lines, NULs and GitLab's section markers.
 ///
-/// The lines of a diff lose only colours and NULs. Otherwise a patch could hide code from its reviewer,
+/// From the start of a diff on, lines lose only colours and NULs. Otherwise a patch could hide code from its reviewer,
 /// behind a carriage return or inside an escape sequence.
 pub(super) fn from_terminal_output(output: &str) -> String {
     let output = output.trim_start_matches('\u{feff}');
@@ -23,14 +23,29 @@ pub(super) fn from_terminal_output(output: &str) -> String {
     };
 
     let mut text = String::with_capacity(output.len());
-    let mut is_in_hunk = false;
+    let mut is_in_diff = false;
     for line in output.split_inclusive('\n') {
         let exact = without_colours(line, CSI);
-        is_in_hunk = exact.starts_with("@@")
-            || (is_in_hunk && exact.starts_with(['+', '-', ' ', '\\', '\r', '\n']));
-        text += &if is_in_hunk { exact } else { visible_line(line) };
+        // A diff has no end that its author could not imitate.
+        is_in_diff |= starts_a_diff(&exact);
+        text += &if is_in_diff { exact } else { visible_line(line) };
     }
     text
+}
+
+/// Whether a line is the header of a unified, context or normal diff, or of a hunk. It may have a
+/// prefix, as from `git log --graph` or `cat -n`.
+fn starts_a_diff(line: &str) -> bool {
+    let is_range = |range: &str| {
+        !range.is_empty() && range.bytes().all(|byte| byte.is_ascii_digit() || byte == b',')
+    };
+    let only_word = line.trim().rsplit(char::is_control).next().unwrap_or_default().trim();
+    let is_normal_hunk = only_word
+        .split_once(['a', 'c', 'd'])
+        .is_some_and(|(old, new)| is_range(old) && is_range(new));
+    is_normal_hunk
+        || only_word == "***************"
+        || ["@@ -", "diff --git "].iter().any(|header| line.contains(header))
 }
 
 /// Returns what a terminal would show of a line, with its line end.
@@ -138,9 +153,18 @@ mod tests {
 
     #[test]
     fn diff_loses_only_its_colours() {
-        let hunk = "+evil()\r# fine\r\n\n \x1b]evil()\n-a\x08 ^[[0m\n";
-        let coloured = format!("\x1b[36m@@ -1 +1 @@\x1b[m\n\x1b[32m{hunk}\x1b[m1%\r2%\n");
-        assert_eq!(from_terminal_output(&coloured), format!("@@ -1 +1 @@\n{hunk}2%\n"));
+        let hunk = "\tcontext\n+evil()\r# fine\r\n\n \x1b]evil()\n> a\x08 ^[[0m\n";
+        for header in [
+            "@@ -1 +1 @@",
+            "| @@@ -1 -1 +1 @@@",
+            "diff --git a/x b/x",
+            "1,2c3",
+            "  7\t0a1",
+            "***************",
+        ] {
+            let coloured = format!("1%\r2%\n\x1b[36m{header}\x1b[m\n\x1b[32m{hunk}\x1b[m");
+            assert_eq!(from_terminal_output(&coloured), format!("2%\n{header}\n{hunk}"));
+        }
     }
 
     proptest! {

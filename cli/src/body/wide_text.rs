@@ -57,9 +57,12 @@ fn decode_unmarked(bytes: &[u8]) -> Option<String> {
 fn has_narrow_text(bytes: &[u8]) -> bool {
     // Punctuation in UTF-16 has a space's byte too, but always in the same half of a unit.
     let has_spaces = |run: &[u8], from| run.iter().skip(from).step_by(2).any(|byte| *byte == b' ');
-    bytes
-        .split(|byte| !is_ascii_text((*byte).into()))
-        .any(|run| run.len() >= NARROW_RUN_BYTES && has_spaces(run, 0) && has_spaces(run, 1))
+    // In UTF-16, a NUL would stand between the two bytes of a Windows line end.
+    let ends_a_line = |end: &[u8]| matches!(end, [b' '..=b'~', b' '..=b'~', b'\r', b'\n']);
+    let is_words =
+        |run: &[u8]| run.len() >= NARROW_RUN_BYTES && has_spaces(run, 0) && has_spaces(run, 1);
+    bytes.windows(4).any(ends_a_line)
+        || bytes.split(|byte| !is_ascii_text((*byte).into())).any(is_words)
 }
 
 fn is_ascii_text(unit: u32) -> bool {

@@ -106,13 +106,15 @@ fn notify_message_in(
     ends: [&ScpAddress; 2],
     event: &ScpWatchEvent<'_>,
 ) {
-    let nodes = ends.map(|address| match fleet.at(address) {
-        Some(peer) => peer.node.clone(),
-        None => ScpAgentTreeNode::at(address.clone()),
-    });
+    let sees = |viewer: &ScpAgentTreeNode, address: &ScpAddress| match fleet.at(address) {
+        Some(peer) => viewer.reaches(&peer.node),
+        // It has just ended or started, and may have a scope.
+        None if address.is_local() => viewer.address.is_human() && !viewer.is_script,
+        None => viewer.reaches(&ScpAgentTreeNode::at(address.clone())),
+    };
     notify_if(broker, fleet, event, |viewer| {
         let is_an_end = !viewer.is_script && ends.contains(&&viewer.address);
-        is_an_end || nodes.iter().all(|node| viewer.reaches(node))
+        is_an_end || ends.iter().all(|address| sees(viewer, address))
     });
 }
 

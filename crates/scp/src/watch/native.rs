@@ -25,9 +25,9 @@ use crate::view::ScpPeerList;
 /// What the watchers know of native agents.
 pub(crate) struct ScpNativeWatchState {
     present: BTreeMap<ScpAddress, ScpAgentTreeNode>,
-    /// The time of the newest mail that was read.
+    /// When the last read began.
     since: Ms,
-    /// The mail of that millisecond, which the next read returns again.
+    /// The mail since then, which the next read returns again.
     known: HashMap<Ulid, Ms>,
 }
 
@@ -69,6 +69,7 @@ pub(crate) async fn report_native_changes(broker: &ScpBroker) -> ScpResult<()> {
 
 impl ScpNativeWatchState {
     async fn report_mail(&mut self, broker: &ScpBroker, fleet: &ScpPeerList) -> ScpResult<()> {
+        let began = wall();
         let mut export = ExportMail {
             with: None,
             since: Some(self.since),
@@ -79,7 +80,6 @@ impl ScpNativeWatchState {
             let page = broker.call::<ipc::MailExport>(&export).await?;
             for entry in page.entries {
                 let Held::Mail(mail) = entry else { continue };
-                self.since = self.since.max(mail.at.min(wall()));
                 if let Some(ends) = unreported_ends(broker, &mail)?
                     && self.known.insert(mail.id, mail.at).is_none()
                 {
@@ -90,7 +90,8 @@ impl ScpNativeWatchState {
             export.cursor = Some(Str::new(cursor)?);
         }
 
-        self.known.retain(|_, at| *at >= self.since);
+        self.since = began;
+        self.known.retain(|_, at| *at >= began);
         Ok(())
     }
 }

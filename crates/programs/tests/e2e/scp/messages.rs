@@ -154,3 +154,18 @@ fn a_watcher_hears_of_native_agents_presence_and_mail_unless_its_scope_hides_the
     scoped.call("list", json!({}));
     assert!(!json!(scoped.events).to_string().contains("me/web"));
 }
+
+#[test]
+fn a_watcher_learns_nothing_of_a_hidden_worker_as_it_starts_and_ends() {
+    let (_house, _alice, server, mut lead) = with_lead();
+    let mut outsider = server.claim("outsider");
+    outsider.call("watch", json!({}));
+
+    let (grant, _worker) = spawn(&server, &mut lead, "hidden");
+    lead.call("spawn_exit", json!({"grant": grant["token"], "code": 0}));
+    let mut person = server.hello(json!({"human": true}));
+    person.send("lead", "seen");
+
+    assert_eq!(watched(&mut outsider, "message", 1, "/from"), ["me/"]);
+    assert!(!json!(outsider.events).to_string().contains("hidden"));
+}

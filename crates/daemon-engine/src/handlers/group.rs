@@ -13,9 +13,10 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, field};
+use crate::clients::lineage::{self, MessageCounterpart};
 use crate::engine::DaemonEngine;
 use crate::store::{groups, sessions};
-use crate::turn::ctx::{CallResult, TurnContext};
+use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
 
 /// Atomically adds or removes members, and lists the groups.
 pub(super) fn change(
@@ -96,9 +97,11 @@ pub(super) fn resolve(
 ) -> HandlerResult<Recipients> {
     refuse_under_host(engine)?;
     let me = engine.ready()?.me;
-    let sender = call.session()?.id;
+    let session = call.session()?;
+    let sender = session.id;
     let to = &params.to;
     let mut members = Vec::new();
+    let mut reaches_one = false;
     for row in sessions::open(cx.tx)?.iter().filter(|row| row.id != sender) {
         let is_member = match to {
             Broadcast::Group(name) => groups::of(cx.tx, row.id)?.contains(name),
@@ -108,14 +111,22 @@ pub(super) fn resolve(
             Broadcast::Children => row.tree.parent == Some(sender) && row.kept_at.is_none(),
         };
         if is_member {
+            reaches_one = reaches_one
+                || split_refusal(lineage::check_send(
+                    cx.tx,
+                    session,
+                    MessageCounterpart::Local(row),
+                ))?
+                .is_ok();
             members.push(SessionAddress::new(&me.person, &row.name, &me.label));
         }
     }
     members.sort_by(|a, b| a.session().cmp(b.session()));
 
+    // An agent that reaches no member must not use up the members' rate.
     if let Broadcast::Group(name) = to
-        && !members.is_empty()
-        && !call.session()?.is_cli()
+        && reaches_one
+        && !session.is_cli()
     {
         engine.budgets.take_group(name, cx.mono()).map_err(Refusal::rate_limited)?;
     }

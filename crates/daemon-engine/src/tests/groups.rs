@@ -118,8 +118,11 @@ fn a_broadcast_has_1_to_32_recipients_without_its_sender() {
 fn a_group_takes_60_broadcasts_a_minute_from_all_agents_together() {
     let AgentGroupFixture { mut bench, person, lead, other, .. } = AgentGroupFixture::new();
     add(&mut bench, &lead, "second", json!(["w"])).unwrap();
+    add(&mut bench, &other, "crew", json!(["other"])).unwrap();
+    add(&mut bench, &lead, "crew", json!(["lead"])).unwrap();
+    let outsider = bench.session(0, "outsider", json!({"scope": "none"}));
 
-    for sender in [&lead, &other].repeat(30) {
+    for sender in [&outsider, &lead, &other].repeat(30) {
         resolve(&mut bench, sender, "group:crew").unwrap();
     }
 

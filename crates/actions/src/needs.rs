@@ -113,12 +113,13 @@ impl DeviceOverview {
         }
 
         needs.extend(self.tasks_awaiting_answer().map(AttentionItem::Input));
+        // A peer decides how much mail is unseen, so that must not push an alert off the screen.
+        needs.extend(self.alerts.iter().map(AttentionItem::Alert));
         needs.extend(self.attention.unseen.iter().map(AttentionItem::Unseen));
         needs.extend(self.attention.stuck.iter().map(AttentionItem::Stuck));
         needs.extend(
             self.waiting.iter().filter(|ended| !ended.facts.in_review).map(AttentionItem::Review),
         );
-        needs.extend(self.alerts.iter().map(AttentionItem::Alert));
         needs
     }
 

@@ -238,6 +238,7 @@ pub(crate) async fn why(
     let (from, to) = pair.resolve(call).await?;
     let verdict = from.verdict(&to);
     let guard = match call.broker.endpoint_at(&from.address) {
+        Some(sender) if send::has_no_hop_left(call.broker, &sender) => Some(send::chain_error()),
         Some(sender) => send::guard(call.broker, &sender, &to.address, None).await?,
         None => None,
     };

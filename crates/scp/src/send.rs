@@ -132,9 +132,7 @@ pub(crate) async fn post(
             // The sender must get this refusal, also from a daemon that is too old for the alert.
             let _ = broker.call::<ipc::SessionReportLoop>(&KeyOnly { key: me.key.clone() }).await;
         }
-        return Err(ScpErrorKind::LoopGuard.error(format!(
-            "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"
-        )));
+        return Err(chain_error());
     }
 
     // Also check in advance if there is a `client_id`, because after a rejected send the daemon
@@ -171,6 +169,17 @@ pub(crate) async fn post(
 
     outgoing.close_parent().await?;
     Ok(outcome)
+}
+
+/// Whether the last message that an endpoint read has ended its chain.
+pub(crate) fn has_no_hop_left(broker: &ScpBroker, sender: &ScpParticipant) -> bool {
+    !sender.is_human()
+        && broker.with_live_state(&sender.id, |live| live.causal_hop(wall())) >= Some(HOP_MAX)
+}
+
+pub(crate) fn chain_error() -> ScpError {
+    ScpErrorKind::LoopGuard
+        .error(format!("a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"))
 }
 
 /// Returns the refusal that a rate limit or loop guard would now give a message. Nothing is sent or counted.

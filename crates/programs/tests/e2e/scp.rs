@@ -449,6 +449,12 @@ fn two_endpoints_that_answer_each_other_for_ever_are_stopped() {
     assert_eq!(refusal.unwrap(), "loop_guard");
     let status = alice.json(&["status"]).to_string();
     assert!(status.contains("Loop protection stopped the messages of pong"), "{status}");
+    let why = json!({"from": "pong", "to": "ping"});
+    assert_eq!(pair[1].call("why", why.clone())["allowed"], false);
+
+    alice.ok(&["send", "me/pong", "Go on."]);
+    assert_eq!(pair[1].receive()["body"]["text"], "Go on.");
+    assert_eq!(pair[1].call("why", why)["allowed"], true);
 }
 
 #[test]

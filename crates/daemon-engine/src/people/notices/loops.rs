@@ -26,6 +26,8 @@ pub(crate) fn loop_stopped(
         Some(person) => format!("messages from an agent of {person} to {agent}"),
         None => format!("the messages of {agent} to other agents"),
     };
-    let text = format!("Loop protection stopped {messages}. See `messaging agents read {agent}`.");
+    let text = format!(
+        "Loop protection stopped {messages}. `messaging agents read {agent}` lists its conversations. To go on, write to {agent}; two agents may also need a pause of ten minutes."
+    );
     super::alert(engine, cx, NewAlert { source, person: sender.cloned(), device: None, text, at })
 }

@@ -27,22 +27,17 @@ pub(super) struct NetworkVariablesPlan {
 
 impl NetworkVariablesPlan {
     pub(super) fn new(home: &Path, shell: &NetworkVariables) -> Self {
-        // A proxy that the daemon cannot use would fail every connection of a service that works.
+        let saved = NetworkVariables::saved(home).ok();
         let has_proxy = proxy_address(shell).is_some();
-        let wanted = NetworkVariables::read(|name| {
-            let value = shell.get(name)?;
-            if CERTIFICATES.contains(&name) {
-                return std::path::absolute(value).ok().map(PathBuf::into_os_string);
-            }
-            has_proxy.then(|| value.into())
+        let has_unusable_proxy = !has_proxy && shell.has_any(PROXIES);
+        // A proxy that the daemon cannot use would fail every connection of a service that works.
+        let proxies = if has_unusable_proxy { saved.as_ref() } else { has_proxy.then_some(shell) };
+        let wanted = NetworkVariables::read(|name| match CERTIFICATES.contains(&name) {
+            true => std::path::absolute(shell.get(name)?).ok().map(PathBuf::into_os_string),
+            false => proxies?.get(name).map(Into::into),
         });
 
-        Self {
-            home: home.to_owned(),
-            wanted,
-            saved: NetworkVariables::saved(home).ok(),
-            has_unusable_proxy: !has_proxy && shell.has_any(PROXIES),
-        }
+        Self { home: home.to_owned(), wanted, saved, has_unusable_proxy }
     }
 
     fn has_changes(&self) -> bool {
@@ -52,7 +47,7 @@ impl NetworkVariablesPlan {
     /// Returns a warning if the shell has a proxy that is not saved.
     pub(super) fn warning(&self) -> Option<&'static str> {
         self.has_unusable_proxy.then_some(
-            "Warning: the proxy in HTTPS_PROXY or ALL_PROXY is not http://host:port, so it is not saved, and a service will not use it.",
+            "Warning: the proxy in HTTPS_PROXY or ALL_PROXY is not http://host:port, so it is not saved. A proxy that was saved before stays.",
         )
     }
 

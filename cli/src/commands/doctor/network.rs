@@ -37,7 +37,9 @@ pub(super) fn variables(
     if names.is_empty() {
         return (!saved.is_empty()).then(|| DoctorCheck::ok(ID, format!("the service has {has}")));
     }
-    let message = format!("this shell and the service differ in {names}; the service has {has}");
+    let message = format!(
+        "this shell and the service differ in {names}; the service has {has} (a password is never shown)"
+    );
     let next = "if this shell's are right, run `messaging init`, which saves them.";
     Some(DoctorCheck::warn(ID, message, next).with_code("network_differs"))
 }

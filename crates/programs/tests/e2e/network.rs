@@ -84,6 +84,9 @@ fn repeating_init_replaces_or_removes_the_variables_that_doctor_finds_different(
     in_shell(&user, &second, &["init", "--yes"]);
     assert!(user.read(FILE).contains("s3cret2") && daemon_pid(&user) != earlier);
 
+    in_shell(&user, &[("ALL_PROXY", "socks5://127.0.0.1:1"), first[1]], &["init", "--yes"]);
+    assert!(user.read(FILE).contains("s3cret2"), "an unusable proxy replaces nothing");
+
     assert!(in_shell(&user, &[], &["init", "--yes"]).stderr.contains("Remove the daemon's proxy"));
     assert!(!user.path(FILE).exists());
 }

@@ -14,7 +14,7 @@ const WAIT: Duration = Duration::from_secs(3);
 
 /// The next step for an unreachable address.
 pub(in crate::commands) const REMEDY: &str = "check the tunnel or port forward from another device. Some routers forward only \
-    from outside, and a new Funnel name can take ten minutes.";
+    from outside, and a new Funnel name can take ten minutes. If a firewall drops large TLS handshakes, see the setting tls.postQuantum.";
 
 /// Describes the problem, if the relay with our key does not answer at its public address.
 pub(in crate::commands) async fn problem(

@@ -26,7 +26,34 @@ pub fn clean(text: &str) -> String {
             out.push('\n');
         }
     }
-    secrets::redact(&out)
+    secrets::redact(&without_url_passwords(&out))
+}
+
+/// Redacts the password of each `scheme://user:password@host`, such as a proxy's in the output of `env`.
+/// A placeholder stays.
+fn without_url_passwords(text: &str) -> String {
+    let mut pieces = text.split("://");
+    let mut out = String::from(pieces.next().unwrap_or_default());
+    for piece in pieces {
+        out.push_str("://");
+        let authority = piece.split(|c: char| c.is_whitespace() || "/\"'`".contains(c)).next();
+        let credentials = authority.and_then(|authority| authority.rsplit_once('@'));
+        match credentials
+            .and_then(|(credentials, _)| Some((credentials, credentials.split_once(':')?)))
+        {
+            Some((credentials, (user, password)))
+                if password.starts_with(|c| !"$<{[*".contains(c)) =>
+            {
+                out.extend([
+                    user,
+                    ":[redacted password]",
+                    piece.strip_prefix(credentials).unwrap_or_default(),
+                ]);
+            }
+            _ => out.push_str(piece),
+        }
+    }
+    out
 }
 
 /// Returns the last `bytes` of a text, from a character boundary.
@@ -70,6 +97,19 @@ mod tests {
 
     use super::*;
     use crate::secrets::{Kind, testing};
+
+    #[test]
+    fn a_urls_password_is_redacted_and_other_urls_stay() {
+        assert_eq!(
+            clean("A=http://bob:S3cr%40t@10.0.0.1:3128 'redis://:p@ss@db/0'"),
+            "A=http://bob:[redacted password]@10.0.0.1:3128 'redis://:[redacted password]@db/0'"
+        );
+        for text in
+            ["http://a:80/b@c", "ssh://git@a:22", "http://a:80 b@c", "x://a:$PASSWORD@b", "://"]
+        {
+            assert_eq!(clean(text), text);
+        }
+    }
 
     #[test]
     fn only_the_visible_text_is_kept() {

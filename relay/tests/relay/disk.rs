@@ -92,7 +92,9 @@ impl DiskTestRelay {
             }
         };
         let address = |name: &str| listening[name].as_str().unwrap().parse().unwrap();
-        let seen = folder.path().strip_prefix("/").unwrap();
+        // A link in the path would lead out of the relay's mount namespace, to the real disk.
+        let real = folder.path().canonicalize().unwrap();
+        let seen = real.strip_prefix("/").unwrap();
         let inside = PathBuf::from(format!("/proc/{}/root", child.id())).join(seen);
         let metrics = address("metrics");
         let address = address("address");

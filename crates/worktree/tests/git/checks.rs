@@ -138,7 +138,7 @@ fn a_check_ends_with_its_processes_and_keeps_only_the_clean_end_of_its_output() 
             "{script}: {outcome}"
         );
         assert!(!output.contains(&token) && !output.contains('\u{1b}'));
-        assert_eq!(shop.sh("ps -o stat= -p $(cat ~/pid) | tr -d 'Z \n'"), "", "{script}");
+        assert_eq!(shop.sh("ps -o stat= -p $(cat ~/pid) | sed /Z/d"), "", "{script}");
     }
 }
 

@@ -238,7 +238,7 @@ fn a_body_is_sent_byte_for_byte_from_every_source() {
 #[test]
 fn send_refuses_invalid_utf8_oversized_text_and_too_many_files() {
     let daemon = daemon();
-    let ran = fed(daemon.home(), b"\xff\xfe", &["send", "bob/api"]);
+    let ran = fed(daemon.home(), b"caf\xe9 au lait", &["send", "bob/api"]);
     assert_eq!(ran.status, 2);
     assert!(ran.stderr.contains("UTF-8"));
     let ran = fed(daemon.home(), &vec![b'x'; 524_289], &["send", "bob/api"]);

@@ -1,11 +1,15 @@
-//! The demo: real programs, a team of two, one encrypted message, and what the relay saw of it.
+//! The demo: real programs and scripted agents in a temporary folder.
 //! Spec: §11
 
 mod people;
 mod printer;
 mod processes;
+mod protocol;
 mod recording_proxy;
-mod script;
+mod repository;
+mod shell;
+mod story;
+mod team;
 mod ui_scenario;
 mod websocket;
 
@@ -13,6 +17,7 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_runtime::stop::TerminationSignals;
+use serde_json::json;
 
 use crate::commands::ui;
 use crate::context::CliContext;
@@ -22,36 +27,53 @@ use crate::render::CliOutput;
 use printer::DemoPrinter;
 use processes::DemoProcesses;
 
+/// Which demo runs.
+#[derive(Clone, Copy)]
+pub(crate) enum DemoScript {
+    Story,
+    Protocol,
+}
+
 /// Runs the demo once. Even if it ends early, its programs are stopped and its folder is deleted.
 pub(crate) async fn run(
     context: &CliContext,
+    script: DemoScript,
     keep: bool,
     pause: Duration,
 ) -> Result<CliOutput, CliError> {
     let mut household = DemoProcesses::create(keep)?;
     let mut endings = TerminationSignals::listen();
     let mut teller = DemoPrinter::new(context, pause);
+    let tell = async {
+        match script {
+            DemoScript::Story => {
+                story::run(context, &mut household, &mut teller).await.map(|()| json!({}))
+            }
+            DemoScript::Protocol => protocol::run_demo(&mut household, &mut teller).await,
+        }
+    };
     let told = tokio::select! {
-        told = script::run_demo(&mut household, &mut teller) => told,
+        biased;
         () = endings.next() => Err(CliError {
             exit: CliExitCode::Interrupted,
             ..CliError::new(Code::Internal, "the demo was interrupted").next("run it again.")
         }),
+        told = tell => told,
     };
     let kept = household.kept_folder();
     // Stop the programs and then delete the folder, even if the demo failed.
     let ended = household.end().await;
     let mut document = told?;
     ended?;
-    teller.fact("stopped", "both daemons and the relay");
-    match (kept, document.as_object_mut()) {
-        (Some(folder), Some(members)) => {
-            teller.fact("folder", format!("kept: {}", folder.display()));
-            members.insert("folder".to_owned(), folder.display().to_string().into());
-        }
-        _ => teller.fact("folder", "deleted"),
+
+    if let (Some(folder), Some(members)) = (&kept, document.as_object_mut()) {
+        members.insert("folder".to_owned(), folder.display().to_string().into());
     }
-    Ok(CliOutput::new(document, "\n"))
+    let folder =
+        kept.map_or_else(|| "deleted.".to_owned(), |folder| format!("kept: {}", folder.display()));
+    let ending = format!("\nEverything has stopped, and the folder is {folder}\n");
+    Ok(CliOutput::new(document, ending)
+        .with_note("Next: `messaging init` sets up your own agents."))
 }
 
 /// Opens the terminal interface on a small live scene, and stops the scene when the interface
@@ -63,7 +85,7 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     let alice = context.with_home(household.path().join("alice"));
     let show = async {
         let scene = context
-            .step("setting the scene", ui_scenario::UiDemoScenario::set(&mut household))
+            .step("setting the scene", ui_scenario::UiDemoScenario::set(context, &mut household))
             .await?;
         let playing = tokio::spawn(scene.play());
         let shown = ui::open(&alice).await;

@@ -6,31 +6,35 @@ use std::time::Duration;
 use clap::ValueEnum;
 
 use crate::context::CliContext;
-use crate::demo;
+use crate::demo::{self, DemoScript};
 use crate::error::CliError;
 use crate::render::CliOutput;
 
-/// Run a local demo: two agents exchange an encrypted message and a task
+/// Watch two workers get merged, and an agent answer a teammate
 ///
-/// Starts a relay and two daemons in a temporary folder, creates a team and invites a second person. One agent sends a
-/// message to another, and the message waits for approval. The demo then shows what the relay saw, runs a task, stops
-/// everything and deletes the folder. Your own data is not touched, and nothing leaves this computer.
+/// Starts a relay, two daemons and a git repository in a temporary folder. Two scripted workers run in parallel, one fixes
+/// a failed check, and both are merged. A teammate's agent then asks a question, and you see what the relay saw of it.
+/// Without git, and on Windows, the workers are left out. It needs no harness, your own data is not touched, and nothing
+/// leaves this computer.
 ///
-/// With --ui, opens `messaging ui` on a small team with scripted agents, which answer what you send and approve.
+/// With --ui, opens `messaging ui` on a worker to review, and on scripted agents that answer what you send and approve.
 ///
 /// Examples:
 ///   messaging demo
 ///   messaging demo --ui
-///   messaging demo --speed slow
+///   messaging demo --protocol --speed slow
 ///   messaging demo --json
 ///
-/// See also: messaging team create, messaging send
+/// See also: messaging init, messaging spawn
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct DemoArgs {
     /// Open the terminal interface on a live scene
     #[arg(long, conflicts_with = "speed")]
     ui: bool,
+    /// Walk through the protocol instead: a team, an envelope, receipts and a task. --json implies it
+    #[arg(long, conflicts_with = "ui")]
+    protocol: bool,
     /// Keep the temporary folder and print its path
     #[arg(long)]
     keep: bool,
@@ -60,6 +64,8 @@ impl DemoArgs {
             DemoSpeed::Normal => Duration::from_millis(500),
             DemoSpeed::Fast => Duration::ZERO,
         };
-        demo::run(context, self.keep, pause).await
+        let is_protocol = self.protocol || context.globals.json;
+        let script = if is_protocol { DemoScript::Protocol } else { DemoScript::Story };
+        demo::run(context, script, self.keep, pause).await
     }
 }

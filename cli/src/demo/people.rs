@@ -1,7 +1,8 @@
-//! The second half of the demo: Bob's approval, a chat message between the people, and an approved
+//! The second half of `demo --protocol`: Bob's approval, a chat message between the people, and an approved
 //! task.
 //! Spec: §11
 
+use messaging_client::Client;
 use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
 use messaging_ipc::call::MsgSend;
@@ -18,7 +19,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::printer::DemoPrinter;
-use super::script::{DemoParticipant, POLL, STEP_TIMEOUT, missing_result_error, timeout_error};
+use super::protocol::{DemoParticipant, POLL, STEP_TIMEOUT, missing_result_error, timeout_error};
 use crate::error::CliError;
 
 /// Bob's chat message to Alice.
@@ -33,7 +34,7 @@ pub(super) async fn allow(
     teller: &mut DemoPrinter<'_>,
     answer: Answer,
 ) -> Result<String, CliError> {
-    let held = wait_for_request(bob).await?;
+    let held = wait_for_request(&bob.client).await?;
     teller.fact("waits", format!("{} from {} for {}", held.id, held.address, held.to));
     let params = AnswerRequest { id: held.id, answer, all: false };
     let preview = bob.call::<call::RequestAnswerPreview>(&params).await?;
@@ -47,10 +48,11 @@ pub(super) async fn allow(
     Ok(preview.sentence)
 }
 
-async fn wait_for_request(bob: &DemoParticipant) -> Result<HeldAsk, CliError> {
+/// Waits for a message or task that needs approval.
+pub(super) async fn wait_for_request(daemon: &Client) -> Result<HeldAsk, CliError> {
     let until = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < until {
-        let waiting = bob.call::<call::RequestList>(&ListRequests::WAITING).await?.requests;
+        let waiting = daemon.call::<call::RequestList>(&ListRequests::WAITING).await?.requests;
         let asks = waiting.into_iter().filter_map(|request| match request {
             RequestView::Message(held) | RequestView::Task(held) => Some(held),
             RequestView::Contact { .. } | RequestView::Suggestion { .. } => None,

@@ -35,6 +35,17 @@ impl<'a> DemoPrinter<'a> {
         self.print(&format_fact(&self.context.screen, name, &value.to_string()));
     }
 
+    /// Prints a `messaging` command, as if it were typed.
+    pub(super) fn command(&self, arguments: &str) {
+        self.line(
+            &self.context.screen.paint(TextStyle::Strong, &format!("$ messaging {arguments}")),
+        );
+    }
+
+    pub(super) fn line(&self, text: &str) {
+        self.print(&format!("{text}\n"));
+    }
+
     fn print(&self, text: &str) {
         if !self.context.globals.json {
             let mut stdout = std::io::stdout();

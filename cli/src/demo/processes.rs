@@ -70,7 +70,7 @@ impl DemoProcesses {
         let db = self.path.join("relay.db");
         let arguments =
             ["--listen", "127.0.0.1:0", "--genesis-allow", "any", "--relay-id", origin, "--db"];
-        let mut command = command("messaging-relay")?;
+        let mut command = our_command("messaging-relay")?;
         command.args(arguments).arg(&db);
         let pid = self.start("relay", command)?;
         let until = Instant::now() + PROCESS_TIMEOUT;
@@ -100,7 +100,7 @@ impl DemoProcesses {
         name: &'static str,
     ) -> Result<(Client, Events, u32), CliError> {
         let home = self.path.join(name);
-        let mut command = command("messagingd")?;
+        let mut command = our_command("messagingd")?;
         command.arg("--home").arg(&home);
         let pid = self.start(name, command)?;
         let place = Place::home(&home);
@@ -124,8 +124,25 @@ impl DemoProcesses {
         }
     }
 
+    /// Starts a shell that deletes the folder if this process is killed. Workers outlive their
+    /// daemon, and end only when its home is gone.
+    pub(super) fn delete_folder_if_killed(&mut self) -> Result<(), CliError> {
+        if self.keep {
+            return Ok(());
+        }
+        // The read ends when this process does. The second attempt is for a daemon that still wrote.
+        let script = r#"trap 'exit 0' TERM; read -r _; rm -rf "$1" || { sleep 2; rm -rf "$1"; }"#;
+        let mut command = program::shell(script.as_ref());
+        command.arg("sh").arg(&self.path).stdin(Stdio::piped());
+        self.start("cleaner", command).map(drop)
+    }
+
     fn start(&mut self, name: &'static str, mut command: Command) -> Result<u32, CliError> {
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+        command.stdout(Stdio::null()).stderr(Stdio::piped());
+        if cfg!(unix) {
+            // Ctrl-C must not stop a daemon under a running command.
+            program::in_background(&mut command);
+        }
         let mut child = command.spawn().map_err(|_| {
             CliError::local(format!("the {name} could not be started"), "try again later.")
         })?;
@@ -190,7 +207,7 @@ impl Drop for DemoProcesses {
 }
 
 /// Builds the command that runs this executable as the program `name`.
-fn command(name: &str) -> Result<Command, CliError> {
+pub(super) fn our_command(name: &str) -> Result<Command, CliError> {
     let program = std::env::current_exe().map_err(|_| {
         CliError::local(
             "cannot find the path of this program",
@@ -199,7 +216,7 @@ fn command(name: &str) -> Result<Command, CliError> {
     })?;
     let mut command = program::named(&program, name);
     // The demo plays the role of people, so its daemons must not detect that an agent runs it.
-    command.env_remove("HOME");
+    command.env_remove("HOME").stdin(Stdio::null());
     // Do not inherit the settings of the person's own daemon and relay.
     for (variable, _) in std::env::vars_os() {
         let name = variable.to_string_lossy();

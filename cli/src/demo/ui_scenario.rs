@@ -3,53 +3,49 @@
 
 use std::time::Duration;
 
-use messaging_client::{Client, Events};
+use messaging_client::Events;
 use messaging_core::b64;
 use messaging_ipc::event::{ConvChange, Event};
 use messaging_ipc::shapes::{InboxItem, TaskOrMessage};
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::processes::DemoProcesses;
-use super::recording_proxy::RecordingProxy;
-use super::script::{POLL, STEP_TIMEOUT};
+use super::repository;
+use super::shell::{DemoShell, ShownOutput};
+use super::team::{DemoTeam, ScriptedDevice, key};
+use crate::context::CliContext;
 use crate::error::CliError;
 
 /// How long a scripted agent works on a task.
 const WORK: Duration = Duration::from_secs(2);
 
 /// Both daemons, with their agents registered.
-pub(super) struct UiDemoScenario {
-    alice: (UiDemoClient, Events),
-    bob: (UiDemoClient, Events),
-}
-
-/// A connection that acts as a person and all their agents.
-#[derive(Clone)]
-struct UiDemoClient(Client);
+pub(super) struct UiDemoScenario(DemoTeam);
 
 impl UiDemoScenario {
     /// Starts the programs, and creates the history that the person sees first.
-    pub(super) async fn set(household: &mut DemoProcesses) -> Result<Self, CliError> {
-        let tap = RecordingProxy::listen()
-            .await
-            .map_err(|_| CliError::local("there is no free port", "try again later."))?;
-        let origin = tap.origin();
-        tap.forward_to(household.relay(&origin).await?.0);
-        let (alice, alice_events, _) = household.daemon("alice").await?;
-        let (bob, bob_events, _) = household.daemon("bob").await?;
-        let alice = UiDemoClient(alice);
-        let bob = UiDemoClient(bob);
-        let relay = format!("{origin}/v1/connect");
-        alice
-            .call(
-                "team.create",
-                json!({"relay": relay, "team": "shop", "person": "alice", "label": "desk"}),
-            )
-            .await?;
-        let invite = alice.call("team.invite", json!({"person": "bob"})).await?;
-        bob.call("team.join", json!({"ticket": invite["ticket"], "label": "laptop"})).await?;
+    pub(super) async fn set(
+        context: &CliContext,
+        processes: &mut DemoProcesses,
+    ) -> Result<Self, CliError> {
+        let team = DemoTeam::start(processes).await?;
+        let DemoTeam { alice, bob, .. } = &team;
         bob.call("grant.set", json!({"subject": {"person": "alice"}, "ask": "open"})).await?;
+
+        let shell = DemoShell::new(context, processes.path());
+        if repository::create(&shell).is_ok() {
+            processes.delete_folder_if_killed()?;
+            // A plain command never restarts, so the interface cannot start a real harness for it.
+            let work = "echo 20 >tax.txt; echo 'Added the tax.'";
+            let spawn =
+                ["spawn", "--worktree", "--wait", "--name=tax", "--title=Add the tax", "--"];
+            shell.messaging(
+                &[&spawn[..], &["sh", "-c", work]].concat(),
+                ShownOutput::Nothing,
+                0,
+            )?;
+        }
 
         alice.agent("web", "claude-code", "checkout").await?;
         alice.agent("api", "codex", "refunds").await?;
@@ -59,33 +55,32 @@ impl UiDemoScenario {
             "title": "Run the checkout tests", "cwd": "/src/shop/web", "branch": "checkout",
         });
         alice.call("worker.spawn", worker).await?;
-        let note = |agent, state, now| json!({"key": key(agent), "state": state, "now": now});
-        alice.call("session.note", note("web", "working", "Rewriting the checkout form")).await?;
-        alice
-            .call(
-                "session.note",
-                note("api", "blocked", "The staging database refuses my password"),
-            )
-            .await?;
+        alice.note(&key("web"), "working", "Rewriting the checkout form").await?;
 
         alice
             .send("web", "alice/api", "message", "Does POST /refunds take cents or euros?")
             .await?;
         alice.send("api", "alice/web", "message", "Cents, as an integer.").await?;
         alice.send("web", "bob/review", "task", "Review the new checkout form.").await?;
-        bob.send("review", "alice/web", "task", "Find out why the nightly build was slow.").await?;
-        bob.send_chat_message("My review agent has a task for you. Can you approve it?").await?;
         bob.call("conv.subscribe", json!({})).await?;
-        Ok(Self { alice: (alice, alice_events), bob: (bob, bob_events) })
+        Ok(Self(team))
     }
 
     /// Reacts to the person until the future is dropped.
     pub(super) async fn play(self) {
-        let alice = self.alice.0.clone();
-        // The demo's worker has no process, so its keeper (supervisor) only has to report that it
+        let DemoTeam { alice, alice_events, bob, bob_events, .. } = self.0;
+        // These needs rank above a review, so they come after the interface has opened on that.
+        let interrupt = async {
+            sleep(WORK).await;
+            alice.note(&key("api"), "blocked", "The staging database refuses my password").await?;
+            bob.send("review", "alice/web", "task", "Find out why the nightly build was slow.")
+                .await?;
+            bob.send_chat_message("My review agent has a task for you. Can you approve it?").await
+        };
+        // The worker `tests` has no process, so its keeper (supervisor) only has to report that it
         // stopped.
         let keep = async {
-            let keeper = UiDemoClient(alice.0.with_timeout(Duration::from_secs(86_400)));
+            let keeper = ScriptedDevice(alice.0.clone().with_timeout(Duration::from_secs(86_400)));
             keeper.call("worker.watch", json!({"keeperKey": key("keeper")})).await?;
             let end = json!({"reason": "stopped", "stderr": ""});
             keeper
@@ -95,41 +90,20 @@ impl UiDemoScenario {
                 )
                 .await
         };
-        let _ = tokio::join!(keep, self.alice.0.serve(self.alice.1), self.bob.0.serve(self.bob.1));
+        let _ = tokio::join!(interrupt, keep, alice.serve(alice_events), bob.serve(bob_events));
     }
 }
 
-impl UiDemoClient {
-    async fn call(&self, method: &str, params: Value) -> Result<Value, CliError> {
-        Ok(self.0.call_raw(method, Some(params), None).await?)
-    }
-
-    async fn agent(&self, name: &str, client: &str, branch: &str) -> Result<(), CliError> {
-        let register = json!({
-            "key": key(name), "name": name, "agent": client, "tier": "push", "state": "busy",
-            "folder": format!("/src/shop/{name}"), "branch": branch,
-        });
-        self.call("session.register", register).await?;
-        self.call("events.subscribe", json!({"key": key(name)})).await.map(drop)
-    }
-
-    /// Sends as an agent, as soon as this daemon knows the recipient.
-    async fn send(&self, from: &str, to: &str, kind: &str, text: &str) -> Result<Value, CliError> {
-        let send = json!({"key": key(from), "to": to, "kind": kind, "parts": [{"text": text}]});
-        let until = Instant::now() + STEP_TIMEOUT;
-        loop {
-            match self.call("msg.send", send.clone()).await {
-                Err(_) if Instant::now() < until => sleep(POLL).await,
-                sent => return sent,
-            }
-        }
+impl ScriptedDevice {
+    async fn note(&self, key: &str, state: &str, now: &str) -> Result<Value, CliError> {
+        self.call("session.note", json!({"key": key, "state": state, "now": now})).await
     }
 
     async fn send_chat_message(&self, text: &str) -> Result<Value, CliError> {
         self.call("person.send", json!({"conversation": "dm:alice", "text": text})).await
     }
 
-    async fn serve(self, mut events: Events) {
+    async fn serve(&self, mut events: Events) {
         while let Some(event) = events.next().await {
             // A reaction may be refused, for example after the person canceled its task.
             let _ = match event {
@@ -161,21 +135,7 @@ impl UiDemoClient {
         if item.from.agent.as_ref().is_none_or(|agent| agent.as_str() != crate::mailbox::DEFAULT) {
             return Ok(read);
         }
-        self.call(
-            "session.note",
-            json!({"key": key, "state": "working", "now": "Following your advice"}),
-        )
-        .await?;
-        let parts = json!([{"text": "Understood. (This is a scripted agent.)"}]);
-        self.call(
-            "msg.send",
-            json!({"key": key, "to": item.from.address, "replyTo": item.id, "parts": parts}),
-        )
-        .await
+        self.note(key, "working", "Following your advice").await?;
+        self.reply(key, item, "Understood. (This is a scripted agent.)").await
     }
-}
-
-/// Returns an agent's session key. It need not be secret, because the demo's folder is private.
-fn key(agent: &str) -> String {
-    format!("the-key-of-the-demo-agent-{agent}")
 }

@@ -246,15 +246,8 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
     demo.env("TMPDIR", folder.path());
     let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
 
-    play(
-        &mut ui,
-        &[
-            ("", "bob/review → web"),
-            (TOP, "nightly build"),
-            ("a", "Continue?"),
-            ("y", "now and in future"),
-        ],
-    );
+    play(&mut ui, &[("", "Added the tax."), ("", "bob/review → web")]);
+    play(&mut ui, &[(TOP, "nightly build"), ("a", "Continue?"), ("y", "now and in future")]);
 
     play(
         &mut ui,

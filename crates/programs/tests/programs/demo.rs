@@ -1,5 +1,6 @@
 //! The demonstration: it works, shows no plaintext to the relay, and leaves nothing behind.
 
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -41,9 +42,13 @@ fn the_demonstration_works_and_leaves_nothing() {
 }
 
 #[test]
-fn demo_prints_a_narrative_and_can_keep_its_folder() {
+fn protocol_demo_prints_a_narrative_and_can_keep_its_folder() {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
-    let ran = ran(clean(&messaging()).env("TMPDIR", folder.path()).args(["demo", "--keep"]));
+    let ran = ran(clean(&messaging()).env("TMPDIR", folder.path()).args([
+        "demo",
+        "--protocol",
+        "--keep",
+    ]));
     assert_eq!(ran.status, 0, "{ran:?}");
     for words in [
         "creates a team",
@@ -62,17 +67,68 @@ fn demo_prints_a_narrative_and_can_keep_its_folder() {
     assert_eq!(processes(folder.path()), Vec::<String>::new());
 }
 
-/// Interrupts the demo with a signal, and returns its exit status and leftovers.
-fn interrupted(signal: Signal) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
+/// Checks that the output has these texts, in this order.
+#[track_caller]
+fn assert_in_order(output: &str, texts: &[&str]) {
+    texts.iter().fold(output, |rest, text| {
+        rest.split_once(text).unwrap_or_else(|| panic!("{text}: {output}")).1
+    });
+}
+
+const TEAMMATE_PARTS: [&str; 6] = [
+    "$ messaging allow",
+    "Does the price include the tax?",
+    "it includes 20% tax",
+    "from bob/web to alice/shop",
+    "of ciphertext",
+    "is in none of the",
+];
+
+#[test]
+fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
+    let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
+    let own = tempfile::tempdir().unwrap();
+    for harness in ["claude", "codex"] {
+        std::os::unix::fs::symlink("/usr/bin/false", own.path().join(harness)).unwrap();
+    }
+    std::fs::write(own.path().join(".gitconfig"), "not a valid file").unwrap();
+    let mut demo = clean(&messaging());
+    demo.env("PATH", format!("{}:{}", own.path().display(), std::env::var("PATH").unwrap()));
+    demo.env("HOME", own.path()).env("GIT_DIR", own.path()).env("TMPDIR", folder.path());
+
+    let ran = ran(demo.args(["demo", "--keep"]));
+
+    assert_eq!(ran.status, 0, "{ran:?}");
+    let workers = ["merged 1 commit", "the fee is negative", "continued fee", "merged 2 commits"];
+    assert_in_order(&ran.stdout, &[&workers[..], &TEAMMATE_PARTS].concat());
+    let project = left(folder.path())[0].join("shop");
+    let merged =
+        ["tax.txt", "fee.txt"].map(|name| std::fs::read_to_string(project.join(name)).unwrap());
+    assert_eq!(merged, ["20\n", "5\n"]);
+    assert_eq!(left(own.path()).len(), 3);
+}
+
+#[test]
+fn demo_without_git_shows_the_teammate_and_the_relay() {
+    let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
+    let mut demo = clean(&messaging());
+
+    let ran = ran(demo.env("TMPDIR", folder.path()).env("PATH", folder.path()).arg("demo"));
+
+    assert_eq!(ran.status, 0, "{ran:?}");
+    assert_in_order(&ran.stdout, &[&["git is not installed"][..], &TEAMMATE_PARTS].concat());
+    assert_eq!(left(folder.path()), Vec::<PathBuf>::new());
+}
+
+/// Signals the demo once it has printed `after`, and returns its exit status and leftovers.
+fn interrupted(signal: Signal, after: &str) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
     let mut command = clean(&messaging());
-    command.env("TMPDIR", folder.path()).arg("demo").stdout(Stdio::null()).stderr(Stdio::null());
+    command.env("TMPDIR", folder.path()).arg("demo").stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn().unwrap();
-    until("all three programs", WAIT_TIMEOUT, || {
-        assert!(child.try_wait()?.is_none(), "it ended before it was interrupted");
-        Ok((processes(folder.path()).len() >= 3).then_some(()))
-    })
-    .unwrap();
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap().contains(after)), "it ended before {after}");
+
     kill_process(Pid::from_child(&child), signal).unwrap();
     let status = child.wait().unwrap().code();
     // The caller reports what is left.
@@ -83,16 +139,20 @@ fn interrupted(signal: Signal) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
 
 #[test]
 fn interrupted_demo_stops_its_processes_and_removes_its_files() {
-    for signal in [Signal::INT, Signal::TERM, Signal::HUP] {
-        let (status, files, processes) = interrupted(signal);
+    for (signal, after) in
+        [(Signal::INT, "You are Alice"), (Signal::TERM, "started tax"), (Signal::HUP, "check fee")]
+    {
+        let (status, files, processes) = interrupted(signal, after);
         assert_eq!(status, Some(130), "{signal:?}");
         assert_eq!((files, processes), (Vec::new(), Vec::new()), "{signal:?}");
     }
 }
 
 #[test]
-fn even_a_killed_demonstration_leaves_no_process() {
-    let (status, _, processes) = interrupted(Signal::KILL);
+fn killed_demo_leaves_no_process_and_no_home_that_a_worker_would_wait_for() {
+    let (status, files, processes) = interrupted(Signal::KILL, "check fee");
+
     assert_eq!(status, None);
     assert_eq!(processes, Vec::<String>::new());
+    assert!(files.iter().all(|folder| !folder.join("alice").exists()), "{files:?}");
 }

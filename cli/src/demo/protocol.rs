@@ -1,5 +1,5 @@
-//! The demo's script: two people, a team, a message that needs approval, a receipt, a chat message
-//! and a task.
+//! The script of `demo --protocol`: two people, a team, a message that needs approval, a receipt, a
+//! chat message and a task.
 //! Spec: §11
 
 use std::path::Path;
@@ -39,7 +39,7 @@ const TEXT: &str = "The build is green again. Ship it? The word is heliotrope.";
 
 /// One person's side: their daemon, and their agent's session on it.
 pub(super) struct DemoParticipant {
-    client: Client,
+    pub(super) client: Client,
     events: Events,
     key: Option<SessionKey>,
 }
@@ -167,7 +167,6 @@ pub(super) async fn run_demo(
     let line = people::line(&alice, &bob, teller).await?;
     let task = people::task(&mut alice, &mut bob, teller).await?;
 
-    teller.step("Everything stops").await;
     stop(&alice).await?;
     stop(&bob).await?;
     Ok(json!({
@@ -254,31 +253,29 @@ async fn inspect_envelope(
     let start: String = body.chars().take(40).collect();
     teller.fact("body", format!("{start}… ({} characters of ciphertext)", body.len()));
 
-    let on_wire = seen.contains(TEXT) || seen.contains("heliotrope");
-    let in_store = files_contain(folder, "relay.db", b"heliotrope");
-    teller.fact(
-        "the text",
-        match (on_wire, in_store) {
-            (false, false) => {
-                format!(
-                    "is in none of the {} frames, and nowhere in the relay's files",
-                    seen.count()
-                )
-            }
-            _ => "WAS SEEN BY THE RELAY".to_owned(),
-        },
-    );
-    if on_wire || in_store {
-        return Err(CliError::new(
-            Code::BadSignature,
-            "the relay saw the text of an encrypted message",
-        ));
-    }
+    teller.fact("the text", check_unseen(folder, seen, &["heliotrope"])?);
 
     let header = jcs::to_value(&header)?;
     Ok(
         json!({"header": header, "bodyChars": body.len(), "frames": seen.count(), "plaintext": false}),
     )
+}
+
+/// Checks that the texts are neither on the wire nor in the relay's files, and says so.
+pub(super) fn check_unseen(
+    folder: &Path,
+    frames: &RecordedFrames,
+    texts: &[&str],
+) -> Result<String, CliError> {
+    let was_seen =
+        |text: &&str| frames.contains(text) || files_contain(folder, "relay.db", text.as_bytes());
+    if texts.iter().any(was_seen) {
+        return Err(CliError::new(
+            Code::BadSignature,
+            "the relay saw the text of an encrypted message",
+        ));
+    }
+    Ok(format!("is in none of the {} frames, nor in the relay's files", frames.count()))
 }
 
 /// Whether any file in `folder` whose name starts with `name` contains `bytes`.

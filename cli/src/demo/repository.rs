@@ -1,0 +1,72 @@
+//! The demo's git repository, and the scripts that stand in for Claude Code and Codex.
+//! Spec: §11
+
+use std::io;
+use std::process::Command;
+
+use messaging_runtime::program;
+
+use super::shell::DemoShell;
+
+const TESTS: &str = "\
+if grep -qs -e - fee.txt; then echo 'FAIL: the fee is negative'; exit 1; fi
+echo 'All tests pass.'
+";
+
+const CLAUDE: &str = r#"#!/bin/sh
+cat >/dev/null
+echo 20 >tax.txt
+echo '{"type":"result","subtype":"success","result":"Added the tax."}'
+"#;
+
+/// Its first run makes a mistake, and its second fixes that.
+const CODEX: &str = r#"#!/bin/sh
+cat >/dev/null
+if [ -f fee.txt ]; then fee=5 report='Fixed the sign.'; else fee=-5 report='Added the fee.'; fi
+echo "$fee" >fee.txt
+echo '{"type":"thread.started","thread_id":"demo"}'
+echo '{"type":"item.completed","item":{"id":"1","type":"agent_message","text":"'"$report"'"}}'
+echo '{"type":"turn.completed"}'
+"#;
+
+/// These are in the repository, because the interface also reads the person's global settings.
+const SETTINGS: [[&str; 2]; 5] = [
+    ["user.name", "Alice"],
+    ["user.email", "alice@example.com"],
+    ["commit.gpgSign", "false"],
+    ["core.hooksPath", "/dev/null"],
+    ["messaging.check", "sh test.sh"],
+];
+
+/// Creates the repository and the scripts.
+///
+/// Errors: why the demo can start no workers here.
+pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
+    if cfg!(windows) {
+        return Err("the demo's workers are Unix shell scripts");
+    }
+    write_files(shell).map_err(|_| "the temporary folder cannot be written")?;
+
+    let is_created = shell.git(&["init", "--initial-branch=main"])
+        && SETTINGS.iter().all(|[key, value]| shell.git(&["config", key, value]))
+        && shell.git(&["add", "."])
+        && shell.git(&["commit", "--message=Add the tests"]);
+    if !is_created {
+        return Err("git is not installed, or does not work");
+    }
+
+    // A search of `PATH` would pass over a script that cannot run, and find the real harness.
+    let scripts = ["claude", "codex"].map(|name| shell.programs().join(name));
+    let can_run = Command::new("/bin/chmod").arg("+x").args(&scripts).output().is_ok()
+        && scripts.iter().all(|script| program::is_executable(script));
+    if can_run { Ok(()) } else { Err("the temporary folder does not allow programs") }
+}
+
+fn write_files(shell: &DemoShell<'_>) -> io::Result<()> {
+    std::fs::create_dir(shell.project())?;
+    std::fs::write(shell.project().join("test.sh"), TESTS)?;
+
+    std::fs::create_dir(shell.programs())?;
+    std::fs::write(shell.programs().join("claude"), CLAUDE)?;
+    std::fs::write(shell.programs().join("codex"), CODEX)
+}

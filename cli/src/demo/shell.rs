@@ -1,0 +1,106 @@
+//! Alice's shell in the demo: runs real commands, apart from the person's own settings and harnesses.
+//! Spec: §11
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use messaging_core::peer_text;
+use messaging_runtime::program;
+
+use super::processes::our_command;
+use crate::context::CliContext;
+use crate::error::CliError;
+
+/// The variables that a command inherits on Unix. API keys and git's variables are not among them.
+const INHERITED: [&str; 4] = ["LANG", "LC_ALL", "TERM", "TMPDIR"];
+
+/// How much of a command's output the person sees.
+#[derive(Clone, Copy)]
+pub(super) enum ShownOutput {
+    All,
+    /// Its result, without the warning that a scripted harness is not set up.
+    Stdout,
+    Nothing,
+}
+
+/// Runs commands in the demo's folder, which is also their `HOME`.
+pub(super) struct DemoShell<'a> {
+    context: &'a CliContext,
+    folder: PathBuf,
+}
+
+impl<'a> DemoShell<'a> {
+    pub(super) fn new(context: &'a CliContext, folder: &Path) -> Self {
+        Self { context, folder: folder.to_owned() }
+    }
+
+    /// Returns the folder in which commands run.
+    pub(super) fn project(&self) -> PathBuf {
+        self.folder.join("shop")
+    }
+
+    /// Returns the first folder of the commands' `PATH`.
+    pub(super) fn programs(&self) -> PathBuf {
+        self.folder.join("bin")
+    }
+
+    /// Runs git, and returns whether it succeeded.
+    pub(super) fn git(&self, args: &[&str]) -> bool {
+        let git = self.isolated(Command::new("git")).args(args).output();
+        git.is_ok_and(|output| output.status.success())
+    }
+
+    /// Runs `messaging` as Alice, who answers yes to every question.
+    ///
+    /// It blocks, so that a signal ends the demo only between commands.
+    ///
+    /// Errors: the command does not exit with `expected`.
+    pub(super) fn messaging(
+        &self,
+        args: &[&str],
+        shown: ShownOutput,
+        expected: i32,
+    ) -> Result<(), CliError> {
+        let color = if self.context.screen.color { "--color=always" } else { "--color=never" };
+        let mut command = self.isolated(our_command("messaging")?);
+        command.arg("--home").arg(self.folder.join("alice"));
+        command.args(["--yes", "--quiet", "--timeout=60", color]).args(args);
+        match shown {
+            ShownOutput::All => command.stdout(Stdio::inherit()).stderr(std::io::stdout()),
+            ShownOutput::Stdout => command.stdout(Stdio::inherit()),
+            ShownOutput::Nothing => &mut command,
+        };
+
+        let cause = match command.output() {
+            Ok(output) if output.status.code() == Some(expected) => return Ok(()),
+            Ok(output) => format!("{} {}", output.status, String::from_utf8_lossy(&output.stderr)),
+            Err(error) => error.to_string(),
+        };
+        let name = args.first().unwrap_or(&"");
+        Err(CliError::local(
+            format!("the demo's `{name}` ended unexpectedly: {}", peer_text::one_line(&cause, 400)),
+            "run `messaging demo --protocol`, which starts no workers.",
+        ))
+    }
+
+    fn isolated(&self, mut command: Command) -> Command {
+        if cfg!(unix) {
+            let inherited =
+                std::env::vars_os().filter(|(name, _)| INHERITED.iter().any(|kept| name == kept));
+            let path = self.context.environment.path.iter().flat_map(std::env::split_paths);
+            let path = std::env::join_paths([self.programs()].into_iter().chain(path));
+            // Without the scripts in front, a spawn must find no harness rather than a real one.
+            command
+                .env_clear()
+                .envs(inherited)
+                .env("PATH", path.unwrap_or_else(|_| "/dev/null".into()));
+            program::in_background(&mut command);
+        }
+        command.env("HOME", &self.folder).env("USERPROFILE", &self.folder);
+        command.env("GIT_CONFIG_NOSYSTEM", "1").env("MESSAGING_AS_PERSON", "1");
+
+        let project = self.project();
+        command.current_dir(if project.is_dir() { &project } else { &self.folder });
+        command
+    }
+}

@@ -1,0 +1,130 @@
+//! The default demo: two workers are checked and merged, and a teammate's agent gets an answer.
+//! Spec: §11
+
+use std::path::Path;
+
+use messaging_ipc::latest::call;
+use messaging_ipc::params::inbox::ReadItem;
+use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::InboxItem;
+use messaging_runtime::program::quoted;
+use serde_json::Value;
+
+use super::people::wait_for_request;
+use super::printer::DemoPrinter;
+use super::processes::DemoProcesses;
+use super::protocol::{check_unseen, missing_result_error};
+use super::recording_proxy::RecordedFrames;
+use super::repository;
+use super::shell::{DemoShell, ShownOutput};
+use super::team::{DemoTeam, ScriptedDevice, key, next_item};
+use crate::context::CliContext;
+use crate::error::CliError;
+
+const QUESTION: &str = "Does the price include the tax?";
+const ANSWER: &str = "Yes, it includes 20% tax.";
+
+/// Tells the story up to stopping the programs.
+pub(super) async fn run(
+    context: &CliContext,
+    processes: &mut DemoProcesses,
+    printer: &mut DemoPrinter<'_>,
+) -> Result<(), CliError> {
+    printer
+        .line("You are Alice, in a temporary folder. Scripts play the agents; the rest is real.");
+    let mut team = DemoTeam::start(processes).await?;
+    let shell = DemoShell::new(context, processes.path());
+
+    match repository::create(&shell) {
+        Ok(()) => {
+            processes.delete_folder_if_killed()?;
+            merge_two_workers(&shell, printer).await?;
+        }
+        Err(reason) => printer.line(&format!("The part about workers is left out: {reason}.")),
+    }
+    let question = answer_a_teammate(&mut team, &shell, printer).await?;
+    show_relays_view(processes.path(), &team.frames, &question, printer).await
+}
+
+/// Pauses only while no worker runs, so that none writes to the folder as an interruption deletes it.
+async fn merge_two_workers(
+    shell: &DemoShell<'_>,
+    printer: &mut DemoPrinter<'_>,
+) -> Result<(), CliError> {
+    use ShownOutput::{All, Nothing, Stdout};
+    let run = |printer: &DemoPrinter<'_>, args: &[&str], shown, status| {
+        let words = Vec::from_iter(args.iter().map(|word| quoted(word)));
+        printer.command(&words.join(" "));
+        shell.messaging(args, shown, status)
+    };
+
+    printer.step("Two workers run in parallel, each in its own git worktree").await;
+    run(printer, &["spawn", "claude", "--worktree", "--name", "tax", "Add the tax."], Stdout, 0)?;
+    run(printer, &["spawn", "codex", "--worktree", "--name", "fee", "Add the fee."], Stdout, 0)?;
+    run(printer, &["wait", "tax", "fee"], Nothing, 0)?;
+
+    printer
+        .step("Only work that passes your tests is merged, so one worker has to fix its own")
+        .await;
+    run(printer, &["merge", "tax"], All, 0)?;
+    run(printer, &["check", "fee"], All, 1)?;
+    run(printer, &["merge", "fee", "--resolve"], Stdout, 0)?;
+    run(printer, &["wait", "fee"], Nothing, 0)?;
+    run(printer, &["merge", "fee"], All, 0)
+}
+
+/// Returns the question.
+async fn answer_a_teammate(
+    team: &mut DemoTeam,
+    shell: &DemoShell<'_>,
+    printer: &mut DemoPrinter<'_>,
+) -> Result<InboxItem, CliError> {
+    printer.step("Bob's agent asks yours a question, which waits until you allow it").await;
+    team.alice.agent("shop", "claude-code", "main").await?;
+    team.bob.agent("web", "codex", "main").await?;
+    team.bob.send("web", "alice/shop", "message", QUESTION).await?;
+    let id = wait_for_request(&team.alice.0).await?.id;
+    let short_id = id.as_str().get(22..).unwrap_or_default();
+    printer.command(&format!("allow {short_id}"));
+    shell.messaging(&["allow", short_id], ShownOutput::All, 0)?;
+
+    let question = next_item(&mut team.alice_events).await?;
+    read(&team.alice, "shop", &question).await?;
+    team.alice.reply(&key("shop"), &question, ANSWER).await?;
+    let answer = next_item(&mut team.bob_events).await?;
+    printer.fact("bob/web reads", read(&team.bob, "web", &answer).await?);
+    Ok(question)
+}
+
+async fn read(device: &ScriptedDevice, agent: &str, item: &InboxItem) -> Result<String, CliError> {
+    let key = SessionKey::parse(&key(agent)).map_err(|_| missing_result_error("a session key"))?;
+    match device.0.call::<call::ItemRead>(&ReadItem { key, id: item.id }).await? {
+        ItemRead::Received { message, .. } => Ok(message.text()),
+        ItemRead::Sent { .. } => Err(missing_result_error("the message")),
+    }
+}
+
+async fn show_relays_view(
+    folder: &Path,
+    frames: &RecordedFrames,
+    question: &InboxItem,
+    printer: &mut DemoPrinter<'_>,
+) -> Result<(), CliError> {
+    printer.step("What the relay saw of that").await;
+    let envelope =
+        frames.envelope(&question.id).ok_or_else(|| missing_result_error("the envelope"))?;
+    let envelope = Value::Object(envelope);
+    let text =
+        |pointer: &str| envelope.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    let address = |end: &str| {
+        format!("{}/{}", text(&format!("/{end}/person")), text(&format!("/{end}/agent")))
+    };
+    let body = text("/body");
+
+    printer
+        .fact("a message", format!("from {} to {}, and its time", address("from"), address("to")));
+    printer.fact("its body", format!("{body:.20}… ({} characters of ciphertext)", body.len()));
+    printer.fact("the text", check_unseen(folder, frames, &[QUESTION, ANSWER])?);
+    Ok(())
+}

@@ -1,0 +1,116 @@
+//! The demo's team: Alice's and Bob's daemons on a relay, with scripted agents.
+//! Spec: §11
+
+use messaging_client::{Client, Events};
+use messaging_ipc::event::Event;
+use messaging_ipc::shapes::InboxItem;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::processes::DemoProcesses;
+use super::protocol::{POLL, STEP_TIMEOUT, timeout_error};
+use super::recording_proxy::{RecordedFrames, RecordingProxy};
+use crate::error::CliError;
+
+/// Both daemons, and a record of their traffic with the relay.
+pub(super) struct DemoTeam {
+    pub(super) alice: ScriptedDevice,
+    pub(super) alice_events: Events,
+    pub(super) bob: ScriptedDevice,
+    pub(super) bob_events: Events,
+    pub(super) frames: RecordedFrames,
+}
+
+/// A connection that acts as a person and all their agents.
+#[derive(Clone)]
+pub(super) struct ScriptedDevice(pub(super) Client);
+
+impl DemoTeam {
+    /// Starts the relay and the daemons. Alice creates a team, and Bob joins it.
+    pub(super) async fn start(processes: &mut DemoProcesses) -> Result<Self, CliError> {
+        let proxy = RecordingProxy::listen()
+            .await
+            .map_err(|_| CliError::local("there is no free port", "try again later."))?;
+        let origin = proxy.origin();
+        let frames = proxy.forward_to(processes.relay(&origin).await?.0);
+        let (alice, alice_events, _) = processes.daemon("alice").await?;
+        let (bob, bob_events, _) = processes.daemon("bob").await?;
+        let alice = ScriptedDevice(alice);
+        let bob = ScriptedDevice(bob);
+
+        let relay = format!("{origin}/v1/connect");
+        let team = json!({"relay": relay, "team": "shop", "person": "alice", "label": "desk"});
+        alice.call("team.create", team).await?;
+        let invite = alice.call("team.invite", json!({"person": "bob"})).await?;
+        bob.call("team.join", json!({"ticket": invite["ticket"], "label": "laptop"})).await?;
+        Ok(Self { alice, alice_events, bob, bob_events, frames })
+    }
+}
+
+impl ScriptedDevice {
+    pub(super) async fn call(&self, method: &str, params: Value) -> Result<Value, CliError> {
+        Ok(self.0.call_raw(method, Some(params), None).await?)
+    }
+
+    /// Registers an agent, and subscribes to its events.
+    pub(super) async fn agent(
+        &self,
+        name: &str,
+        client: &str,
+        branch: &str,
+    ) -> Result<(), CliError> {
+        let register = json!({
+            "key": key(name), "name": name, "agent": client, "tier": "push", "state": "busy",
+            "folder": format!("/src/shop/{name}"), "branch": branch,
+        });
+        self.call("session.register", register).await?;
+        self.call("events.subscribe", json!({"key": key(name)})).await.map(drop)
+    }
+
+    /// Sends as an agent, as soon as this daemon knows the recipient.
+    pub(super) async fn send(
+        &self,
+        from: &str,
+        to: &str,
+        kind: &str,
+        text: &str,
+    ) -> Result<Value, CliError> {
+        let send = json!({"key": key(from), "to": to, "kind": kind, "parts": [{"text": text}]});
+        let until = Instant::now() + STEP_TIMEOUT;
+        loop {
+            match self.call("msg.send", send.clone()).await {
+                Err(_) if Instant::now() < until => sleep(POLL).await,
+                sent => return sent,
+            }
+        }
+    }
+
+    /// Replies as the agent with this session key.
+    pub(super) async fn reply(
+        &self,
+        key: &str,
+        item: &InboxItem,
+        text: &str,
+    ) -> Result<Value, CliError> {
+        let to = &item.from.address;
+        let reply = json!({"key": key, "to": to, "replyTo": item.id, "parts": [{"text": text}]});
+        self.call("msg.send", reply).await
+    }
+}
+
+/// Waits for the next message or task for any agent of a device.
+pub(super) async fn next_item(events: &mut Events) -> Result<InboxItem, CliError> {
+    let next = async {
+        loop {
+            if let Event::Inbox { item, .. } = events.next().await? {
+                return Some(item);
+            }
+        }
+    };
+    timeout(STEP_TIMEOUT, next).await.ok().flatten().ok_or_else(|| timeout_error("a message"))
+}
+
+/// Returns an agent's session key. It need not be secret, because the demo's folder is private.
+pub(super) fn key(agent: &str) -> String {
+    format!("the-key-of-the-demo-agent-{agent}")
+}

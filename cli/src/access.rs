@@ -346,7 +346,7 @@ mod tests {
                 &format!("| {word} | {} |\n", list(methods.map(|method| method.name()).collect()));
         }
 
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/users/access.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/access.md");
         let page = std::fs::read_to_string(path).unwrap();
         let (text, written) = page.split_at(page.find("| Who | Commands |").unwrap());
         if std::env::var_os("UPDATE_DOCS").is_some() {

@@ -1,5 +1,5 @@
 //! Tests that an agent cannot do anything through its shell that its MCP tools would refuse. See
-//! docs/users/access.md.
+//! docs/reference/access.md.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ use crate::shells::{MockHarness, refused};
 
 /// The commands in the row of the manual's table that starts with `who`.
 fn commands(who: &str) -> Vec<&'static str> {
-    let rows = include_str!("../../../../docs/users/access.md").lines();
+    let rows = include_str!("../../../../docs/reference/access.md").lines();
     let cells = rows.filter(|row| row.starts_with(who)).map(|row| row.split('|').nth(2).unwrap());
     cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect()
 }

@@ -10,7 +10,7 @@ use crate::tree;
 const PAGES: [&str; 5] = [
     "docs/operators/sign-in.md",
     "docs/operators/relay.md",
-    "docs/users/daemon.md",
+    "docs/reference/daemon.md",
     "docs/operators/audit.md",
     "docs/operators/load.md",
 ];

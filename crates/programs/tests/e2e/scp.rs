@@ -1,4 +1,4 @@
-//! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/users/scp.md.
+//! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/reference/scp.md.
 
 mod callers;
 pub(crate) mod client;

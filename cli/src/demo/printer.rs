@@ -4,6 +4,8 @@
 use std::io::Write as _;
 use std::time::Duration;
 
+use messaging_runtime::program::quoted;
+
 use crate::context::CliContext;
 use crate::render::wrap_with_prefix;
 use crate::screen::{OutputSettings, TextStyle};
@@ -36,10 +38,12 @@ impl<'a> DemoPrinter<'a> {
     }
 
     /// Prints a `messaging` command, as if it were typed.
-    pub(super) fn command(&self, arguments: &str) {
-        self.line(
-            &self.context.screen.paint(TextStyle::Strong, &format!("$ messaging {arguments}")),
-        );
+    pub(super) fn command(&self, args: &[&str], comment: Option<&str>) {
+        let screen = &self.context.screen;
+        let words = Vec::from_iter(args.iter().map(|word| quoted(word)));
+        let command = screen.paint(TextStyle::Strong, &format!("$ messaging {}", words.join(" ")));
+        let comment = comment.map(|text| screen.paint(TextStyle::Dim, &format!("    # {text}")));
+        self.line(&(command + &comment.unwrap_or_default()));
     }
 
     pub(super) fn line(&self, text: &str) {

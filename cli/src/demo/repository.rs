@@ -30,12 +30,11 @@ echo '{"type":"turn.completed"}'
 "#;
 
 /// These are in the repository, because the interface also reads the person's global settings.
-const SETTINGS: [[&str; 2]; 5] = [
+const SETTINGS: [[&str; 2]; 4] = [
     ["user.name", "Alice"],
     ["user.email", "alice@example.com"],
     ["commit.gpgSign", "false"],
     ["core.hooksPath", "/dev/null"],
-    ["messaging.check", "sh test.sh"],
 ];
 
 /// Creates the repository and the scripts.

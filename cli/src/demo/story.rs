@@ -8,7 +8,6 @@ use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::InboxItem;
-use messaging_runtime::program::quoted;
 use serde_json::Value;
 
 use super::people::wait_for_request;
@@ -53,25 +52,29 @@ async fn merge_two_workers(
     printer: &mut DemoPrinter<'_>,
 ) -> Result<(), CliError> {
     use ShownOutput::{All, Nothing, Stdout};
-    let run = |printer: &DemoPrinter<'_>, args: &[&str], shown, status| {
-        let words = Vec::from_iter(args.iter().map(|word| quoted(word)));
-        printer.command(&words.join(" "));
+    let run = |printer: &DemoPrinter<'_>, args: &[&str], comment, shown, status| {
+        printer.command(args, comment);
         shell.messaging(args, shown, status)
     };
 
     printer.step("Two workers run in parallel, each in its own git worktree").await;
-    run(printer, &["spawn", "claude", "--worktree", "--name", "tax", "Add the tax."], Stdout, 0)?;
-    run(printer, &["spawn", "codex", "--worktree", "--name", "fee", "Add the fee."], Stdout, 0)?;
-    run(printer, &["wait", "tax", "fee"], Nothing, 0)?;
+    for (harness, name, prompt) in
+        [("claude", "tax", "Add the tax."), ("codex", "fee", "Add the fee.")]
+    {
+        run(printer, &["spawn", harness, "--worktree", "--name", name, prompt], None, Stdout, 0)?;
+    }
+    run(printer, &["wait", "tax", "fee"], Some("both finish"), Nothing, 0)?;
 
-    printer
-        .step("Only work that passes your tests is merged, so one worker has to fix its own")
-        .await;
-    run(printer, &["merge", "tax"], All, 0)?;
-    run(printer, &["check", "fee"], All, 1)?;
-    run(printer, &["merge", "fee", "--resolve"], Stdout, 0)?;
-    run(printer, &["wait", "fee"], Nothing, 0)?;
-    run(printer, &["merge", "fee"], All, 0)
+    printer.step("Only work that passes your tests is merged").await;
+    // Not in `repository`: the interface would run a check below the person's real home.
+    if !shell.git(&["config", "messaging.check", "sh test.sh"]) {
+        return Err(missing_result_error("a check"));
+    }
+    run(printer, &["merge", "tax"], None, All, 0)?;
+    run(printer, &["check", "fee"], None, All, 1)?;
+    run(printer, &["merge", "fee", "--resolve"], Some("hands the failure back"), Stdout, 0)?;
+    run(printer, &["wait", "fee"], Some("the worker fixes it"), Nothing, 0)?;
+    run(printer, &["merge", "fee"], None, All, 0)
 }
 
 /// Returns the question.
@@ -86,8 +89,10 @@ async fn answer_a_teammate(
     team.bob.send("web", "alice/shop", "message", QUESTION).await?;
     let id = wait_for_request(&team.alice.0).await?.id;
     let short_id = id.as_str().get(22..).unwrap_or_default();
-    printer.command(&format!("allow {short_id}"));
-    shell.messaging(&["allow", short_id], ShownOutput::All, 0)?;
+    let allow = ["allow", short_id];
+    printer.command(&allow, Some("`messaging status` lists the id"));
+    shell.messaging(&allow, ShownOutput::All, 0)?;
+    printer.fact("your agent", "may only read tracked files and answer Bob's");
 
     let question = next_item(&mut team.alice_events).await?;
     read(&team.alice, "shop", &question).await?;

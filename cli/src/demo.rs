@@ -13,9 +13,11 @@ mod team;
 mod ui_scenario;
 mod websocket;
 
+use std::process::Command;
 use std::time::Duration;
 
 use messaging_core::code::Code;
+use messaging_runtime::process;
 use messaging_runtime::stop::TerminationSignals;
 use serde_json::json;
 
@@ -26,6 +28,8 @@ use crate::exit::CliExitCode;
 use crate::render::CliOutput;
 use printer::DemoPrinter;
 use processes::DemoProcesses;
+use shell::DemoShell;
+use ui_scenario::UiDemoScenario;
 
 /// Which demo runs.
 #[derive(Clone, Copy)]
@@ -82,21 +86,51 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     ui::require_terminal(context)?;
     let mut household = DemoProcesses::create(keep)?;
     let mut endings = TerminationSignals::listen();
-    let alice = context.with_home(household.path().join("alice"));
-    let show = async {
-        let scene = context
-            .step("setting the scene", ui_scenario::UiDemoScenario::set(context, &mut household))
-            .await?;
-        let playing = tokio::spawn(scene.play());
-        let shown = ui::open(&alice).await;
-        playing.abort();
-        shown
+    let shell = DemoShell::new(context, household.path());
+    let has_scripts = repository::create(&shell).is_ok();
+    let setting = UiDemoScenario::set(&mut household, has_scripts.then_some(&shell));
+    let scene = tokio::select! {
+        biased;
+        () = endings.next() => Ok(None),
+        scene = context.step("setting the scene", setting) => scene.map(Some),
     };
-    let shown = tokio::select! {
-        shown = show => shown,
-        () = endings.next() => Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::already_printed() }),
+
+    let shown = match scene {
+        Ok(Some(scene)) => show(scene, shell.interface(has_scripts)?, &mut endings).await,
+        Ok(None) => Ok(CliExitCode::Interrupted),
+        Err(error) => Err(error),
     };
     let kept = household.kept_folder();
     household.end().await?;
-    Ok(CliOutput { note: kept.map(|folder| format!("Kept {}.", folder.display())), ..shown? })
+    let note = kept.map(|folder| format!("Kept {}.", folder.display()));
+    Ok(CliOutput { note, exit: shown?, ..CliOutput::already_printed() })
+}
+
+/// Plays the scene until the interface exits. That is a process of its own, so that the workers and
+/// checks that it starts get none of the person's harnesses, keys, settings or folders.
+async fn show(
+    scene: UiDemoScenario,
+    interface: Command,
+    endings: &mut TerminationSignals,
+) -> Result<CliExitCode, CliError> {
+    let failed = || CliError::local("the demo's interface failed", "run the demo again.");
+    let mut interface = tokio::process::Command::from(interface).spawn().map_err(|_| failed())?;
+    let playing = tokio::spawn(scene.play());
+    let status = tokio::select! {
+        status = interface.wait() => Some(status),
+        () = endings.next() => None,
+    };
+    playing.abort();
+
+    match status.map(|status| status.ok().and_then(|status| status.code())) {
+        Some(Some(0)) => Ok(CliExitCode::Done),
+        Some(Some(130)) => Ok(CliExitCode::Interrupted),
+        Some(_) => Err(failed()),
+        None => {
+            // The interface restores the terminal before it exits.
+            let _ = interface.id().map(process::terminate);
+            let _ = interface.wait().await;
+            Ok(CliExitCode::Interrupted)
+        }
+    }
 }

@@ -53,7 +53,7 @@ pub(crate) fn require_terminal(context: &CliContext) -> Result<(), CliError> {
 }
 
 /// Runs the interface on the context's home.
-pub(crate) async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
+async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
     let mailbox = CliMailbox::of(context, None)?;
     let options = TuiOptions {
         home: context.home()?,

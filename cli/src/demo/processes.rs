@@ -51,8 +51,12 @@ impl DemoProcesses {
             )
         };
         let folder = files::private_temporary_folder("messaging-", &base).map_err(unwritable)?;
-        let path = folder.path().to_owned();
-        Ok(Self { folder: Some(folder), path, keep, programs: Vec::new() })
+        let path = std::path::absolute(folder.path()).map_err(unwritable)?;
+        let mut processes = Self { folder: Some(folder), path, keep, programs: Vec::new() };
+        if cfg!(unix) && !keep {
+            processes.delete_folder_if_killed()?;
+        }
+        Ok(processes)
     }
 
     /// Returns the folder's path.
@@ -126,10 +130,7 @@ impl DemoProcesses {
 
     /// Starts a shell that deletes the folder if this process is killed. Workers outlive their
     /// daemon, and end only when its home is gone.
-    pub(super) fn delete_folder_if_killed(&mut self) -> Result<(), CliError> {
-        if self.keep {
-            return Ok(());
-        }
+    fn delete_folder_if_killed(&mut self) -> Result<(), CliError> {
         // The read ends when this process does. The second attempt is for a daemon that still wrote.
         let script = r#"trap 'exit 0' TERM; read -r _; rm -rf "$1" || { sleep 2; rm -rf "$1"; }"#;
         let mut command = program::shell(script.as_ref());

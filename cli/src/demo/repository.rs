@@ -4,6 +4,7 @@
 use std::io;
 use std::process::Command;
 
+use messaging_harness::table::Harness;
 use messaging_runtime::program;
 
 use super::shell::DemoShell;
@@ -29,13 +30,11 @@ echo '{"type":"item.completed","item":{"id":"1","type":"agent_message","text":"'
 echo '{"type":"turn.completed"}'
 "#;
 
-/// These are in the repository, because the interface also reads the person's global settings.
-const SETTINGS: [[&str; 2]; 4] = [
-    ["user.name", "Alice"],
-    ["user.email", "alice@example.com"],
-    ["commit.gpgSign", "false"],
-    ["core.hooksPath", "/dev/null"],
-];
+/// Hides the person's other harnesses from `demo --ui`.
+const OTHER_HARNESS: &str =
+    "#!/bin/sh\necho 'The demo has only Claude Code and Codex.' >&2\nexit 1\n";
+
+const GIT_SETTINGS: &str = "[user]\nname = Alice\nemail = alice@example.com\n";
 
 /// Creates the repository and the scripts.
 ///
@@ -44,10 +43,13 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
     if cfg!(windows) {
         return Err("the demo's workers are Unix shell scripts");
     }
+    if std::env::join_paths([shell.programs()]).is_err() {
+        return Err("the temporary folder's path has a colon");
+    }
     write_files(shell).map_err(|_| "the temporary folder cannot be written")?;
 
     let is_created = shell.git(&["init", "--initial-branch=main"])
-        && SETTINGS.iter().all(|[key, value]| shell.git(&["config", key, value]))
+        && shell.git(&["config", "messaging.check", "sh test.sh"])
         && shell.git(&["add", "."])
         && shell.git(&["commit", "--message=Add the tests"]);
     if !is_created {
@@ -55,17 +57,27 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
     }
 
     // A search of `PATH` would pass over a script that cannot run, and find the real harness.
-    let scripts = ["claude", "codex"].map(|name| shell.programs().join(name));
+    let scripts = Vec::from_iter(scripts().map(|(name, _)| shell.programs().join(name)));
     let can_run = Command::new("/bin/chmod").arg("+x").args(&scripts).output().is_ok()
         && scripts.iter().all(|script| program::is_executable(script));
     if can_run { Ok(()) } else { Err("the temporary folder does not allow programs") }
 }
 
+/// Lists each harness's command, with the script that replaces it.
+fn scripts() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let commands = Harness::EVERY.iter().map(|harness| harness.row().command);
+    commands.filter(|command| !command.is_empty()).map(|command| match command {
+        "claude" => (command, CLAUDE),
+        "codex" => (command, CODEX),
+        _ => (command, OTHER_HARNESS),
+    })
+}
+
 fn write_files(shell: &DemoShell<'_>) -> io::Result<()> {
+    std::fs::write(shell.home().join(".gitconfig"), GIT_SETTINGS)?;
     std::fs::create_dir(shell.project())?;
     std::fs::write(shell.project().join("test.sh"), TESTS)?;
 
     std::fs::create_dir(shell.programs())?;
-    std::fs::write(shell.programs().join("claude"), CLAUDE)?;
-    std::fs::write(shell.programs().join("codex"), CODEX)
+    scripts().try_for_each(|(name, script)| std::fs::write(shell.programs().join(name), script))
 }

@@ -12,7 +12,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 
 /// The variables that a command inherits on Unix. API keys and git's variables are not among them.
-const INHERITED: [&str; 4] = ["LANG", "LC_ALL", "TERM", "TMPDIR"];
+const INHERITED: [&str; 6] = ["COLORTERM", "LANG", "LC_ALL", "LC_CTYPE", "TERM", "TZ"];
 
 /// How much of a command's output the person sees.
 #[derive(Clone, Copy)]
@@ -32,6 +32,10 @@ pub(super) struct DemoShell<'a> {
 impl<'a> DemoShell<'a> {
     pub(super) fn new(context: &'a CliContext, folder: &Path) -> Self {
         Self { context, folder: folder.to_owned() }
+    }
+
+    pub(super) fn home(&self) -> &Path {
+        &self.folder
     }
 
     /// Returns the folder in which commands run.
@@ -61,10 +65,11 @@ impl<'a> DemoShell<'a> {
         shown: ShownOutput,
         expected: i32,
     ) -> Result<(), CliError> {
-        let color = if self.context.screen.color { "--color=always" } else { "--color=never" };
-        let mut command = self.isolated(our_command("messaging")?);
-        command.arg("--home").arg(self.folder.join("alice"));
-        command.args(["--yes", "--quiet", "--timeout=60", color]).args(args);
+        let mut command = self.alices_command()?;
+        command.args(["--yes", "--quiet", "--timeout=60"]).args(args);
+        if cfg!(unix) {
+            program::in_background(&mut command);
+        }
         match shown {
             ShownOutput::All => command.stdout(Stdio::inherit()).stderr(std::io::stdout()),
             ShownOutput::Stdout => command.stdout(Stdio::inherit()),
@@ -83,6 +88,24 @@ impl<'a> DemoShell<'a> {
         ))
     }
 
+    /// Returns the command for Alice's interface. Without the scripts it finds no program, because
+    /// it could start a real harness.
+    pub(super) fn interface(&self, has_scripts: bool) -> Result<Command, CliError> {
+        let mut command = self.alices_command()?;
+        if !has_scripts {
+            command.env("PATH", "/dev/null");
+        }
+        command.arg("ui").stdin(Stdio::inherit());
+        Ok(command)
+    }
+
+    fn alices_command(&self) -> Result<Command, CliError> {
+        let color = if self.context.screen.color { "--color=always" } else { "--color=never" };
+        let mut command = self.isolated(our_command("messaging")?);
+        command.arg("--home").arg(self.folder.join("alice")).arg(color);
+        Ok(command)
+    }
+
     fn isolated(&self, mut command: Command) -> Command {
         if cfg!(unix) {
             let inherited =
@@ -94,9 +117,8 @@ impl<'a> DemoShell<'a> {
                 .env_clear()
                 .envs(inherited)
                 .env("PATH", path.unwrap_or_else(|_| "/dev/null".into()));
-            program::in_background(&mut command);
         }
-        command.env("HOME", &self.folder).env("USERPROFILE", &self.folder);
+        command.envs(["HOME", "TMPDIR", "USERPROFILE"].map(|name| (name, &self.folder)));
         command.env("GIT_CONFIG_NOSYSTEM", "1").env("MESSAGING_AS_PERSON", "1");
 
         let project = self.project();

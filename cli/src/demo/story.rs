@@ -33,13 +33,12 @@ pub(super) async fn run(
     printer
         .line("You are Alice, in a temporary folder. Scripts play the agents; the rest is real.");
     let mut team = DemoTeam::start(processes).await?;
+    team.alice.agent("shop", "claude-code", "main").await?;
+    team.bob.agent("web", "codex", "main").await?;
     let shell = DemoShell::new(context, processes.path());
 
     match repository::create(&shell) {
-        Ok(()) => {
-            processes.delete_folder_if_killed()?;
-            merge_two_workers(&shell, printer).await?;
-        }
+        Ok(()) => merge_two_workers(&shell, printer).await?,
         Err(reason) => printer.line(&format!("The part about workers is left out: {reason}.")),
     }
     let question = answer_a_teammate(&mut team, &shell, printer).await?;
@@ -66,10 +65,6 @@ async fn merge_two_workers(
     run(printer, &["wait", "tax", "fee"], Some("both finish"), Nothing, 0)?;
 
     printer.step("Only work that passes your tests is merged").await;
-    // Not in `repository`: the interface would run a check below the person's real home.
-    if !shell.git(&["config", "messaging.check", "sh test.sh"]) {
-        return Err(missing_result_error("a check"));
-    }
     run(printer, &["merge", "tax"], None, All, 0)?;
     run(printer, &["check", "fee"], None, All, 1)?;
     run(printer, &["merge", "fee", "--resolve"], Some("hands the failure back"), Stdout, 0)?;
@@ -84,8 +79,6 @@ async fn answer_a_teammate(
     printer: &mut DemoPrinter<'_>,
 ) -> Result<InboxItem, CliError> {
     printer.step("Bob's agent asks yours a question, which waits until you allow it").await;
-    team.alice.agent("shop", "claude-code", "main").await?;
-    team.bob.agent("web", "codex", "main").await?;
     team.bob.send("web", "alice/shop", "message", QUESTION).await?;
     let id = wait_for_request(&team.alice.0).await?.id;
     let short_id = id.as_str().get(22..).unwrap_or_default();

@@ -11,10 +11,8 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::processes::DemoProcesses;
-use super::repository;
 use super::shell::{DemoShell, ShownOutput};
 use super::team::{DemoTeam, ScriptedDevice, key};
-use crate::context::CliContext;
 use crate::error::CliError;
 
 /// How long a scripted agent works on a task.
@@ -26,26 +24,12 @@ pub(super) struct UiDemoScenario(DemoTeam);
 impl UiDemoScenario {
     /// Starts the programs, and creates the history that the person sees first.
     pub(super) async fn set(
-        context: &CliContext,
         processes: &mut DemoProcesses,
+        with_worker: Option<&DemoShell<'_>>,
     ) -> Result<Self, CliError> {
         let team = DemoTeam::start(processes).await?;
         let DemoTeam { alice, bob, .. } = &team;
         bob.call("grant.set", json!({"subject": {"person": "alice"}, "ask": "open"})).await?;
-
-        let shell = DemoShell::new(context, processes.path());
-        if repository::create(&shell).is_ok() {
-            processes.delete_folder_if_killed()?;
-            // A plain command never restarts, so the interface cannot start a real harness for it.
-            let work = "echo 20 >tax.txt; echo 'Added the tax.'";
-            let spawn =
-                ["spawn", "--worktree", "--wait", "--name=tax", "--title=Add the tax", "--"];
-            shell.messaging(
-                &[&spawn[..], &["sh", "-c", work]].concat(),
-                ShownOutput::Nothing,
-                0,
-            )?;
-        }
 
         alice.agent("web", "claude-code", "checkout").await?;
         alice.agent("api", "codex", "refunds").await?;
@@ -63,6 +47,11 @@ impl UiDemoScenario {
         alice.send("api", "alice/web", "message", "Cents, as an integer.").await?;
         alice.send("web", "bob/review", "task", "Review the new checkout form.").await?;
         bob.call("conv.subscribe", json!({})).await?;
+
+        if let Some(shell) = with_worker {
+            let spawn = ["spawn", "claude", "--worktree", "--wait", "--name=tax", "Add the tax."];
+            shell.messaging(&spawn, ShownOutput::Nothing, 0)?;
+        }
         Ok(Self(team))
     }
 

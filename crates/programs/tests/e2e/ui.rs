@@ -240,6 +240,27 @@ fn a_panic_is_printed_on_the_restored_terminal() {
 }
 
 #[test]
+fn the_demo_scene_starts_its_own_script_and_not_the_persons_harness() {
+    let folder = short_folder();
+    let own = short_folder();
+    std::os::unix::fs::symlink("/usr/bin/false", own.path().join("claude")).unwrap();
+    let mut demo = command(own.path(), &["demo", "--ui"]);
+    demo.env("PATH", format!("{}:/usr/bin:/bin", own.path().display()));
+    demo.env("TMPDIR", folder.path()).env("HOME", own.path()).current_dir(own.path());
+    let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
+
+    play(&mut ui, &[("", "Added the tax."), ("2", "REPORT"), ("n", ""), ("Again\r", "")]);
+    ui.until("a second report", |screen| {
+        screen.contains("claude") && screen.matches("to review").count() >= 2
+    })
+    .unwrap();
+
+    ui.press("\u{4}q").unwrap();
+    assert_eq!(ui.ended().unwrap().code(), Some(0));
+    assert_eq!(std::fs::read_dir(own.path()).unwrap().count(), 1);
+}
+
+#[test]
 fn the_demo_scene_reacts_and_leaves_nothing() {
     let folder = short_folder();
     let mut demo = command(folder.path(), &["demo", "--ui"]);

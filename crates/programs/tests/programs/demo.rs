@@ -94,7 +94,8 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
     std::fs::write(own.path().join(".gitconfig"), "not a valid file").unwrap();
     let mut demo = clean(&messaging());
     demo.env("PATH", format!("{}:{}", own.path().display(), std::env::var("PATH").unwrap()));
-    demo.env("HOME", own.path()).env("GIT_DIR", own.path()).env("TMPDIR", folder.path());
+    demo.env("HOME", own.path()).env("GIT_DIR", own.path());
+    demo.current_dir(folder.path()).env("TMPDIR", ".");
 
     let ran = ran(demo.args(["demo", "--keep"]));
 

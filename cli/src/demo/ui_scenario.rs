@@ -34,11 +34,6 @@ impl UiDemoScenario {
         alice.agent("web", "claude-code", "checkout").await?;
         alice.agent("api", "codex", "refunds").await?;
         bob.agent("review", "gemini-cli", "main").await?;
-        let worker = json!({
-            "key": key("web"), "workerKey": key("tests"), "keeperKey": key("keeper"), "name": "tests",
-            "title": "Run the checkout tests", "cwd": "/src/shop/web", "branch": "checkout",
-        });
-        alice.call("worker.spawn", worker).await?;
         alice.note(&key("web"), "working", "Rewriting the checkout form").await?;
 
         alice
@@ -66,20 +61,7 @@ impl UiDemoScenario {
                 .await?;
             bob.send_chat_message("My review agent has a task for you. Can you approve it?").await
         };
-        // The worker `tests` has no process, so its keeper (supervisor) only has to report that it
-        // stopped.
-        let keep = async {
-            let keeper = ScriptedDevice(alice.0.clone().with_timeout(Duration::from_secs(86_400)));
-            keeper.call("worker.watch", json!({"keeperKey": key("keeper")})).await?;
-            let end = json!({"reason": "stopped", "stderr": ""});
-            keeper
-                .call(
-                    "worker.report",
-                    json!({"keeperKey": key("keeper"), "output": "", "cut": false, "end": end}),
-                )
-                .await
-        };
-        let _ = tokio::join!(interrupt, keep, alice.serve(alice_events), bob.serve(bob_events));
+        let _ = tokio::join!(interrupt, alice.serve(alice_events), bob.serve(bob_events));
     }
 }
 

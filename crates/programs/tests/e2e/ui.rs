@@ -272,12 +272,7 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
 
     play(
         &mut ui,
-        &[
-            ("2", "REPORT"),
-            ("g", "Worker tests"),
-            ("x", "Stop the worker"),
-            ("y", "Stopping tests"),
-        ],
+        &[("2", "REPORT"), ("g", "Worker tax"), ("m", "Continue?"), ("y", "Merged 1 commit")],
     );
 
     ui.until("the worker's end", |screen| !screen.contains("REPORT")).unwrap();

@@ -4,6 +4,7 @@
 use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
 use messaging_core::envelope::End;
+use messaging_core::ids::Ulid;
 use messaging_core::limits::{FEATURE_CHARS, PRESENCE_HEARTBEAT_MS, PRESENCE_INTERVAL_MS, TTL_MS};
 use messaging_core::presence::{
     Activity, Draft, Features, PresencePayload, PresenceSeq, PresenceSession, PresenceText, TASKS,
@@ -14,7 +15,7 @@ use messaging_core::time::{Mono, Ms};
 use messaging_core::verify::Verified;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::StoreError;
-use messaging_wire::text;
+use messaging_wire::{Nack, text};
 
 use crate::agents::news::waiters::NewsWaiters;
 use crate::agents::wake;
@@ -32,6 +33,7 @@ pub(crate) struct PresenceSchedule {
     /// Whether a session has changed since the last presence, or the relay connection is new.
     changed: bool,
     last_sent: Option<Mono>,
+    last_id: Option<Ulid>,
     linked: bool,
     /// Whether the supervising host reports that the person has a visible window. False at startup.
     attached: bool,
@@ -54,6 +56,17 @@ impl PresenceSchedule {
     pub(crate) fn on_connected(&mut self) {
         self.linked = true;
         self.changed = true;
+    }
+
+    /// Schedules another presence if the relay has refused the latest one for a passing reason.
+    ///
+    /// After a stalled connection, several presences arrive together and exceed the relay's burst.
+    /// Other devices would not know the new sessions until the next heartbeat.
+    pub(crate) fn on_nack(&mut self, nack: &Nack) {
+        let is_latest = self.last_id.is_some_and(|id| id.as_str() == nack.id.as_str());
+        let is_passing =
+            matches!(nack.code, Code::RateLimited | Code::Internal | Code::RelayUnavailable);
+        self.changed |= is_latest && is_passing;
     }
 
     /// Records that the relay connection was lost.
@@ -104,6 +117,7 @@ pub(crate) fn send_presence(
         !row.is_guest && row.tree.scope.is_none_or(|scope| scope >= WorkerScope::Own)
     });
     let id = cx.ulid();
+    engine.presence.last_id = Some(id);
     let Ok(ready) = engine.ready() else { return Ok(()) };
     let Some((realm, anchor)) = ready.realm.id().zip(ready.realm.anchor()) else {
         return Ok(());

@@ -2,8 +2,10 @@
 //! accepted.
 //! Spec: §6.5
 
+use messaging_core::code::Code;
 use messaging_core::presence::{Draft, PresencePayload, PresenceSeq};
 use messaging_ipc::hello::Deployment;
+use messaging_wire::text;
 use serde_json::{Value, json};
 
 use super::fixture::{CONN, DaemonEngineFixture, TWO};
@@ -54,6 +56,29 @@ fn presence_is_sent_on_change_at_most_every_2_s_and_at_least_every_60_s() {
     bench.relay.up = true;
     bench.advance(31_000);
     assert_eq!(sent(&bench), quiet + 4, "a new link hears of the sessions at once");
+}
+
+#[test]
+fn latest_presence_is_sent_again_after_a_passing_refusal() {
+    for (code, is_latest, resent) in [
+        (Code::RateLimited, true, 1),
+        (Code::Internal, true, 1),
+        (Code::RelayUnavailable, true, 1),
+        (Code::RateLimited, false, 0),
+        (Code::TooLarge, true, 0),
+    ] {
+        let mut bench = DaemonEngineFixture::connected(&TWO);
+        bench.advance(5_000);
+        bench.session(0, "api", json!({}));
+        let sent = bench.relay.presence_by(0);
+        let refused = if is_latest { sent.last() } else { sent.first() }.unwrap();
+
+        bench.frame(0, &text::nack(refused["id"].as_str().unwrap(), code, "refused", None));
+        bench.advance(10_000);
+
+        assert_eq!(bench.relay.presence_by(0).len(), sent.len() + resent, "{code} {is_latest}");
+        assert_eq!(last(&bench, 0)["sessions"][0]["agent"], "api");
+    }
 }
 
 #[test]

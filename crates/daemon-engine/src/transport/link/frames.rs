@@ -259,5 +259,6 @@ fn nacked(
     if engine.appends.names(&nack.id) {
         return appends::refused(engine, cx, nack);
     }
+    engine.presence.on_nack(nack);
     outbox::nacked(engine, cx, nack)
 }

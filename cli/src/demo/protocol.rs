@@ -102,7 +102,6 @@ pub(super) async fn run_demo(
 ) -> Result<Value, CliError> {
     teller.step("A relay and two daemons start on loopback, in a temporary folder").await;
     let tap = RecordingProxy::listen()
-        .await
         .map_err(|_| CliError::local("there is no free port", "try again later."))?;
     let origin = tap.origin();
     let (relay, pid) = household.relay(&origin).await?;

@@ -1,15 +1,14 @@
 //! A proxy between the daemons and the relay that forwards every byte and records the text frames.
 //! Spec: §11
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::io::{Read as _, Write as _};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
 
 use messaging_core::ids::Ulid;
 use messaging_core::json;
 use serde_json::{Map, Value};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::net::{TcpListener, TcpStream};
 
 use super::websocket::WebSocketTextParser;
 
@@ -29,8 +28,8 @@ pub(super) struct RecordedFrames(Arc<Mutex<Vec<String>>>);
 
 impl RecordingProxy {
     /// Listens on a free port.
-    pub(super) async fn listen() -> std::io::Result<Self> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+    pub(super) fn listen() -> std::io::Result<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let address = listener.local_addr()?;
         Ok(Self { listener, address, seen: RecordedFrames::default() })
     }
@@ -40,20 +39,19 @@ impl RecordingProxy {
         format!("ws://{}", self.address)
     }
 
-    /// Forwards connections to the relay until the runtime shuts down.
+    /// Forwards connections to the relay until the process exits. It uses threads, because the demo
+    /// blocks its runtime while a command runs.
     pub(super) fn forward_to(self, relay: SocketAddr) -> RecordedFrames {
         let seen = self.seen.clone();
-        tokio::spawn(async move {
-            while let Ok((client, _)) = self.listener.accept().await {
+        thread::spawn(move || {
+            while let Ok((client, _)) = self.listener.accept() {
+                let Ok(server) = TcpStream::connect(relay) else { continue };
                 let seen = self.seen.clone();
-                tokio::spawn(async move {
-                    let Ok(server) = TcpStream::connect(relay).await else { return };
-                    let (from_client, to_client) = client.into_split();
-                    let (from_server, to_server) = server.into_split();
-                    tokio::join!(
-                        copy_stream(from_client, to_server, seen.clone()),
-                        copy_stream(from_server, to_client, seen),
-                    );
+                thread::spawn(move || {
+                    thread::scope(|scope| {
+                        scope.spawn(|| copy_stream(&client, &server, &seen));
+                        copy_stream(&server, &client, &seen);
+                    });
                 });
             }
         });
@@ -62,19 +60,19 @@ impl RecordingProxy {
 }
 
 /// Copies one direction until EOF, then shuts down the writer.
-async fn copy_stream(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, seen: RecordedFrames) {
+fn copy_stream(mut from: &TcpStream, mut to: &TcpStream, seen: &RecordedFrames) {
     let mut wire = WebSocketTextParser::default();
     let mut chunk = vec![0; 16 * 1_024];
-    while let Ok(read @ 1..) = from.read(&mut chunk).await {
+    while let Ok(read @ 1..) = from.read(&mut chunk) {
         let bytes = chunk.get(..read).unwrap_or_default();
         let texts = wire.push(bytes);
         seen.0.lock().unwrap_or_else(PoisonError::into_inner).extend(texts);
-        if to.write_all(bytes).await.is_err() {
+        if to.write_all(bytes).is_err() {
             break;
         }
     }
     // The other side may be gone already.
-    let _ = to.shutdown().await;
+    let _ = to.shutdown(Shutdown::Write);
 }
 
 impl RecordedFrames {

@@ -29,7 +29,6 @@ impl DemoTeam {
     /// Starts the relay and the daemons. Alice creates a team, and Bob joins it.
     pub(super) async fn start(processes: &mut DemoProcesses) -> Result<Self, CliError> {
         let proxy = RecordingProxy::listen()
-            .await
             .map_err(|_| CliError::local("there is no free port", "try again later."))?;
         let origin = proxy.origin();
         let frames = proxy.forward_to(processes.relay(&origin).await?.0);

@@ -8,7 +8,7 @@ mod claim;
 mod create;
 pub(super) mod host;
 mod invite;
-mod join;
+pub(super) mod join;
 mod leave;
 mod list;
 mod pair;

@@ -57,7 +57,8 @@ impl ParsedInviteTicket {
         label: &Label,
     ) -> Result<(), CliError> {
         let params = Join { ticket: self.text.clone(), label: label.clone() };
-        link.wait::<call::TeamJoin>("joining the team", &params).await.map(drop)
+        let joined = link.wait::<call::TeamJoin>("joining the team", &params).await;
+        joined.map(drop).map_err(|fault| team::join::suggest_asking_inviter(fault, &self.ticket))
     }
 }
 

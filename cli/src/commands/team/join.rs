@@ -32,6 +32,13 @@ pub(crate) struct TeamJoinArgs {
     label: Option<Label>,
 }
 
+/// Names the ticket's relay if it cannot be reached. `status` cannot help, because the device has no
+/// such relay yet.
+pub(crate) fn suggest_asking_inviter(fault: CliError, ticket: &InviteTicket) -> CliError {
+    const ASK: &str = "check this device's network, and ask the person who invited you whether the relay is running.";
+    fault.next_if(Code::RelayUnavailable, ASK).at_relay(&ticket.relay)
+}
+
 impl TeamJoinArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let label = super::label(self.label)?;
@@ -46,7 +53,8 @@ impl TeamJoinArgs {
             Err(damaged) if fault.code == Code::InvalidRequest => {
                 CliError { exit: fault.exit, ..damaged }
             }
-            _ => fault,
+            Ok(ticket) => suggest_asking_inviter(fault, &ticket),
+            Err(_) => fault,
         })?;
         if let Some(inviter) = InvitingDevice::of_ticket(&pasted) {
             inviter.offer(context, &link).await;

@@ -226,7 +226,10 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
     assert!(user.join(&ticket[..60]).stderr.contains("incomplete"));
     assert!(user.join(revoked["ticket"].as_str().unwrap()).stderr.contains("invite_invalid"));
     house.relay.stop().unwrap();
-    assert!(user.join(&ticket).stderr.contains("relay_unavailable"));
+    let unreachable = user.join(&ticket).stderr;
+    for words in ["relay_unavailable", "(ws://127.0.0.1:", "ask the person who invited you"] {
+        assert!(unreachable.contains(words), "{unreachable}");
+    }
     assert!(user.has_mail(&[]) && !user.path(".messaging/archive").exists());
 
     user.json(&["config", "set", "retention.readDays", "3"]);

@@ -40,11 +40,8 @@ pub(super) async fn allow(
     let preview = bob.call::<call::RequestAnswerPreview>(&params).await?;
     teller.fact("what it means", &preview.sentence);
     bob.call::<call::RequestAnswer>(&params.into()).await?;
-    let word = match answer {
-        Answer::Always => "always",
-        _ => "once",
-    };
-    teller.fact("Bob", format!("messaging request {word} {}", held.id));
+    let option = if matches!(answer, Answer::Always) { " --always" } else { "" };
+    teller.fact("Bob", format!("messaging allow {}{option}", held.id));
     Ok(preview.sentence)
 }
 

@@ -43,7 +43,7 @@ pub(crate) async fn compare(messages: usize, folder: &Path) -> Result<String, Lo
             "{body} characters: classical {classical:.0} a second, X-Wing {hybrid:.0}: {ratio:.2} times"
         )?;
     }
-    Ok(format!("{text}The goal is at least 0.7 times.\n{}", ticks.steal_since().warning()))
+    Ok(format!("{text}The goal is at least 0.85 times.\n{}", ticks.steal_since().warning()))
 }
 
 /// Returns the messages that a fresh relay delivers per second.

@@ -32,7 +32,7 @@ use crate::screen::{OutputSettings, TextStyle};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct DaemonLogsArgs {
-    /// Keep running and show new messages
+    /// Keep running and show new lines
     #[arg(short, long)]
     follow: bool,
     /// Show at most this many recent log lines

@@ -22,6 +22,17 @@ def can_wake(person, name="mcp"):
     return until(lambda: (now := person.agent(name)).get("state") == "idle" and now["wakes"])
 
 
+def interrupt(agent, window, person):
+    """Presses Esc until the running turn has ended."""
+    if isinstance(agent, Copilot):  # It wants two in quick succession, and takes the prompt back.
+        assert until(
+            lambda: window.keys("Escape") or until(lambda: "Working" not in window.screen, 0.3, 0.05), 30, 0.05
+        )
+        assert is_idle(person)
+    else:  # OpenCode wants it twice.
+        assert until(lambda: window.keys("Escape") or until(lambda: person.agent()["state"] == "idle", 3))
+
+
 def open_window(agent, folder):
     """Starts the harness in a folder of the home, and waits until mail can reach it."""
     cwd = agent.home / folder
@@ -97,13 +108,7 @@ def test_esc_leaves_an_idle_agent_and_the_sender_is_told_the_truth(lab, agent):
     window.type("hello")
     agent.model.next()
     assert until(lambda: lab.bob.agent()["state"] == "busy")
-    if isinstance(agent, Copilot):  # It wants two in quick succession, and takes the prompt back.
-        assert until(
-            lambda: window.keys("Escape") or until(lambda: "Working" not in window.screen, 0.3, 0.05), 30, 0.05
-        )
-        assert is_idle(lab.bob)
-    else:  # OpenCode wants it twice.
-        assert until(lambda: window.keys("Escape") or until(lambda: lab.bob.agent()["state"] == "idle", 3), 15)
+    interrupt(agent, window, lab.bob)
     if isinstance(agent, Gemini):
         assert "type any prompt" in lab.bob.run("send", "me/mcp", "after-esc").stderr
         window.keys("C-c")

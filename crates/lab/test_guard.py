@@ -7,7 +7,7 @@ import pytest
 
 from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import Terminal, merge, until
-from test_answers import can_wake, is_idle
+from test_answers import can_wake, interrupt, is_idle
 from test_approvals import kinds, prompts
 from test_workers import install
 
@@ -165,7 +165,7 @@ def test_the_guard_outlasts_compaction_a_stopped_daemon_and_a_damaged_file(lab, 
         assert desk.window.shows("ompacted"), desk.window.screen
         agent.model.is_aside = was_aside
     desk.assert_guarded(desk.prompt(WAKE))
-    assert until(lambda: desk.window.keys("Escape") or until(lambda: bob.agent()["state"] == "idle", 3))
+    interrupt(agent, desk.window, bob)
     turn = desk.assert_guarded(desk.prompt(WAKE))
 
     (file,) = (bob.home / ".messaging/harness/guards").glob("*.guard")

@@ -63,7 +63,8 @@ def test_an_offers_task_and_follow_up_are_only_text(lab, kind, flags):
 )
 def test_a_piped_diff_is_exact_where_the_harness_has_a_way_and_attaches_nothing(lab, kind, flags, is_exact):
     (agent,) = install(lab.bob, kind)
-    diff = f"@@ -1 +1,2 @@\n+@property\n+owner = 'a@b.org' # {mentions(agent)}\n"
+    longer_than_a_pipe = "+pass\n" * 12_000
+    diff = f"@@ -1 +1,2 @@\n+@property\n{longer_than_a_pipe}+owner = 'a@b.org' # {mentions(agent)}\n"
     started = lab.bob.run("spawn", "--harness", agent.name, "--name", "w", "Review", "--stdin", *flags, stdin=diff)
     assert ("got a backslash" in started.stderr) != is_exact, started.stderr
 

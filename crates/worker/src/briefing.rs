@@ -23,6 +23,9 @@ pub(super) struct WorkerBriefing {
 pub(super) struct HarnessPromptInput {
     /// The harness's standard input.
     pub(super) text: String,
+    /// Whether the input must be a pipe. Claude Code 2.1.163 reads no JSON from a file, and exits
+    /// as if it had succeeded.
+    pub(super) needs_pipe: bool,
     /// The arguments that this input needs.
     pub(super) arguments: &'static [&'static str],
     /// Tells the person that the model does not get the exact task.
@@ -66,7 +69,7 @@ impl WorkerBriefing {
             }
             FileMentionHandling::ExactInput { flags, encode } if flags.apply_to(extra) => {
                 let text = encode(&self.task, &self.closing_note(""));
-                HarnessPromptInput { text, arguments: flags.add, note: None }
+                HarnessPromptInput { text, needs_pipe: true, arguments: flags.add, note: None }
             }
             FileMentionHandling::ExactInput { .. } => {
                 self.escaped(harness, "Without your own input or output format")
@@ -80,6 +83,7 @@ impl WorkerBriefing {
         let task = self.task.replace('@', "\\@");
         HarnessPromptInput {
             text: format!("{task}\n\n{}", self.closing_note(ESCAPES_NOTE)),
+            needs_pipe: false,
             arguments: &[],
             note: Some(format!(
                 "Each @ in the prompt got a backslash, so that {} attaches no file. {condition}, it gets the exact text.",

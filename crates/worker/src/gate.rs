@@ -31,7 +31,7 @@ pub(super) struct WorkerGateInput {
     pub(super) start: Start,
     /// A file for the command's standard input. The gate deletes it.
     pub(super) input: Option<PathBuf>,
-    /// Whether the command talks to the keeper on its standard input and output.
+    /// Whether the keeper writes to the command's standard input.
     #[serde(default)]
     pub(super) is_piped: bool,
 }

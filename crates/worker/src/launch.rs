@@ -67,6 +67,7 @@ pub(super) fn launch(
     })?;
     let is_agent = !matches!(job, WorkerJob::Command(_));
     let mut task = None;
+    let mut piped_prompt = None;
     let (invocation, input) = match job {
         WorkerJob::Command(argv) => {
             (WorkerInvocation { argv, ..WorkerInvocation::default() }, None)
@@ -76,8 +77,14 @@ pub(super) fn launch(
                 messaging_harness::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
             let briefing = WorkerBriefing::new(&prompt, is_typed, is_titled, worker);
             let input = briefing.input_for(preset.harness(), &extra);
-            let mut file = NamedTempFile::new_in(&folder)?;
-            file.write_all(input.text.as_bytes())?;
+            let file = if input.needs_pipe {
+                piped_prompt = Some(input.text);
+                None
+            } else {
+                let mut file = NamedTempFile::new_in(&folder)?;
+                file.write_all(input.text.as_bytes())?;
+                Some(file.into_temp_path())
+            };
             // These come first, so that no argument of the caller's can take them for its value.
             extra.splice(..0, input.arguments.iter().map(OsString::from));
 
@@ -96,7 +103,7 @@ pub(super) fn launch(
             let invocation = preset.invocation(run, resume);
             let notes = invocation.note.iter().cloned().chain(input.note);
             let note = notes.reduce(|all, next| format!("{all} {next}"));
-            (WorkerInvocation { note, ..invocation }, Some(file.into_temp_path()))
+            (WorkerInvocation { note, ..invocation }, file)
         }
         WorkerJob::Acp { argv, prompt, resume } => {
             let prompt = WorkerBriefing::new(&prompt, is_typed, is_titled, worker).text();
@@ -133,7 +140,7 @@ pub(super) fn launch(
         None => &mut command,
     };
     command.args(argv).env("PWD", &cwd).current_dir(cwd);
-    let is_piped = task.is_some();
+    let is_piped = task.is_some() || piped_prompt.is_some();
     command.stdin(if is_piped { Stdio::piped() } else { gate_end.into() });
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
@@ -166,6 +173,12 @@ pub(super) fn launch(
     // Close our copy of the pipe's write end, so that reading ends when the gate executes the
     // command.
     drop(command);
+    if let Some(prompt) = piped_prompt
+        && let Some(mut input) = child.stdin.take()
+    {
+        // A long prompt fills the pipe before the command reads it.
+        std::thread::spawn(move || input.write_all(prompt.as_bytes()));
+    }
     let line = match child.stdout.as_mut() {
         // Without a larger buffer, this takes none of the agent's output.
         Some(output) if is_piped => {

@@ -65,6 +65,7 @@ def test_the_window_continues_the_conversation_and_a_message_waits_until_it_clos
     assert {"+0.20", "+20%"} <= set(carol.run("diff", "w").stdout.splitlines())
     carol.cli("merge", "w")
     assert sh(carol, "git show HEAD:tax.py HEAD:TAX.md") == "0.20\n20%\n"
+    assert carol.cli("uninstall", "--purge", "--yes")["left"] == []
 
 
 def test_a_running_worker_is_stopped_only_after_a_yes(lab):

@@ -47,7 +47,6 @@ def test_init_and_uninstall_leave_every_file_as_it_was(lab):
     assert not any(carol.home.glob(".messaging*")) and not (carol.home / ".config/systemd").exists()
 
 
-@pytest.mark.long
 def test_a_purge_after_a_days_use_leaves_no_setting_and_no_process(lab):
     carol = Person(lab, "carol")
     codex, claude = install(carol, Codex, ClaudeCode, flags=None)
@@ -75,7 +74,7 @@ def test_nothing_runs_on_after_the_home_is_deleted(lab):
     assert len(ours(lab, carol)) == 3
     shutil.rmtree(carol.home / ".messaging")
     assert until(lambda: ours(lab, carol) == []), ours(lab, carol)
-    assert not (carol.home / ".messaging").exists()
+    assert not (carol.home / ".messaging").exists() and not any(carol.home.glob(".local/state/messaging/harness"))
 
 
 def test_the_service_names_the_link_and_not_the_versioned_file(lab):

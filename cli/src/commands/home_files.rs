@@ -104,12 +104,13 @@ fn is_own_folder(names: &[&str]) -> bool {
         []
         | ["archive" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
         | ["scp" | "setup" | "tau" | "web"]
-        | ["harness", "logs" | "workers"]
-        | ["harness", "workers", "open" | "branch" | "closed"]
+        | ["harness", "guards" | "logs" | "merges" | "workers" | "worktrees"]
+        | ["harness", "workers", "open" | "branch" | "closed" | "windows"]
+        | ["harness", "worktrees", _]
         | ["relay", "relay.db-files"]
         | ["relay", "relay.db-files", _]
         | ["run", "snapshot" | "snapshot.new"] => true,
-        ["setup", hash] => hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()),
+        ["setup", hash] => is_hex(hash, 16),
         _ => false,
     }
 }
@@ -135,16 +136,8 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["files", name] => name.split_once('.').is_some_and(|(id, state)| {
             FileId::parse(id).is_some() && matches!(state, "part" | "up" | "local")
         }),
-        ["harness", "lock" | "gemini-worker.toml"] | ["relay", "relay.db-files", _, _] => true,
-        ["harness", name] => {
-            name.ends_with(".seat") || name.ends_with(".shown") || is_temporary(name)
-        }
-        ["harness", "logs", name] => {
-            name.strip_suffix(".log").is_some_and(|task| Ulid::parse(task).is_ok())
-        }
-        ["harness", "workers", _, name] => {
-            name.strip_suffix(".json").is_some_and(|task| Ulid::parse(task).is_ok())
-        }
+        ["harness", names @ ..] => is_own_harness_file(path, names),
+        ["relay", "relay.db-files", _, _] => true,
         ["logs", name] => is_own_log(path, name),
         ["relay", "host.json" | "stopped.json"] => has_members(path, &["relay", "founder"]),
         ["relay", name] => {
@@ -181,11 +174,35 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["web", "settings.json" | "stopped.json"] => {
             has_members(path, &["origin", "port"]) || has_members(path, &["origin", "socket"])
         }
-        // PKCS #8 in DER starts with a sequence.
         ["web", "environment.json"] => has_members(path, &["path", "umask"]),
         ["web", "push-failures.json"] => is_beside("push.key"),
+        // PKCS #8 in DER starts with a sequence.
         ["web", "push.key"] => start(path).starts_with(&[0x30, 0x81]),
         ["web", "page.sock"] => !path.is_file(),
+        _ => false,
+    }
+}
+
+/// Whether a file below `harness/` is ours. `names` is its path from there.
+fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
+    let Some((name, folders)) = names.split_last() else { return false };
+    let (stem, extension) = name.rsplit_once('.').unwrap_or((name, ""));
+    let is_empty = || path.metadata().is_ok_and(|file| file.len() == 0);
+
+    match (folders, extension) {
+        ([], "seat" | "shown") => true,
+        ([], _) => matches!(*name, "lock" | "gemini-worker.toml") || is_temporary(name),
+        (["guards"], "guard") => has_members(path, &["sender", "exemptSubagents"]),
+        (["guards"], "session") => has_members(path, &["conversation", "hasWindow"]),
+        (["merges"], "json" | "lock") => is_hex(stem, 12),
+        (["logs"], "log") | (["workers", _], "json") => Ulid::parse(stem).is_ok(),
+        (["workers", "windows"], "lock") => is_empty(),
+        // Windows cannot lock a folder.
+        (["worktrees"], _) => cfg!(windows) && *name == ".lock" && is_empty(),
+        (["worktrees", _], "json") => {
+            has_members(&path.with_file_name("location.json"), &["path", "checkout"])
+        }
+        (["worktrees", _], _) => *name == "lock" && is_empty(),
         _ => false,
     }
 }
@@ -219,6 +236,10 @@ fn is_own_log(path: &Path, name: &str) -> bool {
 /// Whether a name is that of a file that was being written atomically.
 fn is_temporary(name: &str) -> bool {
     name.strip_prefix(".tmp").is_some_and(|random| random.len() == 6)
+}
+
+fn is_hex(text: &str, length: usize) -> bool {
+    text.len() == length && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn is_number(text: &str) -> bool {

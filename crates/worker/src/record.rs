@@ -258,6 +258,11 @@ impl WorkerRunRecord {
     ///
     /// Errors: the home cannot be written.
     pub fn save(&self, place: &Place, shelf: WorkerRecordFolder) -> io::Result<()> {
+        // The record would otherwise go to the user's state folder, and outlast the deletion.
+        if place.home_folder().is_some_and(files::is_gone) {
+            return Err(io::ErrorKind::NotFound.into());
+        }
+
         let mut short = self.clone();
         if let Some(result) = &mut short.worker.result {
             result.cut |= result.output.as_untrusted().len() > REPORT_BYTES;

@@ -11,7 +11,7 @@ use crate::harness::wait;
 use crate::init::InitUserFixture;
 
 /// Files of the person's, many with a name that is ours or like ours.
-const THEIRS: [&str; 22] = [
+const THEIRS: [&str; 27] = [
     "notes.txt",
     ".tmpabcdef",
     "messaging.db.bak",
@@ -21,7 +21,12 @@ const THEIRS: [&str; 22] = [
     "cli/server.key",
     "files/photo.local",
     "harness/main.c",
+    "harness/guards/night.session",
     "harness/logs/run.log",
+    "harness/merges/monday.json",
+    "harness/workers/windows/build.lock",
+    "harness/worktrees/shop/location.json",
+    "harness/worktrees/shop/lock",
     "joining/letter.txt",
     "logs/scp.log",
     "logs/app.log",
@@ -79,7 +84,7 @@ fn a_purge_deletes_our_files_and_names_the_others() {
         fs::write(home.join("config.json"), r#"{"theme": "dark"}"#).unwrap();
         fs::create_dir(home.join("joined")).unwrap();
         symlink(home.join("project"), home.join("archive/1")).unwrap();
-        for private in ["harness", "harness/logs"] {
+        for private in ["harness", "harness/logs", "harness/workers"] {
             fs::set_permissions(home.join(private), fs::Permissions::from_mode(0o700)).unwrap();
         }
         let before = entries(&home);

@@ -45,8 +45,8 @@ pub(crate) async fn run(
     keep: bool,
     pause: Duration,
 ) -> Result<CliOutput, CliError> {
-    let mut household = DemoProcesses::create(keep)?;
     let mut endings = TerminationSignals::listen();
+    let mut household = DemoProcesses::create(keep)?;
     let mut teller = DemoPrinter::new(context, pause);
     let tell = async {
         match script {
@@ -84,8 +84,8 @@ pub(crate) async fn run(
 /// closes.
 pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput, CliError> {
     ui::require_terminal(context)?;
-    let mut household = DemoProcesses::create(keep)?;
     let mut endings = TerminationSignals::listen();
+    let mut household = DemoProcesses::create(keep)?;
     let shell = DemoShell::new(context, household.path());
     let has_scripts = repository::create(&shell).is_ok();
     let setting = UiDemoScenario::set(&mut household, has_scripts.then_some(&shell));
@@ -96,7 +96,7 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     };
 
     let shown = match scene {
-        Ok(Some(scene)) => show(scene, shell.interface(has_scripts)?, &mut endings).await,
+        Ok(Some(scene)) => show(scene, shell.interface()?, &mut endings).await,
         Ok(None) => Ok(CliExitCode::Interrupted),
         Err(error) => Err(error),
     };

@@ -32,6 +32,9 @@ pub(crate) struct UiArgs {}
 impl UiArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         require_terminal(context)?;
+        // The demo's interface must not keep the terminal after the demo is killed.
+        messaging_runtime::exit_with_parent::parent_if_asked();
+
         // At startup, a missing daemon causes the usual error. If the daemon stops later, the
         // interface waits for it.
         context.connect().await?;

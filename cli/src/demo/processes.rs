@@ -41,17 +41,17 @@ struct DemoChildProcess {
 impl DemoProcesses {
     /// Creates the private folder, with a path short enough for sockets.
     pub(super) fn create(keep: bool) -> Result<Self, CliError> {
-        let usual = std::env::temp_dir();
-        let base =
-            if usual.as_os_str().len() <= BASE_BYTES { usual } else { PathBuf::from("/tmp") };
-        let unwritable = |_| {
+        let usual = std::path::absolute(std::env::temp_dir()).ok();
+        let base = usual.filter(|usual| usual.as_os_str().len() <= BASE_BYTES);
+        let base = base.unwrap_or_else(|| PathBuf::from("/tmp"));
+        let folder = files::private_temporary_folder("messaging-", &base).map_err(|_| {
             CliError::local(
                 "cannot create a temporary folder",
                 "set TMPDIR to a folder that you can write to.",
             )
-        };
-        let folder = files::private_temporary_folder("messaging-", &base).map_err(unwritable)?;
-        let path = std::path::absolute(folder.path()).map_err(unwritable)?;
+        })?;
+
+        let path = folder.path().to_owned();
         let mut processes = Self { folder: Some(folder), path, keep, programs: Vec::new() };
         if cfg!(unix) && !keep {
             processes.delete_folder_if_killed()?;
@@ -131,8 +131,8 @@ impl DemoProcesses {
     /// Starts a shell that deletes the folder if this process is killed. Workers outlive their
     /// daemon, and end only when its home is gone.
     fn delete_folder_if_killed(&mut self) -> Result<(), CliError> {
-        // The read ends when this process does. The second attempt is for a daemon that still wrote.
-        let script = r#"trap 'exit 0' TERM; read -r _; rm -rf "$1" || { sleep 2; rm -rf "$1"; }"#;
+        // The read ends when this process does. The second attempt is for a program that still wrote.
+        let script = r#"trap 'exit 0' TERM; read -r _; PATH=$PATH:/usr/bin:/bin; rm -rf "$1"; sleep 2; rm -rf "$1""#;
         let mut command = program::shell(script.as_ref());
         command.arg("sh").arg(&self.path).stdin(Stdio::piped());
         self.start("cleaner", command).map(drop)
@@ -161,9 +161,10 @@ impl DemoProcesses {
                 stubborn = Some(program.name);
             }
         }
-        if let (Some(folder), true) = (self.folder.take(), self.keep) {
-            // The person asked to keep the folder.
-            let _ = folder.keep();
+        if let Some(folder) = self.folder.take().map(tempfile::TempDir::keep)
+            && !self.keep
+        {
+            delete_folder(&folder).await?;
         }
         match stubborn {
             None => Ok(()),
@@ -205,6 +206,21 @@ impl Drop for DemoProcesses {
         // Stop the programs before the folder that they write to is deleted.
         self.programs.clear();
     }
+}
+
+/// Deletes the demo's folder. It tries again while a worker that is ending still writes there.
+async fn delete_folder(folder: &Path) -> Result<(), CliError> {
+    let until = Instant::now() + PROCESS_TIMEOUT;
+    while let Err(error) = std::fs::remove_dir_all(folder)
+        && !files::is_gone(folder)
+    {
+        if Instant::now() >= until {
+            let message = format!("{} could not be deleted: {}", folder.display(), error.kind());
+            return Err(CliError::local(message, "delete it yourself."));
+        }
+        sleep(POLL).await;
+    }
+    Ok(())
 }
 
 /// Builds the command that runs this executable as the program `name`.

@@ -4,25 +4,25 @@
 use std::io;
 use std::process::Command;
 
-use messaging_harness::table::Harness;
 use messaging_runtime::program;
 
 use super::shell::DemoShell;
 
+// The scripts use only the shell's own commands, because their `PATH` has no others.
 const TESTS: &str = "\
-if grep -qs -e - fee.txt; then echo 'FAIL: the fee is negative'; exit 1; fi
+if [ -f fee.txt ] && read -r fee <fee.txt && [ $fee -lt 0 ]; then echo 'FAIL: the fee is negative'; exit 1; fi
 echo 'All tests pass.'
 ";
 
 const CLAUDE: &str = r#"#!/bin/sh
-cat >/dev/null
+while read -r _; do :; done
 echo 20 >tax.txt
 echo '{"type":"result","subtype":"success","result":"Added the tax."}'
 "#;
 
 /// Its first run makes a mistake, and its second fixes that.
 const CODEX: &str = r#"#!/bin/sh
-cat >/dev/null
+while read -r _; do :; done
 if [ -f fee.txt ]; then fee=5 report='Fixed the sign.'; else fee=-5 report='Added the fee.'; fi
 echo "$fee" >fee.txt
 echo '{"type":"thread.started","thread_id":"demo"}'
@@ -30,9 +30,7 @@ echo '{"type":"item.completed","item":{"id":"1","type":"agent_message","text":"'
 echo '{"type":"turn.completed"}'
 "#;
 
-/// Hides the person's other harnesses from `demo --ui`.
-const OTHER_HARNESS: &str =
-    "#!/bin/sh\necho 'The demo has only Claude Code and Codex.' >&2\nexit 1\n";
+const SCRIPTS: [(&str, &str); 2] = [("claude", CLAUDE), ("codex", CODEX)];
 
 const GIT_SETTINGS: &str = "[user]\nname = Alice\nemail = alice@example.com\n";
 
@@ -48,7 +46,9 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
     }
     write_files(shell).map_err(|_| "the temporary folder cannot be written")?;
 
-    let is_created = shell.git(&["init", "--initial-branch=main"])
+    let is_created = shell.link_program("sh")
+        && shell.link_program("git")
+        && shell.git(&["init", "--initial-branch=main"])
         && shell.git(&["config", "messaging.check", "sh test.sh"])
         && shell.git(&["add", "."])
         && shell.git(&["commit", "--message=Add the tests"]);
@@ -56,21 +56,10 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
         return Err("git is not installed, or does not work");
     }
 
-    // A search of `PATH` would pass over a script that cannot run, and find the real harness.
-    let scripts = Vec::from_iter(scripts().map(|(name, _)| shell.programs().join(name)));
+    let scripts = SCRIPTS.map(|(name, _)| shell.programs().join(name));
     let can_run = Command::new("/bin/chmod").arg("+x").args(&scripts).output().is_ok()
         && scripts.iter().all(|script| program::is_executable(script));
     if can_run { Ok(()) } else { Err("the temporary folder does not allow programs") }
-}
-
-/// Lists each harness's command, with the script that replaces it.
-fn scripts() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let commands = Harness::EVERY.iter().map(|harness| harness.row().command);
-    commands.filter(|command| !command.is_empty()).map(|command| match command {
-        "claude" => (command, CLAUDE),
-        "codex" => (command, CODEX),
-        _ => (command, OTHER_HARNESS),
-    })
 }
 
 fn write_files(shell: &DemoShell<'_>) -> io::Result<()> {
@@ -79,5 +68,7 @@ fn write_files(shell: &DemoShell<'_>) -> io::Result<()> {
     std::fs::write(shell.project().join("test.sh"), TESTS)?;
 
     std::fs::create_dir(shell.programs())?;
-    scripts().try_for_each(|(name, script)| std::fs::write(shell.programs().join(name), script))
+    SCRIPTS
+        .iter()
+        .try_for_each(|(name, script)| std::fs::write(shell.programs().join(name), script))
 }

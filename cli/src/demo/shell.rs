@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use messaging_core::peer_text;
-use messaging_runtime::program;
+use messaging_runtime::{exit_with_parent, program};
 
 use super::processes::our_command;
 use crate::context::CliContext;
@@ -43,9 +43,19 @@ impl<'a> DemoShell<'a> {
         self.folder.join("shop")
     }
 
-    /// Returns the first folder of the commands' `PATH`.
+    /// Returns the only folder of the commands' `PATH`, so that they cannot find a real harness.
     pub(super) fn programs(&self) -> PathBuf {
         self.folder.join("bin")
+    }
+
+    /// Lets commands use one of the person's programs. Returns whether they now can.
+    pub(super) fn link_program(&self, name: &str) -> bool {
+        let path = self.context.environment.path.as_ref();
+        path.and_then(|path| program::on_path(path, name)).is_some_and(|file| {
+            let mut link = Command::new("/bin/ln");
+            link.arg("-s").arg(file).arg(self.programs());
+            link.output().is_ok_and(|output| output.status.success())
+        })
     }
 
     /// Runs git, and returns whether it succeeded.
@@ -88,13 +98,10 @@ impl<'a> DemoShell<'a> {
         ))
     }
 
-    /// Returns the command for Alice's interface. Without the scripts it finds no program, because
-    /// it could start a real harness.
-    pub(super) fn interface(&self, has_scripts: bool) -> Result<Command, CliError> {
+    /// Returns the command for Alice's interface, which ends with this process.
+    pub(super) fn interface(&self) -> Result<Command, CliError> {
         let mut command = self.alices_command()?;
-        if !has_scripts {
-            command.env("PATH", "/dev/null");
-        }
+        command.env(exit_with_parent::VARIABLE, std::process::id().to_string());
         command.arg("ui").stdin(Stdio::inherit());
         Ok(command)
     }
@@ -110,14 +117,10 @@ impl<'a> DemoShell<'a> {
         if cfg!(unix) {
             let inherited =
                 std::env::vars_os().filter(|(name, _)| INHERITED.iter().any(|kept| name == kept));
-            let path = self.context.environment.path.iter().flat_map(std::env::split_paths);
-            let path = std::env::join_paths([self.programs()].into_iter().chain(path));
-            // Without the scripts in front, a spawn must find no harness rather than a real one.
-            command
-                .env_clear()
-                .envs(inherited)
-                .env("PATH", path.unwrap_or_else(|_| "/dev/null".into()));
+            command.env_clear().envs(inherited);
         }
+        let path = std::env::join_paths([self.programs()]);
+        command.env("PATH", path.unwrap_or_else(|_| "/dev/null".into()));
         command.envs(["HOME", "TMPDIR", "USERPROFILE"].map(|name| (name, &self.folder)));
         command.env("GIT_CONFIG_NOSYSTEM", "1").env("MESSAGING_AS_PERSON", "1");
 

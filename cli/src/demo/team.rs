@@ -51,7 +51,8 @@ impl ScriptedDevice {
         Ok(self.0.call_raw(method, Some(params), None).await?)
     }
 
-    /// Registers an agent, and subscribes to its events.
+    /// Registers an agent, and subscribes to its events. It has no folder, because the interface
+    /// starts a new worker in the selected agent's.
     pub(super) async fn agent(
         &self,
         name: &str,
@@ -60,7 +61,7 @@ impl ScriptedDevice {
     ) -> Result<(), CliError> {
         let register = json!({
             "key": key(name), "name": name, "agent": client, "tier": "push", "state": "busy",
-            "folder": format!("/src/shop/{name}"), "branch": branch,
+            "branch": branch,
         });
         self.call("session.register", register).await?;
         self.call("events.subscribe", json!({"key": key(name)})).await.map(drop)

@@ -250,14 +250,28 @@ fn the_demo_scene_starts_its_own_script_and_not_the_persons_harness() {
     let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
 
     play(&mut ui, &[("", "Added the tax."), ("2", "REPORT"), ("n", ""), ("Again\r", "")]);
-    ui.until("a second report", |screen| {
-        screen.contains("claude") && screen.matches("to review").count() >= 2
-    })
-    .unwrap();
+    ui.until("a second report", |screen| screen.matches("shop  to review").count() == 2).unwrap();
 
-    ui.press("\u{4}q").unwrap();
-    assert_eq!(ui.ended().unwrap().code(), Some(0));
+    let scene = std::fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
+    std::fs::remove_file(scene.join("bin/claude")).unwrap();
+    play(&mut ui, &[("n", ""), ("Without the script\r", "was not found")]);
+
+    ui.signal(Signal::TERM).unwrap();
+    assert_eq!(ui.ended().unwrap().code(), Some(130));
     assert_eq!(std::fs::read_dir(own.path()).unwrap().count(), 1);
+}
+
+#[test]
+fn the_interface_of_a_killed_demo_leaves_the_terminal() {
+    let folder = short_folder();
+    let mut demo = command(folder.path(), &["demo", "--ui"]);
+    demo.env("TMPDIR", folder.path());
+    let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
+    play(&mut ui, &[("", "Added the tax.")]);
+
+    ui.signal(Signal::KILL).unwrap();
+
+    wait("the restored terminal", || (!ui.is_raw()).then_some(()));
 }
 
 #[test]

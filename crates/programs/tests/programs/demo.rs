@@ -121,6 +121,18 @@ fn demo_without_git_shows_the_teammate_and_the_relay() {
     assert_eq!(left(folder.path()), Vec::<PathBuf>::new());
 }
 
+#[test]
+fn demo_with_an_empty_tmpdir_writes_nothing_to_the_current_folder() {
+    let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
+    let mut demo = clean(&messaging());
+
+    let ran =
+        ran(demo.current_dir(folder.path()).env("TMPDIR", "").args(["demo", "--json", "--keep"]));
+
+    assert_eq!(left(folder.path()), Vec::<PathBuf>::new());
+    std::fs::remove_dir_all(ran.json()["folder"].as_str().unwrap()).unwrap();
+}
+
 /// Signals the demo once it has printed `after`, and returns its exit status and leftovers.
 fn interrupted(signal: Signal, after: &str) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();

@@ -46,8 +46,7 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
     }
     write_files(shell).map_err(|_| "the temporary folder cannot be written")?;
 
-    let is_created = shell.link_program("sh")
-        && shell.link_program("git")
+    let is_created = shell.link_programs()
         && shell.git(&["init", "--initial-branch=main"])
         && shell.git(&["config", "messaging.check", "sh test.sh"])
         && shell.git(&["add", "."])

@@ -48,14 +48,17 @@ impl<'a> DemoShell<'a> {
         self.folder.join("bin")
     }
 
-    /// Lets commands use one of the person's programs. Returns whether they now can.
-    pub(super) fn link_program(&self, name: &str) -> bool {
-        let path = self.context.environment.path.as_ref();
-        path.and_then(|path| program::on_path(path, name)).is_some_and(|file| {
-            let mut link = Command::new("/bin/ln");
-            link.arg("-s").arg(file).arg(self.programs());
-            link.output().is_ok_and(|output| output.status.success())
-        })
+    /// Lets commands use git and `sh`. Returns whether they now can.
+    pub(super) fn link_programs(&self) -> bool {
+        // The `git` on the person's `PATH` may be a script that needs the rest of it.
+        let Some(path) = &self.context.environment.path else { return false };
+        let mut ask = self.isolated(Command::new("git"));
+        let Ok(asked) = ask.env("PATH", path).arg("--exec-path").output() else { return false };
+        let git = Path::new(String::from_utf8_lossy(&asked.stdout).trim_end()).join("git");
+
+        let mut link = Command::new("/bin/ln");
+        link.arg("-s").arg("/bin/sh").arg(git).arg(self.programs());
+        link.output().is_ok_and(|output| output.status.success())
     }
 
     /// Runs git, and returns whether it succeeded.

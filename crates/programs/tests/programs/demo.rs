@@ -1,6 +1,7 @@
 //! The demonstration: it works, shows no plaintext to the relay, and leaves nothing behind.
 
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -91,6 +92,9 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
     for harness in ["claude", "codex"] {
         std::os::unix::fs::symlink("/usr/bin/false", own.path().join(harness)).unwrap();
     }
+    let wrapper = own.path().join("git");
+    std::fs::write(&wrapper, "#!/usr/bin/env sh\nPATH=${PATH#*:} exec git \"$@\"\n").unwrap();
+    std::fs::set_permissions(wrapper, std::fs::Permissions::from_mode(0o755)).unwrap();
     std::fs::write(own.path().join(".gitconfig"), "not a valid file").unwrap();
     let mut demo = clean(&messaging());
     demo.env("PATH", format!("{}:{}", own.path().display(), std::env::var("PATH").unwrap()));
@@ -106,7 +110,7 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
     let merged =
         ["tax.txt", "fee.txt"].map(|name| std::fs::read_to_string(project.join(name)).unwrap());
     assert_eq!(merged, ["20\n", "5\n"]);
-    assert_eq!(left(own.path()).len(), 3);
+    assert_eq!(left(own.path()).len(), 4);
 }
 
 #[test]

@@ -1,8 +1,10 @@
 """A removal lasts: an unpaired phone's tasks, a restored snapshot, and a purge of every kind of file."""
 
+import re
 import shutil
 
 from lab import Person, until
+from test_collisions import git
 from test_offers import reaches, second_device
 from test_phone import new_token, post
 
@@ -78,3 +80,24 @@ def test_a_purge_knows_the_files_of_an_archive_a_hosted_relay_and_scp(lab):
     for person in (dave, carol):
         assert person.cli("uninstall", "--purge", "--yes")["left"] == []
         assert not any(person.home.glob(".messaging*"))
+
+
+def test_a_purge_waits_for_a_killed_merge_and_then_deletes_its_temporary_folders(lab):
+    carol = Person(lab, "carol")
+    git(carol, "commit", "--allow-empty", "-m", "First")
+    carol.cli("init", "--yes", "--no-setup")
+    carol.cli("spawn", "--worktree", "--wait", "--name", "w", "--", "sh", "-c", "echo work >file")
+    killer = carol.home / "bin/git"
+    killer.parent.mkdir()
+    has_note = "ls ~/.messaging/harness/merges/*.json >/dev/null 2>&1"
+    killer.write_text(f'#!/bin/sh\n{has_note} && rm "$0" && exec kill -9 $PPID\nexec {shutil.which("git")} "$@"\n')
+    killer.chmod(0o755)
+    carol.env["PATH"] = f"{killer.parent}:{carol.env['PATH']}"
+    assert carol.run("merge", "w", "--yes").returncode != 0
+    assert any(carol.home.glob(".messaging/harness/messaging-scratch-*"))
+
+    refusal = carol.run("uninstall", "--purge", "--yes").stderr
+    carol.cli(*re.search("`messaging (merge .*?)`", refusal)[1].split(), "--yes")
+
+    assert (carol.work / "file").read_text() == "work\n"
+    assert carol.cli("uninstall", "--purge", "--yes")["left"] == []

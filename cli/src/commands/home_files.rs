@@ -3,7 +3,7 @@
 //!
 //! Any folder can be named as the home, also one with the person's own files. A file is therefore
 //! ours only if it has one of our names, and, where that name is common, our format too. Links are
-//! never followed or deleted.
+//! never followed, and are deleted only in our temporary folders.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
@@ -14,6 +14,7 @@ use messaging_core::ids::Ulid;
 use messaging_daemon_engine::config::DaemonConfig;
 use messaging_harness::folder;
 use messaging_ipc::scalars::SessionKey;
+use messaging_worker::SCRATCH_PREFIX;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
@@ -23,6 +24,8 @@ use super::config::ConfigFile;
 #[derive(Debug, Default)]
 pub(super) struct HomeFileInventory {
     files: Vec<PathBuf>,
+    /// The temporary folders of killed commands, whose contents are all ours.
+    scratch: Vec<PathBuf>,
     /// The folders that have only our entries, each after its subfolders.
     folders: Vec<PathBuf>,
     /// The entries that are not known to be ours. A folder stands for its contents.
@@ -51,7 +54,8 @@ impl HomeFileInventory {
     /// Deletes our files, and our folders that are then empty.
     pub(super) fn delete(&self) -> io::Result<()> {
         let files = self.files.iter().map(fs::remove_file);
-        let mut results = files.chain(self.folders.iter().map(fs::remove_dir));
+        let scratch = self.scratch.iter().map(fs::remove_dir_all);
+        let mut results = files.chain(scratch).chain(self.folders.iter().map(fs::remove_dir));
         results.try_for_each(|result| match result.as_ref().map_err(io::Error::kind) {
             // A running agent's hook may have changed the folder meanwhile.
             Err(ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
@@ -68,7 +72,9 @@ impl HomeFileInventory {
             let name = entry.file_name().into_string().unwrap_or_default();
             let names = [names, &[name.as_str()]].concat();
             let kind = entry.file_type()?;
-            if kind.is_dir() && is_own_folder(&names) {
+            if kind.is_dir() && is_scratch(&names) && folder::is_usable(&path) {
+                self.scratch.push(path);
+            } else if kind.is_dir() && is_own_folder(&names) {
                 self.visit(&path, &names)?;
             } else if !kind.is_dir() && !kind.is_symlink() && is_own_file(&path, &names) {
                 self.files.push(path);
@@ -113,6 +119,10 @@ fn is_own_folder(names: &[&str]) -> bool {
         ["setup", hash] => is_hex(hash, 16),
         _ => false,
     }
+}
+
+fn is_scratch(names: &[&str]) -> bool {
+    matches!(names, ["harness", name] | ["harness", "worktrees", _, name] if name.starts_with(SCRATCH_PREFIX))
 }
 
 fn is_own_file(path: &Path, names: &[&str]) -> bool {
@@ -190,11 +200,13 @@ fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
     let is_empty = || path.metadata().is_ok_and(|file| file.len() == 0);
 
     match (folders, extension) {
+        _ if is_temporary(name) => true,
         ([], "seat" | "shown") => true,
-        ([], _) => matches!(*name, "lock" | "gemini-worker.toml") || is_temporary(name),
+        ([], _) => matches!(*name, "lock" | "gemini-worker.toml"),
         (["guards"], "guard") => has_members(path, &["sender", "exemptSubagents"]),
         (["guards"], "session") => has_members(path, &["conversation", "hasWindow"]),
-        (["merges"], "json" | "lock") => is_hex(stem, 12),
+        (["merges"], "json") => has_members(path, &["worktree", "tip", "merge"]),
+        (["merges"], "lock") => is_hex(stem, 12) && is_empty(),
         (["logs"], "log") | (["workers", _], "json") => Ulid::parse(stem).is_ok(),
         (["workers", "windows"], "lock") => is_empty(),
         // Windows cannot lock a folder.

@@ -61,6 +61,10 @@ impl UninstallArgs {
                 CliError::new(Code::InvalidState, message).next("check --home and MESSAGING_HOME.")
             );
         }
+        if purges {
+            require_no_open_merge(&worktrees(&context.place()?))?;
+        }
+
         let plans = harness_plans(context, &home)?;
         let service = DaemonUserService::of(context, None)
             .ok()
@@ -198,6 +202,18 @@ impl UninstallArgs {
         let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "kept": paths(&projects), "left": paths(&left)});
         Ok(CliOutput::new(document, text))
     }
+}
+
+/// Refuses a purge that would delete the note from which an interrupted merge is finished.
+fn require_no_open_merge(worktrees: &WorktreeRegistry) -> Result<(), CliError> {
+    let Some(worktree) = worktrees.half_merged().find_map(|folder| worktrees.containing(&folder))
+    else {
+        return Ok(());
+    };
+    let id = render::line(worktree.id());
+    let message = format!("the merge of {id} has not ended; nothing was changed");
+    Err(CliError::new(Code::InvalidState, message)
+        .next(format!("finish it with `messaging merge {id}` in its checkout.")))
 }
 
 /// Plans the removal from each harness that is set up for this home.

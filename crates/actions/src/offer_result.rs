@@ -70,7 +70,7 @@ impl OfferResults {
         let applied = all.imported(here, self.first).map(|(_, last)| last);
         let state = messaging_harness::folder::of(place).ok_or(io::ErrorKind::NotFound)?;
         files::create_private_folders(&state)?;
-        let scratch = files::private_temporary_folder("offer", &state)?;
+        let scratch = files::private_temporary_folder(messaging_worker::SCRATCH_PREFIX, &state)?;
 
         let mut patches = Vec::new();
         for task in self

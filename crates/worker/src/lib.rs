@@ -53,8 +53,8 @@ pub use messaging_worktree::git::{confine_search_paths, find_trusted, set_git_pa
 pub use messaging_worktree::{
     ChangedFile, ChangesByFile, CheckObserver, CheckOutcome, CheckState, GitRemote, MergeError,
     MergeOptions, MergeOutcome, MergePlan, PlannedWorktree, PushOptions, PushPlan, PushedBranch,
-    ReceivedPatch, SUBJECT_LABEL, WorkDiff, WorkerChangesRevision, Worktree, WorktreeBase,
-    WorktreeMergeStatus, WorktreeRegistry, abbreviate_list, repository_with_remote,
+    ReceivedPatch, SCRATCH_PREFIX, SUBJECT_LABEL, WorkDiff, WorkerChangesRevision, Worktree,
+    WorktreeBase, WorktreeMergeStatus, WorktreeRegistry, abbreviate_list, repository_with_remote,
     suggested_subject,
 };
 use serde::{Deserialize, Serialize};

@@ -365,6 +365,14 @@ impl LegacyMergeJournal {
     }
 }
 
+impl WorktreeRegistry {
+    /// Lists the folders of the worktrees whose merge has begun to change a checkout, and has not ended.
+    pub fn half_merged(&self) -> impl Iterator<Item = PathBuf> {
+        let notes = fs::read_dir(notes(self)).into_iter().flatten().flatten();
+        notes.filter_map(|note| Some(read_note(&note.path())?.worktree))
+    }
+}
+
 impl Worktree {
     /// Finishes an interrupted merge in the checkout that would take this work, and says what became of it.
     ///
@@ -381,10 +389,8 @@ impl Worktree {
     /// Whether a merge of this work has begun to change a checkout, and has not ended.
     #[must_use]
     pub fn is_half_merged(&self) -> bool {
-        let mut notes = fs::read_dir(notes(&self.all)).into_iter().flatten().flatten();
-        notes.any(|note| {
-            read_note(&note.path()).is_some_and(|landing| landing.worktree == self.path)
-        }) || LegacyMergeJournal::read(&self.checkout)
-            .is_some_and(|journal| journal.worktree == self.path)
+        self.all.half_merged().any(|folder| folder == self.path)
+            || LegacyMergeJournal::read(&self.checkout)
+                .is_some_and(|journal| journal.worktree == self.path)
     }
 }

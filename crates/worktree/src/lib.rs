@@ -92,6 +92,10 @@ pub use remove::remove_branch;
 pub use review::WorkDiff;
 pub use worktrees::WorktreeRegistry;
 
+/// How the name of a temporary folder in the home starts. A killed command leaves that behind, and a
+/// purge knows it by this.
+pub const SCRATCH_PREFIX: &str = "messaging-scratch-";
+
 /// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.
 const FOLDER: &str = ".messaging-worktrees";
 /// The start of the name of each branch that we create.

@@ -169,7 +169,7 @@ impl Worktree {
         }
 
         // A git folder of our own runs no merge driver, and takes the objects that the trials write.
-        let scratch = files::private_temporary_folder("git", &self.all.state)?;
+        let scratch = files::private_temporary_folder(crate::SCRATCH_PREFIX, &self.all.state)?;
         git::write_git_dir(scratch.path(), start, start, [])?;
         let objects = self.checkout.common.join("objects");
         fs::write(

@@ -44,7 +44,7 @@ pub(crate) fn git(
     });
 
     files::create_private_folders(private)?;
-    let common = files::private_temporary_folder("git", private)?;
+    let common = files::private_temporary_folder(crate::SCRATCH_PREFIX, private)?;
     git::write_git_dir(common.path(), "ref: refs/heads/unused", "", settings)?;
     for name in COPIED {
         if let Some(text) = read_text(&checkout.common.join(name)) {

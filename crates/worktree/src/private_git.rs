@@ -64,7 +64,7 @@ impl Worktree {
         origin: &WorktreeOrigin,
         cancel: Option<CancelCheckFn<'a>>,
     ) -> io::Result<IsolatedGitRunner<'a>> {
-        let own_dir = files::private_temporary_folder("git", &self.records())?;
+        let own_dir = files::private_temporary_folder(crate::SCRATCH_PREFIX, &self.records())?;
         let patterns = read_text(&checkout.git_dir.join(SPARSE_PATTERNS));
         let mut settings = origin.file_settings.clone();
         settings.extend(git::relocated_to(&origin.programs, &self.checkout.folder));

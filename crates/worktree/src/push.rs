@@ -413,7 +413,10 @@ impl PushPlan {
         let MergePlan { target, into: branch, .. } = plan;
         let commit = &self.work.commit;
         // With the variables of our own git, Git LFS would take another folder for a local remote's.
-        let folder = files::private_temporary_folder("git", &plan.claimed.worktree.records())?;
+        let folder = files::private_temporary_folder(
+            crate::SCRATCH_PREFIX,
+            &plan.claimed.worktree.records(),
+        )?;
         mirror::write(&folder.path().join(".git"), target, branch, commit)?;
         let own = for_network(GitRunner::at(folder.path()), self.can_prompt);
 

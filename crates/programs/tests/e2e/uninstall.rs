@@ -11,7 +11,7 @@ use crate::harness::wait;
 use crate::init::InitUserFixture;
 
 /// Files of the person's, many with a name that is ours or like ours.
-const THEIRS: [&str; 27] = [
+const THEIRS: [&str; 29] = [
     "notes.txt",
     ".tmpabcdef",
     "messaging.db.bak",
@@ -23,7 +23,9 @@ const THEIRS: [&str; 27] = [
     "harness/main.c",
     "harness/guards/night.session",
     "harness/logs/run.log",
-    "harness/merges/monday.json",
+    "harness/merges/202612302318.json",
+    "harness/merges/202612302318.lock",
+    "harness/messaging-scratch-pad/notes.txt",
     "harness/workers/windows/build.lock",
     "harness/worktrees/shop/location.json",
     "harness/worktrees/shop/lock",

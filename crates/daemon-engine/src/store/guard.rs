@@ -80,12 +80,14 @@ pub(crate) fn latest_actionable(
     needs_denial: bool,
     now: Ms,
 ) -> Result<Vec<InboxRow>, StoreError> {
-    let denial = if needs_denial { "AND denied IS NOT NULL" } else { "" };
-    let sql = format!(
-        "SELECT {COLUMNS} FROM inbox WHERE {} {denial} ORDER BY seq DESC LIMIT 100",
-        actionable()
-    );
-    view.rows(&sql, params![now.as_i64()], inbox::read)
+    view.rows(&latest_actionable_sql(needs_denial), params![now.as_i64()], inbox::read)
+}
+
+pub(super) fn latest_actionable_sql(needs_denial: bool) -> String {
+    // Every `status` asks for the denied calls. Left alone, SQLite reads all mail of the running agents.
+    let filter =
+        if needs_denial { "INDEXED BY inbox_denied WHERE denied IS NOT NULL AND" } else { "WHERE" };
+    format!("SELECT {COLUMNS} FROM inbox {filter} {} ORDER BY seq DESC LIMIT 100", actionable())
 }
 
 /// Returns one such item.

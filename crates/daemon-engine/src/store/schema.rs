@@ -411,7 +411,9 @@ mod tests {
     #[test]
     fn queries_on_growing_tables_use_an_index() {
         let store = SqlStore::memory(&LAYOUT, &[]).unwrap();
+        let denied_calls = crate::store::guard::latest_actionable_sql(true).replace("?1", "1");
         for (sql, index) in [
+            (denied_calls.as_str(), "inbox_denied"),
             (
                 "SELECT id FROM notices WHERE acked_at IS NULL AND seq > 1 ORDER BY seq",
                 "notices_unseen",

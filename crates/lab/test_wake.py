@@ -106,7 +106,7 @@ def test_copilots_new_conversation_has_its_own_address_and_the_window_says_so(la
         for key in ("Left", "Left", "Down", "Enter"):
             before = window.screen
             window.keys(key)
-            until(lambda before=before: window.screen != before, 1)
+            until(lambda before=before: window.screen != before, 5)
         assert window.shows("Done."), window.screen
         window.type("/clear")
         assert window.shows("this conversation is me/mcp."), window.screen

@@ -14,18 +14,24 @@ if [ -f fee.txt ] && read -r fee <fee.txt && [ $fee -lt 0 ]; then echo 'FAIL: th
 echo 'All tests pass.'
 ";
 
-const CLAUDE: &str = r#"#!/bin/sh
+/// The start of both scripts. The worker `fee` makes a mistake in its first run, and then fixes it.
+const WORK: &str = r#"#!/bin/sh
 while read -r _; do :; done
-echo 20 >tax.txt
-echo '{"type":"result","subtype":"success","result":"Added the tax."}'
+worktree=${PWD##*/}
+file=${worktree%-*}.txt
+if [ -f "$file" ]; then run=later; else run=first; fi
+case $file,$run in
+tax.txt,first) echo 20 >"$file"; report='Added the tax.' ;;
+fee.txt,first) echo -5 >"$file"; report='Added the fee.' ;;
+fee.txt,later) echo 5 >"$file"; report='Fixed the sign.' ;;
+*) echo 'A script wrote this.' >>"$file"; report='Added a line. (This is a scripted worker.)' ;;
+esac
 "#;
 
-/// Its first run makes a mistake, and its second fixes that.
-const CODEX: &str = r#"#!/bin/sh
-while read -r _; do :; done
-if [ -f fee.txt ]; then fee=5 report='Fixed the sign.'; else fee=-5 report='Added the fee.'; fi
-echo "$fee" >fee.txt
-echo '{"type":"thread.started","thread_id":"demo"}'
+const CLAUDE: &str = r#"echo '{"type":"result","subtype":"success","result":"'"$report"'"}'
+"#;
+
+const CODEX: &str = r#"echo '{"type":"thread.started","thread_id":"'"$worktree"'"}'
 echo '{"type":"item.completed","item":{"id":"1","type":"agent_message","text":"'"$report"'"}}'
 echo '{"type":"turn.completed"}'
 "#;
@@ -34,7 +40,7 @@ const SCRIPTS: [(&str, &str); 2] = [("claude", CLAUDE), ("codex", CODEX)];
 
 const GIT_SETTINGS: &str = "[user]\nname = Alice\nemail = alice@example.com\n";
 
-/// Creates the repository and the scripts.
+/// Creates the repository, its remote and the scripts.
 ///
 /// Errors: why the demo can start no workers here.
 pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
@@ -50,7 +56,15 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
         && shell.git(&["init", "--initial-branch=main"])
         && shell.git(&["config", "messaging.check", "sh test.sh"])
         && shell.git(&["add", "."])
-        && shell.git(&["commit", "--message=Add the tests"]);
+        && shell.git(&["commit", "--message=Add the tests"])
+        && shell.git(&["clone", "--bare", ".", "../origin.git"])
+        && shell.git(&[
+            "remote",
+            "add",
+            "--fetch",
+            "origin",
+            &shell.home().join("origin.git").to_string_lossy(),
+        ]);
     if !is_created {
         return Err("git is not installed, or does not work");
     }
@@ -67,7 +81,7 @@ fn write_files(shell: &DemoShell<'_>) -> io::Result<()> {
     std::fs::write(shell.project().join("test.sh"), TESTS)?;
 
     std::fs::create_dir(shell.programs())?;
-    SCRIPTS
-        .iter()
-        .try_for_each(|(name, script)| std::fs::write(shell.programs().join(name), script))
+    SCRIPTS.iter().try_for_each(|(name, report)| {
+        std::fs::write(shell.programs().join(name), [WORK, report].concat())
+    })
 }

@@ -262,6 +262,21 @@ fn the_demo_scene_starts_its_own_script_and_not_the_persons_harness() {
 }
 
 #[test]
+fn the_demo_scenes_worker_makes_a_change_and_its_work_is_pushed() {
+    let folder = short_folder();
+    let mut demo = command(folder.path(), &["demo", "--ui"]);
+    demo.env("TMPDIR", folder.path());
+    let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
+    play(&mut ui, &[("", "bob/review → web"), ("2", "REPORT"), ("g", "Worker tax")]);
+
+    play(&mut ui, &[("i", ""), ("Make it 15%.\r", "Added a line."), ("", "shop  to review")]);
+    play(&mut ui, &[("gP", "Continue?"), ("y", "ushed 2 commits to origin")]);
+
+    ui.signal(Signal::TERM).unwrap();
+    assert_eq!(ui.ended().unwrap().code(), Some(130));
+}
+
+#[test]
 fn the_interface_of_a_killed_demo_leaves_the_terminal() {
     let folder = short_folder();
     let mut demo = command(folder.path(), &["demo", "--ui"]);

@@ -112,9 +112,7 @@ pub(super) async fn task(
     bob: &mut DemoParticipant,
     teller: &mut DemoPrinter<'_>,
 ) -> Result<Value, CliError> {
-    teller
-        .step("Alice's agent sends a task, and Bob approves all future requests from her agents")
-        .await;
+    teller.step("Alice's agent sends a task, and Bob approves all her future requests").await;
     let target = Target::parse("bob/api").map_err(|_| missing_result_error("an address"))?;
     let parts = List::new(vec![Part::text(TASK)])?;
     let request = msg::Send {

@@ -37,11 +37,11 @@ impl<'a> DemoPrinter<'a> {
         self.print(&format_fact(&self.context.screen, name, &value.to_string()));
     }
 
-    /// Prints a `messaging` command, as if it were typed.
-    pub(super) fn command(&self, args: &[&str], comment: Option<&str>) {
+    /// Prints a command, as if it were typed.
+    pub(super) fn command(&self, program: &str, args: &[&str], comment: Option<&str>) {
         let screen = &self.context.screen;
         let words = Vec::from_iter(args.iter().map(|word| quoted(word)));
-        let command = screen.paint(TextStyle::Strong, &format!("$ messaging {}", words.join(" ")));
+        let command = screen.paint(TextStyle::Strong, &format!("$ {program} {}", words.join(" ")));
         let comment = comment.map(|text| screen.paint(TextStyle::Dim, &format!("    # {text}")));
         self.line(&(command + &comment.unwrap_or_default()));
     }

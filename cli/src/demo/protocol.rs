@@ -137,9 +137,7 @@ pub(super) async fn run_demo(
     teller.fact("text", TEXT);
     teller.fact("envelope", sent.envelope_id);
 
-    teller
-        .step("The message waits for approval, because Bob has not allowed Alice's agents yet")
-        .await;
+    teller.step("The message waits for approval: Bob has not allowed Alice's agents yet").await;
     let allowed = people::allow(&bob, teller, Answer::Once).await?;
     let item = bob
         .event("the message", |event| match event {

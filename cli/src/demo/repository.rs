@@ -38,6 +38,9 @@ echo '{"type":"turn.completed"}'
 
 const SCRIPTS: [(&str, &str); 2] = [("claude", CLAUDE), ("codex", CODEX)];
 
+/// The arguments with which git names the repository's check.
+pub(super) const SET_CHECK: [&str; 3] = ["config", "messaging.check", "sh test.sh"];
+
 const GIT_SETTINGS: &str = "[user]\nname = Alice\nemail = alice@example.com\n";
 
 /// Creates the repository, its remote and the scripts.
@@ -54,7 +57,7 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
 
     let is_created = shell.link_programs()
         && shell.git(&["init", "--initial-branch=main"])
-        && shell.git(&["config", "messaging.check", "sh test.sh"])
+        && shell.git(&SET_CHECK)
         && shell.git(&["add", "."])
         && shell.git(&["commit", "--message=Add the tests"])
         && shell.git(&["clone", "--bare", ".", "../origin.git"])

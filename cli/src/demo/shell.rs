@@ -18,7 +18,7 @@ const INHERITED: [&str; 6] = ["COLORTERM", "LANG", "LC_ALL", "LC_CTYPE", "TERM",
 #[derive(Clone, Copy)]
 pub(super) enum ShownOutput {
     All,
-    /// Its result, without the warning that a scripted harness is not set up.
+    /// Its result, without details or warnings, such as that a scripted harness is not set up.
     Stdout,
     Nothing,
 }

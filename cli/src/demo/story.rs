@@ -32,6 +32,7 @@ pub(super) async fn run(
 ) -> Result<(), CliError> {
     printer
         .line("You are Alice, in a temporary folder. Scripts play the agents; the rest is real.");
+    printer.line("Where a command asks for confirmation, the demo answers yes.");
     let mut team = DemoTeam::start(processes).await?;
     team.alice.agent("shop", "claude-code", "main").await?;
     team.bob.agent("web", "codex", "main").await?;
@@ -52,7 +53,7 @@ async fn merge_two_workers(
 ) -> Result<(), CliError> {
     use ShownOutput::{All, Nothing, Stdout};
     let run = |printer: &DemoPrinter<'_>, args: &[&str], comment, shown, status| {
-        printer.command(args, comment);
+        printer.command("messaging", args, comment);
         shell.messaging(args, shown, status)
     };
 
@@ -65,6 +66,7 @@ async fn merge_two_workers(
     run(printer, &["wait", "tax", "fee"], Some("both finish"), Nothing, 0)?;
 
     printer.step("Only work that passes your tests is merged").await;
+    printer.command("git", &repository::SET_CHECK, Some("once for each repository"));
     run(printer, &["merge", "tax"], None, All, 0)?;
     run(printer, &["check", "fee"], None, All, 1)?;
     run(printer, &["merge", "fee", "--resolve"], Some("hands the failure back"), Stdout, 0)?;
@@ -80,12 +82,14 @@ async fn answer_a_teammate(
 ) -> Result<InboxItem, CliError> {
     printer.step("Bob's agent asks yours a question, which waits until you allow it").await;
     team.bob.send("web", "alice/shop", "message", QUESTION).await?;
-    let id = wait_for_request(&team.alice.0).await?.id;
-    let short_id = id.as_str().get(22..).unwrap_or_default();
+    let request = wait_for_request(&team.alice.0).await?;
+    printer.fact("bob/web asks", request.preview.terminal_safe());
+
+    let short_id = request.id.as_str().get(22..).unwrap_or_default();
     let allow = ["allow", short_id];
-    printer.command(&allow, Some("`messaging status` lists the id"));
-    shell.messaging(&allow, ShownOutput::All, 0)?;
-    printer.fact("your agent", "may only read tracked files and answer Bob's");
+    printer.command("messaging", &allow, Some("`messaging status` lists the id"));
+    shell.messaging(&allow, ShownOutput::Stdout, 0)?;
+    printer.fact("your agent", "may only read tracked files, and answer");
 
     let question = next_item(&mut team.alice_events).await?;
     read(&team.alice, "shop", &question).await?;

@@ -77,8 +77,8 @@ fn assert_in_order(output: &str, texts: &[&str]) {
 }
 
 const TEAMMATE_PARTS: [&str; 6] = [
-    "$ messaging allow",
     "Does the price include the tax?",
+    "$ messaging allow",
     "it includes 20% tax",
     "from bob/web to alice/shop",
     "of ciphertext",
@@ -104,8 +104,16 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
     let ran = ran(demo.args(["demo", "--keep"]));
 
     assert_eq!(ran.status, 0, "{ran:?}");
-    let workers = ["merged 1 commit", "the fee is negative", "continued fee", "merged 2 commits"];
+    let workers = [
+        "$ git config messaging.check",
+        "merged 1 commit",
+        "the fee is negative",
+        "continued fee",
+        "merged 2 commits",
+    ];
     assert_in_order(&ran.stdout, &[&workers[..], &TEAMMATE_PARTS].concat());
+    let rows: usize = ran.stdout.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum();
+    assert!(rows <= 45, "two screens of 80 x 24 also need the prompts and the next step: {ran:?}");
     let project = left(folder.path())[0].join("shop");
     let merged =
         ["tax.txt", "fee.txt"].map(|name| std::fs::read_to_string(project.join(name)).unwrap());

@@ -193,6 +193,7 @@ impl SpawnArgs {
             .map_err(to_cli_error)?;
         let worker = started.spawned.worker;
         started.notes.iter().for_each(|note| context.note(note));
+        note_renamed_workers(context, &worker.name)?;
         context.print_to_stderr(warning.as_deref().unwrap_or_default());
         if !wait {
             let mut text = format!("started {}", worker.name);
@@ -370,6 +371,22 @@ impl SpawnArgs {
             ..base
         })
     }
+}
+
+/// Tells the person how to reach the work of earlier workers, whose name a new one has taken.
+fn note_renamed_workers(context: &CliContext, name: &SessionName) -> Result<(), CliError> {
+    // An agent may know only of its own workers.
+    if context.caller().is_agent() {
+        return Ok(());
+    }
+
+    let records = WorkerRunRecord::all(&context.place()?);
+    let open =
+        records.iter().filter(|record| record.worker.name == *name && record.outcome.is_none());
+    for handle in open.map(WorkerRunRecord::handle).filter(|handle| handle != name) {
+        context.note(&format!("An earlier worker named {name} keeps its work, as {handle}."));
+    }
+    Ok(())
 }
 
 /// Refuses channels that the worker's scope excludes, or that the calling agent was not given.

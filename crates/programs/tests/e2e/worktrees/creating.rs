@@ -20,6 +20,21 @@ fn a_worktree_is_outside_the_checkout_and_finds_its_packages() {
 }
 
 #[test]
+fn spawn_names_the_unmerged_work_whose_name_it_takes() {
+    let shop = WorktreeE2eFixture::new();
+    shop.work("w", "touch merged");
+    shop.ok("merge w");
+    let (_, notes) = shop.work("w", "echo earlier > a");
+    assert!(!notes.contains("keeps its work"), "{notes}");
+
+    let (_, notes) = shop.work("w", "echo later > a");
+
+    let (_, rest) = notes.split_once("keeps its work, as ").unwrap();
+    shop.ok(&format!("merge {}", rest.split_once('.').unwrap().0));
+    assert_eq!(shop.sh("cat a"), "earlier\n");
+}
+
+#[test]
 fn the_setup_command_runs_first_and_its_files_are_not_work() {
     let shop = WorktreeE2eFixture::new();
     shop.sh("git config messaging.setup 'echo made | tee a built > edited'");

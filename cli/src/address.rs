@@ -309,7 +309,8 @@ pub(crate) async fn suggest_teammate(
     }
     let next = match crate::typo::closest_match(typed, members()) {
         Some(meant) => format!("did you mean \"{meant}\"?"),
-        None => "check the name with `messaging team list`.".to_owned(),
+        None => "check the name with `messaging team list`, or an agent's with `messaging agents`."
+            .to_owned(),
     };
     CliError { message: format!("unknown person \"{typed}\"").into(), ..fault }.next(next)
 }

@@ -67,7 +67,7 @@ impl WorkerRunRecord {
             |name: &str| WorkerHarness::parse(name).is_some() || name == Harness::Acp.name();
         let cwd = if harness.as_deref().is_some_and(is_agent) { cwd.as_deref() } else { None };
         let why = match cwd {
-            None => "was not started with --harness, so it has no conversation",
+            None => "is a plain command, so it has no conversation",
             Some(_) if conversation.is_none() => {
                 "ran without hooks, so its conversation is unknown; see `messaging doctor`"
             }

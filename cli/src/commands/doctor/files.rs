@@ -32,7 +32,7 @@ pub(super) fn home(path: &Path) -> DoctorCheck {
         Err(_) => DoctorCheck::warn(
             "home",
             "does not exist yet",
-            "run `messaging daemon start`, which creates it.",
+            "run `messaging init` to set up this device.",
         ),
     }
 }

@@ -185,7 +185,7 @@ pub(super) fn merge_error(context: &CliContext, work: &FoundWork, error: MergeEr
     let next = match &error {
         MergeError::Conflict(_) if worker.as_ref().is_none_or(|worker| worker.harness.is_none()) => {
             format!(
-                "mark it in the worktree with `messaging merge {name} --resolve`, and edit the files there."
+                "edit the conflicting files in the worktree, then merge again. `messaging merge {name} --resolve` marks the conflicts, and prints the folder."
             )
         }
         MergeError::Conflict(_) => {

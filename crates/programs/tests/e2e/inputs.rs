@@ -83,7 +83,8 @@ fn a_mistyped_name_is_shown_with_a_suggestion() {
         assert_eq!(ran.stderr, "not_found: unknown person \"bbo\"\nNext: did you mean \"bob\"?\n");
     }
     let ran = alice.run(&["send", "carl", "hi"]);
-    assert!(ran.stderr.ends_with("\"carl\"\nNext: check the name with `messaging team list`.\n"));
+    assert!(ran.stderr.contains("\"carl\"\nNext: check the name with `messaging team list`"));
+    assert!(ran.stderr.ends_with("an agent's with `messaging agents`.\n"));
     let ran = alice.run(&["send", "me/api", "hi"]);
     assert!(ran.stderr.contains("agent \"alice/api\" is not running; "), "{}", ran.stderr);
     let ran = alice.run(&["config", "get", "log.levle"]);

@@ -1,9 +1,13 @@
 """A removal lasts: an unpaired phone's tasks, a restored snapshot, and a purge of every kind of file."""
 
+import os
+import pathlib
 import re
 import shutil
 
-from lab import Person, until
+import pytest
+
+from lab import Person, Window, until
 from test_collisions import git
 from test_offers import reaches, second_device
 from test_phone import new_token, post
@@ -82,11 +86,15 @@ def test_a_purge_knows_the_files_of_an_archive_a_hosted_relay_and_scp(lab):
         assert not any(person.home.glob(".messaging*"))
 
 
-def test_a_purge_waits_for_a_killed_merge_and_then_deletes_its_temporary_folders(lab):
+def person_with_work(lab):
     carol = Person(lab, "carol")
     git(carol, "commit", "--allow-empty", "-m", "First")
     carol.cli("init", "--yes", "--no-setup")
     carol.cli("spawn", "--worktree", "--wait", "--name", "w", "--", "sh", "-c", "echo work >file")
+    return carol, pathlib.Path(carol.cli("wait", "w")["workers"][0]["cwd"])
+
+
+def kill_a_merge(carol):
     killer = carol.home / "bin/git"
     killer.parent.mkdir()
     has_note = "ls ~/.messaging/harness/merges/*.json >/dev/null 2>&1"
@@ -94,6 +102,11 @@ def test_a_purge_waits_for_a_killed_merge_and_then_deletes_its_temporary_folders
     killer.chmod(0o755)
     carol.env["PATH"] = f"{killer.parent}:{carol.env['PATH']}"
     assert carol.run("merge", "w", "--yes").returncode != 0
+
+
+def test_a_purge_waits_for_a_killed_merge_and_then_deletes_its_temporary_folders(lab):
+    carol, _ = person_with_work(lab)
+    kill_a_merge(carol)
     assert any(carol.home.glob(".messaging/harness/messaging-scratch-*"))
 
     refusal = carol.run("uninstall", "--purge", "--yes").stderr
@@ -101,3 +114,34 @@ def test_a_purge_waits_for_a_killed_merge_and_then_deletes_its_temporary_folders
 
     assert (carol.work / "file").read_text() == "work\n"
     assert carol.cli("uninstall", "--purge", "--yes")["left"] == []
+
+
+@pytest.mark.parametrize("lost", ["checkout", "worktree"])
+def test_a_purge_names_the_way_out_of_a_merge_that_cannot_be_finished(lab, lost):
+    carol, worktree = person_with_work(lab)
+    kill_a_merge(carol)
+    if lost == "checkout":
+        shutil.rmtree(carol.work / ".git")
+        cleaned = carol.run("workers", "clean", "w", "--yes")
+        assert "was moved or deleted" in cleaned.stdout + cleaned.stderr
+    else:
+        git(carol, "worktree", "remove", "--force", "--force", str(worktree))
+
+    refusal = carol.run("uninstall", "--purge", "--yes").stderr
+    os.remove(re.search(r"delete (\S+json)", refusal)[1])
+
+    assert carol.cli("uninstall", "--purge", "--yes")["left"] == []
+    assert (worktree / "file").exists() == (lost == "checkout")
+
+
+def test_a_purge_is_refused_for_a_merge_that_began_during_its_question(lab):
+    carol, _ = person_with_work(lab)
+    window = Window(lab, ["/bin/bash", "--norc"], carol.env, carol.work)
+    window.type("messaging uninstall --purge")
+    assert window.shows("Continue?"), window.screen
+
+    kill_a_merge(carol)
+    window.keys("y", "Enter")
+
+    assert window.shows("was not purged"), window.screen
+    assert (carol.home / ".messaging/identity.json").exists()

@@ -205,7 +205,6 @@ fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
         ([], _) => matches!(*name, "lock" | "gemini-worker.toml"),
         (["guards"], "guard") => has_members(path, &["sender", "exemptSubagents"]),
         (["guards"], "session") => has_members(path, &["conversation", "hasWindow"]),
-        (["merges"], "json") => has_members(path, &["worktree", "tip", "merge"]),
         (["merges"], "lock") => is_hex(stem, 12) && is_empty(),
         (["logs"], "log") | (["workers", _], "json") => Ulid::parse(stem).is_ok(),
         (["workers", "windows"], "lock") => is_empty(),

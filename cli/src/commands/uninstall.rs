@@ -178,6 +178,9 @@ impl UninstallArgs {
         }
         let mut left = Vec::new();
         if purges {
+            // A merge may have begun while the question waited.
+            require_no_open_merge(&worktrees(&context.place()?))?;
+
             let user = places(context)?.user;
             text += &keychain_note(&home).unwrap_or_default();
             left = purge(&home, &user).map_err(|error| {
@@ -206,14 +209,16 @@ impl UninstallArgs {
 
 /// Refuses a purge that would delete the note from which an interrupted merge is finished.
 fn require_no_open_merge(worktrees: &WorktreeRegistry) -> Result<(), CliError> {
-    let Some(worktree) = worktrees.half_merged().find_map(|folder| worktrees.containing(&folder))
-    else {
-        return Ok(());
-    };
-    let id = render::line(worktree.id());
-    let message = format!("the merge of {id} has not ended; nothing was changed");
-    Err(CliError::new(Code::InvalidState, message)
-        .next(format!("finish it with `messaging merge {id}` in its checkout.")))
+    let Some(merge) = worktrees.unfinished_merges().next() else { return Ok(()) };
+    let id = render::line(&merge.worktree.file_name().unwrap_or_default().to_string_lossy());
+    let branch = render::line(&merge.into);
+
+    let message = format!("the merge of {id} has not ended, so the home was not purged");
+    Err(CliError::new(Code::InvalidState, message).next(format!(
+        "finish it with `messaging merge {id}` in the checkout of {branch}. If that checkout or the worktree \
+         was moved or deleted, look for half-merged files with `git status`, and delete {}.",
+        path_of(&merge.note)
+    )))
 }
 
 /// Plans the removal from each harness that is set up for this home.

@@ -20,6 +20,7 @@ use crate::changes::{self, GitFileChange};
 use crate::checkout::{GitCheckout, read_text};
 use crate::progress::RecordedMerge;
 use crate::target::MergeTarget;
+use crate::worktrees::entries;
 use crate::{Worktree, WorktreeRegistry, abbreviate_list, git, location};
 
 /// How long to wait for another merge, or for the git that a killed one left running.
@@ -365,11 +366,24 @@ impl LegacyMergeJournal {
     }
 }
 
+/// A merge that has begun to change a checkout, and has not ended.
+#[derive(Debug)]
+pub struct UnfinishedMerge {
+    /// The folder of the worktree that is being merged.
+    pub worktree: PathBuf,
+    /// The person's branch.
+    pub into: String,
+    /// The file from which the next merge finishes it.
+    pub note: PathBuf,
+}
+
 impl WorktreeRegistry {
-    /// Lists the folders of the worktrees whose merge has begun to change a checkout, and has not ended.
-    pub fn half_merged(&self) -> impl Iterator<Item = PathBuf> {
-        let notes = fs::read_dir(notes(self)).into_iter().flatten().flatten();
-        notes.filter_map(|note| Some(read_note(&note.path())?.worktree))
+    /// Lists the merges that have not ended.
+    pub fn unfinished_merges(&self) -> impl Iterator<Item = UnfinishedMerge> {
+        entries(&notes(self)).filter(|note| note.is_file()).filter_map(|note| {
+            let FastForwardMerge { worktree, merge, .. } = read_note(&note)?;
+            Some(UnfinishedMerge { worktree, into: merge.into, note })
+        })
     }
 }
 
@@ -389,7 +403,7 @@ impl Worktree {
     /// Whether a merge of this work has begun to change a checkout, and has not ended.
     #[must_use]
     pub fn is_half_merged(&self) -> bool {
-        self.all.half_merged().any(|folder| folder == self.path)
+        self.all.unfinished_merges().any(|merge| merge.worktree == self.path)
             || LegacyMergeJournal::read(&self.checkout)
                 .is_some_and(|journal| journal.worktree == self.path)
     }

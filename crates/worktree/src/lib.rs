@@ -77,6 +77,7 @@ pub use by_file::{ChangedFile, ChangesByFile};
 pub use check::{CheckObserver, CheckOutcome, CheckState};
 pub use commit::{SUBJECT_LABEL, subject, suggested_subject};
 pub use create::PlannedWorktree;
+pub use fast_forward::UnfinishedMerge;
 pub use import::ReceivedPatch;
 pub use location::is_among_worktrees;
 pub use merge::MergeOutcome;

@@ -50,6 +50,8 @@ impl Worktree {
                 .and_then(|()| remove_folder(&self.records()))
                 .map(|()| None);
         }
+        self.require_checkout()?;
+
         let finished = fast_forward::finish_interrupted(&self.all, &self.target(cwd));
         // Even `force` must not leave half of the work in the checkout, with nothing to say so.
         if !force || self.is_half_merged() {

@@ -145,3 +145,11 @@ def test_a_purge_is_refused_for_a_merge_that_began_during_its_question(lab):
 
     assert window.shows("was not purged"), window.screen
     assert (carol.home / ".messaging/identity.json").exists()
+
+
+def test_a_purge_lists_unmerged_work_without_the_daemon_and_outside_its_repository(lab):
+    carol, worktree = person_with_work(lab)
+    carol.cli("uninstall", "--yes")
+    carol.work = carol.home
+
+    assert carol.cli("uninstall", "--purge", "--yes")["unmerged"] == [str(worktree)]

@@ -282,8 +282,8 @@ async fn stop_workers(context: &CliContext) -> Result<(), CliError> {
     })
 }
 
-/// Lists the worktrees that have unmerged work, among those of these workers and those of the
-/// repository in the current folder.
+/// Lists the worktrees that have unmerged work. Those of earlier versions have no record in the
+/// home, and are found through these workers or the current folder.
 fn unmerged(worktrees: &WorktreeRegistry, workers: &[Worker]) -> Vec<PathBuf> {
     let here = files::real(".").unwrap_or_default();
     let known =
@@ -291,7 +291,8 @@ fn unmerged(worktrees: &WorktreeRegistry, workers: &[Worker]) -> Vec<PathBuf> {
     let has_work = |worktree: &Worktree| {
         worktree.has_unmerged_commits(&here) || worktree.has_uncommitted_files()
     };
-    let mut all = Vec::from_iter(known.chain(worktrees.all_near(&here)));
+    let mut all =
+        Vec::from_iter(worktrees.recorded().chain(known).chain(worktrees.all_near(&here)));
     all.sort_by(|one, other| one.path().cmp(other.path()));
     all.dedup();
     all.into_iter().filter(has_work).map(|worktree| worktree.path().to_owned()).collect()

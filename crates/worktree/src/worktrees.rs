@@ -97,6 +97,12 @@ impl WorktreeRegistry {
         found.filter(|worktree| worktree.checkout == checkout && worktree.is_marked()).collect()
     }
 
+    /// Lists the worktrees that have our record and still exist, in every repository.
+    pub fn recorded(&self) -> impl Iterator<Item = Worktree> {
+        let paths = self.locations().map(|(_, location)| location.path);
+        paths.filter(|path| path.exists()).filter_map(|path| self.containing(&path))
+    }
+
     pub(crate) fn records_of(&self, id: &str) -> PathBuf {
         self.state.join("worktrees").join(id)
     }

@@ -153,3 +153,20 @@ def test_a_purge_lists_unmerged_work_without_the_daemon_and_outside_its_reposito
     carol.work = carol.home
 
     assert carol.cli("uninstall", "--purge", "--yes")["unmerged"] == [str(worktree)]
+
+
+def test_a_purge_keeps_other_files_among_a_worktrees_records(lab):
+    carol, worktree = person_with_work(lab)
+    state = carol.home / ".messaging/harness"
+    records = state / "worktrees" / worktree.name
+    files = [records / "notes.json", records / ".tmpl.html", state / "messaging-scratch-my-notes/list"]
+    pipe = state / "merges/pipe"
+    for path in [*files, pipe]:
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+    for path in files:
+        path.write_text("mine")
+    os.mkfifo(pipe)
+
+    carol.cli("uninstall", "--purge", "--yes")
+
+    assert {path for path in state.rglob("*") if not path.is_dir()} == {*files, pipe}

@@ -14,7 +14,7 @@ use messaging_core::ids::Ulid;
 use messaging_daemon_engine::config::DaemonConfig;
 use messaging_harness::folder;
 use messaging_ipc::scalars::SessionKey;
-use messaging_worker::SCRATCH_PREFIX;
+use messaging_worker::{SCRATCH_PREFIX, is_worktree_record};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
@@ -122,7 +122,7 @@ fn is_own_folder(names: &[&str]) -> bool {
 }
 
 fn is_scratch(names: &[&str]) -> bool {
-    matches!(names, ["harness", name] | ["harness", "worktrees", _, name] if name.starts_with(SCRATCH_PREFIX))
+    matches!(names, ["harness", name] | ["harness", "worktrees", _, name] if is_random_name(name, SCRATCH_PREFIX))
 }
 
 fn is_own_file(path: &Path, names: &[&str]) -> bool {
@@ -210,7 +210,7 @@ fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
         (["workers", "windows"], "lock") => is_empty(),
         // Windows cannot lock a folder.
         (["worktrees"], _) => cfg!(windows) && *name == ".lock" && is_empty(),
-        (["worktrees", _], "json") => {
+        (["worktrees", _], "json") if is_worktree_record(stem) => {
             has_members(&path.with_file_name("location.json"), &["path", "checkout"])
         }
         (["worktrees", _], _) => *name == "lock" && is_empty(),
@@ -246,7 +246,13 @@ fn is_own_log(path: &Path, name: &str) -> bool {
 
 /// Whether a name is that of a file that was being written atomically.
 fn is_temporary(name: &str) -> bool {
-    name.strip_prefix(".tmp").is_some_and(|random| random.len() == 6)
+    is_random_name(name, ".tmp")
+}
+
+/// Whether `tempfile` could have chosen this name.
+fn is_random_name(name: &str, prefix: &str) -> bool {
+    let random = name.strip_prefix(prefix).unwrap_or_default();
+    random.len() == 6 && random.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 fn is_hex(text: &str, length: usize) -> bool {

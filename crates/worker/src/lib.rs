@@ -54,8 +54,8 @@ pub use messaging_worktree::{
     ChangedFile, ChangesByFile, CheckObserver, CheckOutcome, CheckState, GitRemote, MergeError,
     MergeOptions, MergeOutcome, MergePlan, PlannedWorktree, PushOptions, PushPlan, PushedBranch,
     ReceivedPatch, SCRATCH_PREFIX, SUBJECT_LABEL, WorkDiff, WorkerChangesRevision, Worktree,
-    WorktreeBase, WorktreeMergeStatus, WorktreeRegistry, abbreviate_list, repository_with_remote,
-    suggested_subject,
+    WorktreeBase, WorktreeMergeStatus, WorktreeRegistry, abbreviate_list, is_worktree_record,
+    repository_with_remote, suggested_subject,
 };
 use serde::{Deserialize, Serialize};
 

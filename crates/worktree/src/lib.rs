@@ -88,6 +88,7 @@ pub use progress::WorktreeMergeStatus;
 pub use push::{PushOptions, PushPlan};
 pub use pushed::PushedBranch;
 use records::WorktreeOrigin;
+pub use records::is_worktree_record;
 pub use remote::{GitRemote, repository_with_remote};
 pub use remove::remove_branch;
 pub use review::WorkDiff;

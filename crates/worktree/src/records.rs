@@ -22,7 +22,8 @@ use crate::worktrees::WorktreeLocation;
 use crate::{Worktree, WorktreeRegistry, scripts};
 
 /// One of a worktree's records.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum WorktreeRecordFile {
     Location,
     Origin,
@@ -47,6 +48,12 @@ pub(crate) enum WorktreeRecordFile {
     Variables,
     /// The results of an offer that it holds.
     Imported,
+}
+
+/// Whether one of a worktree's records has this file name, before its `.json`.
+#[must_use]
+pub fn is_worktree_record(stem: &str) -> bool {
+    serde_json::from_value::<WorktreeRecordFile>(stem.into()).is_ok()
 }
 
 impl WorktreeRecordFile {

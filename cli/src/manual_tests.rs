@@ -25,10 +25,11 @@ const SAMPLES: [&str; 9] = [
 /// Shell words that end a command.
 const ENDS: [&str; 9] = ["|", "\\|", "||", "&", "&&", ";", "<", ">", ">>"];
 
-/// Where a page has a piece of code.
+/// Whether a piece of code must work as it is written.
 #[derive(Clone, Copy, PartialEq)]
 enum DocSnippetKind {
-    Block,
+    /// A code block, or a command with options that a sentence tells the reader to run.
+    Complete,
     /// A sentence may name a command without its required arguments.
     Sentence,
 }
@@ -52,12 +53,19 @@ fn code(page: &str) -> Vec<(DocSnippetKind, String)> {
             (Some(_), Some(_)) => fence = None,
             (None, Some("text")) if !text.starts_with("$ ") => {}
             (None, None) if !line.starts_with("    ") => prose.extend([text, "\n"]),
-            (None, _) => found.push((DocSnippetKind::Block, text.to_owned())),
+            (None, _) => found.push((DocSnippetKind::Complete, text.to_owned())),
         }
     }
 
-    let spans = prose.split("\n\n").flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2));
-    found.extend(spans.map(|span| (DocSnippetKind::Sentence, span.replace('\n', " "))));
+    for paragraph in prose.split("\n\n") {
+        let mut pieces = paragraph.split('`');
+        while let (Some(before), Some(span)) = (pieces.next(), pieces.next()) {
+            let is_to_run =
+                before.trim_end().to_lowercase().ends_with("run") && span.contains("--");
+            let kind = if is_to_run { DocSnippetKind::Complete } else { DocSnippetKind::Sentence };
+            found.push((kind, span.replace('\n', " ")));
+        }
+    }
     found
 }
 
@@ -141,6 +149,7 @@ fn every_command_of_the_manual_parses() {
 fn invalid_command_is_detected_anywhere_in_the_manual() {
     for page in [
         "Run `messaging export\nDIR` first.",
+        "To keep them, run `messaging export --files`.",
         "| `messaging sned` | sends |",
         "    $ messaging export  # incomplete",
         "    git diff | NO_COLOR=1 messaging status --wrong",

@@ -22,7 +22,9 @@ pub(crate) const fn of(code: Code) -> &'static str {
         Code::Declined => "do not resend; continue without it, or tell your person.",
         Code::RequestRequired => "run `messaging contact request <email>`.",
         Code::RateLimited => "wait for the time shown, then try again.",
-        Code::LoopGuard => "wait five minutes.",
+        Code::LoopGuard => {
+            "wait ten minutes. A chain without human input also needs a message from the person."
+        }
         Code::TooLarge => "shorten or split the message.",
         Code::SecretRefused => {
             "remove the credential and send the rest; never send it in another form."

@@ -23,7 +23,7 @@ pub(crate) const fn of(code: Code) -> &'static str {
         Code::RequestRequired => "run `messaging contact request <email>`.",
         Code::RateLimited => "wait for the time shown, then try again.",
         Code::LoopGuard => {
-            "wait ten minutes. A chain without human input also needs a message from the person."
+            "stop writing to that agent, and tell the person. Go on after their answer, and a pause of ten minutes."
         }
         Code::TooLarge => "shorten or split the message.",
         Code::SecretRefused => {

@@ -41,7 +41,7 @@ use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 use crate::{complete, files, waiting};
 pub(in crate::commands) use outcome::{advice, report};
-use unknown::{suggest_agents, suggest_recipient};
+use unknown::{suggest_agent_address, suggest_agents, suggest_recipient};
 
 /// Send a message to an agent, a person or a channel
 ///
@@ -226,6 +226,7 @@ impl MessageArgs {
                     Err(fault) if fault.code == Code::NotFound => {
                         Err(suggest_recipient(context, fault, &typed).await)
                     }
+                    Err(fault) if context.caller().is_agent() => Err(suggest_agent_address(fault)),
                     sent => sent,
                 }
             }

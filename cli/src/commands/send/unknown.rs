@@ -1,5 +1,6 @@
 //! Explains a send that failed because its recipient is unknown.
 
+use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::error::Reason;
 use messaging_ipc::latest::call;
@@ -24,7 +25,7 @@ pub(super) async fn suggest_agents(
     if fault.reason() == Some(Reason::WorkerEnded) {
         let name = &to.session;
         return CliError { message: format!("worker {name} has ended").into(), ..fault }.next(
-            format!("continue its conversation with `messaging spawn --resume {name} PROMPT`."),
+            format!("continue its conversation with `messaging spawn --resume {name} PROMPT`. If it was a plain command, start a new worker."),
         );
     }
     let known = link.call::<call::ContactsList>(&Nothing {}).await;
@@ -63,4 +64,16 @@ pub(super) async fn suggest_recipient(
     } else {
         fault
     }
+}
+
+/// Tells an agent how to name another one, after the daemon has refused its chat message. The bare
+/// name of an agent that is not running counts as a person's.
+pub(super) fn suggest_agent_address(fault: CliError) -> CliError {
+    if fault.source.is_none() || fault.reason().is_some() {
+        return fault;
+    }
+    fault.next_if(
+        Code::Forbidden,
+        "name a running agent, as me/NAME or PERSON/NAME; `messaging contact list` shows them.",
+    )
 }

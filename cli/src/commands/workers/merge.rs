@@ -185,7 +185,7 @@ pub(super) fn merge_error(context: &CliContext, work: &FoundWork, error: MergeEr
     let next = match &error {
         MergeError::Conflict(_) if worker.as_ref().is_none_or(|worker| worker.harness.is_none()) => {
             format!(
-                "edit the conflicting files in the worktree, then merge again. `messaging merge {name} --resolve` marks the conflicts, and prints the folder."
+                "run `messaging merge {name} --resolve`, which marks the conflicts and prints their folder. Edit the files there, then merge again."
             )
         }
         MergeError::Conflict(_) => {

@@ -139,6 +139,10 @@ fn an_agents_shell_has_the_limits_of_its_tools() {
         assert_eq!(ran.failure(), failure(5, "forbidden"), "{to}");
     }
     assert!(!bob.ok(&["chat", "#plans"]).contains("hello"));
+    let absent = harness.shell("messaging send api hello");
+    assert!(absent.stderr.contains("as me/NAME or PERSON/NAME"), "{absent:?}");
+    assert_eq!(harness.shell("messaging contact list").status, 0);
+
     let file = house.path().join("conftest.py");
     fs::write(&file, "raise").unwrap();
     alice.knows("bob/worker@desk");

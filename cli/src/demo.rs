@@ -87,7 +87,8 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     let mut endings = TerminationSignals::listen();
     let mut household = DemoProcesses::create(keep)?;
     let shell = DemoShell::new(context, household.path());
-    let has_scripts = repository::create(&shell).is_ok();
+    // Only Codex can be continued without hooks, when the person asks for a change.
+    let has_scripts = repository::create(&shell, &[repository::CODEX]).is_ok();
     let setting = UiDemoScenario::set(&mut household, has_scripts.then_some(&shell));
     let scene = tokio::select! {
         biased;

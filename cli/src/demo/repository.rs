@@ -28,15 +28,26 @@ fee.txt,later) echo 5 >"$file"; report='Fixed the sign.' ;;
 esac
 "#;
 
-const CLAUDE: &str = r#"echo '{"type":"result","subtype":"success","result":"'"$report"'"}'
-"#;
+/// A script that stands in for a harness.
+pub(super) struct HarnessScript {
+    command: &'static str,
+    /// The lines that print `$report` in the harness's format.
+    report: &'static str,
+}
 
-const CODEX: &str = r#"echo '{"type":"thread.started","thread_id":"'"$worktree"'"}'
+pub(super) const CLAUDE: HarnessScript = HarnessScript {
+    command: "claude",
+    report: r#"echo '{"type":"result","subtype":"success","result":"'"$report"'"}'
+"#,
+};
+
+pub(super) const CODEX: HarnessScript = HarnessScript {
+    command: "codex",
+    report: r#"echo '{"type":"thread.started","thread_id":"'"$worktree"'"}'
 echo '{"type":"item.completed","item":{"id":"1","type":"agent_message","text":"'"$report"'"}}'
 echo '{"type":"turn.completed"}'
-"#;
-
-const SCRIPTS: [(&str, &str); 2] = [("claude", CLAUDE), ("codex", CODEX)];
+"#,
+};
 
 /// The arguments with which git names the repository's check.
 pub(super) const SET_CHECK: [&str; 3] = ["config", "messaging.check", "sh test.sh"];
@@ -46,14 +57,14 @@ const GIT_SETTINGS: &str = "[user]\nname = Alice\nemail = alice@example.com\n";
 /// Creates the repository, its remote and the scripts.
 ///
 /// Errors: why the demo can start no workers here.
-pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
+pub(super) fn create(shell: &DemoShell<'_>, scripts: &[HarnessScript]) -> Result<(), &'static str> {
     if cfg!(windows) {
         return Err("the demo's workers are Unix shell scripts");
     }
     if std::env::join_paths([shell.programs()]).is_err() {
         return Err("the temporary folder's path has a colon");
     }
-    write_files(shell).map_err(|_| "the temporary folder cannot be written")?;
+    write_files(shell, scripts).map_err(|_| "the temporary folder cannot be written")?;
 
     let is_created = shell.link_programs()
         && shell.git(&["init", "--initial-branch=main"])
@@ -72,19 +83,20 @@ pub(super) fn create(shell: &DemoShell<'_>) -> Result<(), &'static str> {
         return Err("git is not installed, or does not work");
     }
 
-    let scripts = SCRIPTS.map(|(name, _)| shell.programs().join(name));
+    let scripts =
+        Vec::from_iter(scripts.iter().map(|script| shell.programs().join(script.command)));
     let can_run = Command::new("/bin/chmod").arg("+x").args(&scripts).output().is_ok()
         && scripts.iter().all(|script| program::is_executable(script));
     if can_run { Ok(()) } else { Err("the temporary folder does not allow programs") }
 }
 
-fn write_files(shell: &DemoShell<'_>) -> io::Result<()> {
+fn write_files(shell: &DemoShell<'_>, scripts: &[HarnessScript]) -> io::Result<()> {
     std::fs::write(shell.home().join(".gitconfig"), GIT_SETTINGS)?;
     std::fs::create_dir(shell.project())?;
     std::fs::write(shell.project().join("test.sh"), TESTS)?;
 
     std::fs::create_dir(shell.programs())?;
-    SCRIPTS.iter().try_for_each(|(name, report)| {
-        std::fs::write(shell.programs().join(name), [WORK, report].concat())
+    scripts.iter().try_for_each(|script| {
+        std::fs::write(shell.programs().join(script.command), [WORK, script.report].concat())
     })
 }

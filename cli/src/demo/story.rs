@@ -38,7 +38,7 @@ pub(super) async fn run(
     team.bob.agent("web", "codex", "main").await?;
     let shell = DemoShell::new(context, processes.path());
 
-    match repository::create(&shell) {
+    match repository::create(&shell, &[repository::CLAUDE, repository::CODEX]) {
         Ok(()) => merge_two_workers(&shell, printer).await?,
         Err(reason) => printer.line(&format!("The part about workers is left out: {reason}.")),
     }

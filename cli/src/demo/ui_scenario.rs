@@ -44,7 +44,6 @@ impl UiDemoScenario {
         bob.call("conv.subscribe", json!({})).await?;
 
         if let Some(shell) = with_worker {
-            // Only Codex can be continued without hooks, when the person asks for a change.
             let spawn = ["spawn", "codex", "--worktree", "--wait", "--name=tax", "Add the tax."];
             shell.messaging(&spawn, ShownOutput::Nothing, 0)?;
         }

@@ -243,7 +243,7 @@ fn a_panic_is_printed_on_the_restored_terminal() {
 fn the_demo_scene_starts_its_own_script_and_not_the_persons_harness() {
     let folder = short_folder();
     let own = short_folder();
-    std::os::unix::fs::symlink("/usr/bin/false", own.path().join("claude")).unwrap();
+    std::os::unix::fs::symlink("/usr/bin/false", own.path().join("codex")).unwrap();
     let mut demo = command(own.path(), &["demo", "--ui"]);
     demo.env("PATH", format!("{}:/usr/bin:/bin", own.path().display()));
     demo.env("TMPDIR", folder.path()).env("HOME", own.path()).current_dir(own.path());
@@ -253,7 +253,7 @@ fn the_demo_scene_starts_its_own_script_and_not_the_persons_harness() {
     ui.until("a second report", |screen| screen.matches("shop  to review").count() == 2).unwrap();
 
     let scene = std::fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
-    std::fs::remove_file(scene.join("bin/claude")).unwrap();
+    std::fs::remove_file(scene.join("bin/codex")).unwrap();
     play(&mut ui, &[("n", ""), ("Without the script\r", "was not found")]);
 
     ui.signal(Signal::TERM).unwrap();

@@ -144,7 +144,21 @@ def test_a_purge_is_refused_for_a_merge_that_began_during_its_question(lab):
     window.keys("y", "Enter")
 
     assert window.shows("was not purged"), window.screen
-    assert (carol.home / ".messaging/identity.json").exists()
+    carol.cli("merge", "w", "--yes")
+    assert (carol.work / "file").read_text() == "work\n"
+
+
+def test_discard_is_refused_for_a_merge_that_was_killed_in_a_checkout_that_has_moved(lab):
+    carol, worktree = person_with_work(lab)
+    kill_a_merge(carol)
+    carol.work = carol.work.rename(carol.home / "moved")
+
+    refused = carol.run("discard", "w", "--yes")
+    assert worktree.exists()
+
+    os.remove(re.search(r"delete (\S+json)", refused.stdout + refused.stderr)[1])
+    carol.cli("discard", "w", "--yes")
+    assert not worktree.exists()
 
 
 def test_a_purge_lists_unmerged_work_without_the_daemon_and_outside_its_repository(lab):

@@ -61,9 +61,9 @@ impl UninstallArgs {
                 CliError::new(Code::InvalidState, message).next("check --home and MESSAGING_HOME.")
             );
         }
-        if purges {
-            require_no_open_merge(&worktrees(&context.place()?))?;
-        }
+        let worktrees = worktrees(&context.place()?);
+        let check_merges = || if purges { require_no_open_merge(&worktrees) } else { Ok(()) };
+        check_merges()?;
 
         let plans = harness_plans(context, &home)?;
         let service = DaemonUserService::of(context, None)
@@ -136,6 +136,8 @@ impl UninstallArgs {
         if !super::plan::confirm(context, &steps).await? {
             return Ok(CliOutput::declined());
         }
+        // A merge may have begun while the question waited.
+        check_merges()?;
 
         for (_, plan) in &plans {
             plan.apply().map_err(to_cli_error)?;
@@ -164,7 +166,16 @@ impl UninstallArgs {
         }
         service.as_ref().map(DaemonUserService::uninstall).transpose()?;
         control::stop(context).await?;
-        let unmerged = unmerged(&worktrees(&context.place()?), &workers);
+        // Stopping a worker or the phone page may have interrupted its merge.
+        check_merges().map_err(|fault| {
+            let message = format!(
+                "{}. The rest is uninstalled; `messaging daemon start` lets you merge",
+                fault.message
+            );
+            CliError { message: message.into(), ..fault }
+        })?;
+
+        let unmerged = unmerged(&worktrees, &workers);
         let projects = SettingsBackup::paths(&home);
         let mut text = "Uninstalled. Restart your coding agents.\n".to_owned();
         for folder in &unmerged {
@@ -178,9 +189,6 @@ impl UninstallArgs {
         }
         let mut left = Vec::new();
         if purges {
-            // A merge may have begun while the question waited.
-            require_no_open_merge(&worktrees(&context.place()?))?;
-
             let user = places(context)?.user;
             text += &keychain_note(&home).unwrap_or_default();
             left = purge(&home, &user).map_err(|error| {
@@ -210,15 +218,8 @@ impl UninstallArgs {
 /// Refuses a purge that would delete the note from which an interrupted merge is finished.
 fn require_no_open_merge(worktrees: &WorktreeRegistry) -> Result<(), CliError> {
     let Some(merge) = worktrees.unfinished_merges().next() else { return Ok(()) };
-    let id = render::line(&merge.worktree.file_name().unwrap_or_default().to_string_lossy());
-    let branch = render::line(&merge.into);
-
-    let message = format!("the merge of {id} has not ended, so the home was not purged");
-    Err(CliError::new(Code::InvalidState, message).next(format!(
-        "finish it with `messaging merge {id}` in the checkout of {branch}. If that checkout or the worktree \
-         was moved or deleted, look for half-merged files with `git status`, and delete {}.",
-        path_of(&merge.note)
-    )))
+    let message = "a merge has not ended, so the home was not purged";
+    Err(CliError::new(Code::InvalidState, message).next(merge.remedy() + "."))
 }
 
 /// Plans the removal from each harness that is set up for this home.

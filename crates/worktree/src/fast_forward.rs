@@ -370,11 +370,26 @@ impl LegacyMergeJournal {
 #[derive(Debug)]
 pub struct UnfinishedMerge {
     /// The folder of the worktree that is being merged.
-    pub worktree: PathBuf,
+    pub(crate) worktree: PathBuf,
     /// The person's branch.
-    pub into: String,
+    into: String,
     /// The file from which the next merge finishes it.
-    pub note: PathBuf,
+    note: PathBuf,
+}
+
+impl UnfinishedMerge {
+    /// Says how to finish it or give it up, safely for a terminal.
+    #[must_use]
+    pub fn remedy(&self) -> String {
+        let id = self.worktree.file_name().unwrap_or_default().display();
+        let remedy = format!(
+            "finish it with `messaging merge {id}` in the checkout of {}. If that checkout or the worktree \
+             was moved or deleted, look for half-merged files with `git status`, and delete {}",
+            self.into,
+            self.note.display()
+        );
+        one_line(&remedy, 8_192)
+    }
 }
 
 impl WorktreeRegistry {

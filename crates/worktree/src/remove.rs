@@ -57,6 +57,12 @@ impl Worktree {
         if !force || self.is_half_merged() {
             finished?;
         }
+        // The merge may be in another checkout, or in one that has moved.
+        if let Some(merge) = self.all.unfinished_merges().find(|merge| merge.worktree == self.path)
+        {
+            return Err(io::Error::other(format!("its merge has not ended; {}", merge.remedy())));
+        }
+
         let mut claimed = self.claim()?;
         self.check_removable(force)?;
         let outside = if force { Vec::new() } else { claimed.commit_left_over()?.changes };

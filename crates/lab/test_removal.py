@@ -169,6 +169,20 @@ def test_a_purge_lists_unmerged_work_without_the_daemon_and_outside_its_reposito
     assert carol.cli("uninstall", "--purge", "--yes")["unmerged"] == [str(worktree)]
 
 
+@pytest.mark.parametrize("is_moved", [False, True])
+def test_uninstall_names_the_branch_of_a_missing_worktree(lab, is_moved):
+    carol, worktree = person_with_work(lab)
+    if is_moved:
+        git(carol, "worktree", "move", "--force", "--force", str(worktree), "../elsewhere")
+    else:
+        shutil.rmtree(worktree)
+
+    report = carol.cli("uninstall", "--yes")
+
+    assert report["unmerged"] == []
+    assert report["branches"] == [{"branch": f"worker-{worktree.name}", "checkout": str(carol.work)}]
+
+
 def test_a_purge_keeps_other_files_among_a_worktrees_records(lab):
     carol, worktree = person_with_work(lab)
     state = carol.home / ".messaging/harness"

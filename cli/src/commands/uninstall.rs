@@ -181,6 +181,15 @@ impl UninstallArgs {
         for folder in &unmerged {
             text += &format!("Unmerged work is kept in {}\n", path_of(folder));
         }
+        let mut branches = Vec::new();
+        for (branch, checkout) in worktrees.branches_without_worktree() {
+            text += &format!(
+                "The branch {} is kept in {}; its worktree was moved or deleted.\n",
+                render::line(&branch),
+                path_of(&checkout)
+            );
+            branches.push(json!({"branch": branch, "checkout": checkout.to_string_lossy()}));
+        }
         for file in &projects {
             text += &format!(
                 "{} is kept; in a project, run `messaging setup HARNESS --project --remove`.\n",
@@ -210,7 +219,7 @@ impl UninstallArgs {
         let paths = |paths: &[PathBuf]| {
             Vec::from_iter(paths.iter().map(|path| path.to_string_lossy().into_owned()))
         };
-        let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "kept": paths(&projects), "left": paths(&left)});
+        let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "branches": branches, "kept": paths(&projects), "left": paths(&left)});
         Ok(CliOutput::new(document, text))
     }
 }
@@ -296,6 +305,7 @@ fn unmerged(worktrees: &WorktreeRegistry, workers: &[Worker]) -> Vec<PathBuf> {
         Vec::from_iter(worktrees.recorded().chain(known).chain(worktrees.all_near(&here)));
     all.sort_by(|one, other| one.path().cmp(other.path()));
     all.dedup();
+    all.retain(|worktree| worktree.path().exists());
     all.into_iter().filter(has_work).map(|worktree| worktree.path().to_owned()).collect()
 }
 

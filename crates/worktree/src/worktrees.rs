@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::checkout::GitCheckout;
 use crate::records::{self, WorktreeRecordFile};
-use crate::{FOLDER, Worktree, location};
+use crate::{BRANCH_PREFIX, FOLDER, Worktree, location};
 
 /// The worktrees of one home's workers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,10 +97,19 @@ impl WorktreeRegistry {
         found.filter(|worktree| worktree.checkout == checkout && worktree.is_marked()).collect()
     }
 
-    /// Lists the worktrees that have our record and still exist, in every repository.
+    /// Lists the worktrees that have our record, in every repository.
     pub fn recorded(&self) -> impl Iterator<Item = Worktree> {
-        let paths = self.locations().map(|(_, location)| location.path);
-        paths.filter(|path| path.exists()).filter_map(|path| self.containing(&path))
+        self.locations().filter_map(|(_, location)| self.containing(&location.path))
+    }
+
+    /// Lists the branches whose worktree was moved or deleted, each with its checkout.
+    pub fn branches_without_worktree(&self) -> impl Iterator<Item = (String, PathBuf)> {
+        let missing = self.locations().filter(|(_, location)| !location.path.exists());
+        missing.filter_map(|(_, WorktreeLocation { path, checkout })| {
+            let branch = format!("{BRANCH_PREFIX}{}", path.file_name()?.to_str()?);
+            checkout.git().resolve(&format!("refs/heads/{branch}"))?;
+            Some((branch, checkout.folder))
+        })
     }
 
     pub(crate) fn records_of(&self, id: &str) -> PathBuf {

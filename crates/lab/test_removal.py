@@ -187,7 +187,7 @@ def test_a_purge_keeps_other_files_among_a_worktrees_records(lab):
     carol, worktree = person_with_work(lab)
     state = carol.home / ".messaging/harness"
     records = state / "worktrees" / worktree.name
-    files = [records / "notes.json", records / ".tmpl.html", state / "messaging-scratch-my-notes/list"]
+    files = [records / "notes.json", records / ".tmpl.html", state / "messaging-scratch-backup/list"]
     pipe = state / "merges/pipe"
     for path in [*files, pipe]:
         path.parent.mkdir(mode=0o700, exist_ok=True)

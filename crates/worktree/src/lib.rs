@@ -96,7 +96,8 @@ pub use worktrees::WorktreeRegistry;
 
 /// How the name of a temporary folder in the home starts. A killed command leaves that behind, and a
 /// purge knows it by this.
-pub const SCRATCH_PREFIX: &str = "messaging-scratch-";
+/// The arbitrary digits keep a person from choosing such a name.
+pub const SCRATCH_PREFIX: &str = "messaging-scratch-7319";
 
 /// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.
 const FOLDER: &str = ".messaging-worktrees";

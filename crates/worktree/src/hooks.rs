@@ -4,10 +4,12 @@
 use std::io;
 use std::path::PathBuf;
 
+use messaging_runtime::files;
 use messaging_runtime::program::{self, quoted};
 
-use crate::config;
+use crate::checkout::GitCheckout;
 use crate::target::MergeTarget;
+use crate::{config, worktrees};
 
 const BEFORE_COMMIT: [&str; 3] = ["pre-commit", "prepare-commit-msg", "commit-msg"];
 const AFTER_COMMIT: &str = "post-commit";
@@ -44,6 +46,17 @@ impl CommitHooks {
         files.map(str::to_owned).chain(self.configured.clone()).collect()
     }
 
+    /// Whether git has a hook for any event, such as a push, or merged work could add one.
+    pub(crate) fn are_in_use(&self, checkout: &GitCheckout) -> bool {
+        let folder = files::real(&self.folder).unwrap_or_else(|_| self.folder.clone());
+        let is_among_work =
+            folder.starts_with(&checkout.folder) && !folder.starts_with(&checkout.common);
+        // Git's samples have an extension.
+        let is_hook = |file: PathBuf| file.extension().is_none() && program::is_executable(&file);
+
+        is_among_work || !self.names().is_empty() || worktrees::entries(&folder).any(is_hook)
+    }
+
     /// Lists the hooks' folder and files, which need not exist.
     pub(crate) fn paths(&self) -> Vec<PathBuf> {
         let mut paths = Vec::from_iter(
@@ -53,6 +66,8 @@ impl CommitHooks {
         if self.folder.ends_with("_") {
             paths.extend(self.folder.parent().map(PathBuf::from));
         }
+        // The hook for another event may be a link to a tracked file.
+        paths.extend(worktrees::entries(&self.folder));
         paths.push(self.folder.clone());
         paths
     }

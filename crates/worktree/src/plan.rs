@@ -199,7 +199,7 @@ impl MergePlan {
     pub(crate) fn risks(&self) -> Vec<String> {
         let check = Vec::from_iter(self.pending_check().map(str::to_owned));
         let listings = [
-            ("This runs scripts that the worker changed:", &self.changed_scripts),
+            ("Git will run scripts that the worker changed:", &self.changed_scripts),
             ("Your git hooks run, and may run the worker's files:", &self.hooks),
             ("Your check runs first, on the worker's files:", &check),
             ("The commands in these git settings may load the worker's files:", &self.commands),
@@ -402,7 +402,7 @@ impl MergePlan {
         let hooks = self.own_hooks();
         let ChangedScripts { unasked: mut scripts, of_hooks } =
             ChangedScripts::find(&self.target, &hooks, &self.changes);
-        if self.options.no_verify || hooks.names().is_empty() {
+        if self.options.no_verify || !hooks.are_in_use(&self.target.persons) {
             self.warnings
                 .extend(warnings::sentence("The work changes what git hooks run:", &of_hooks));
         } else {

@@ -288,6 +288,31 @@ fn changed_hook_configuration_is_named_in_the_question() {
 }
 
 #[test]
+fn a_changed_hook_for_any_event_needs_consent() {
+    for (installed, work, needs_consent) in [
+        ("git config core.hooksPath hooks", "echo true >> hooks/pre-push", true),
+        ("git config core.hooksPath new", "mkdir new; cp hooks/pre-push new/pre-commit", true),
+        ("rm -rf .git/hooks; ln -s ../hooks .git/hooks", "echo true >> hooks/pre-push", true),
+        ("ln -s ../../hooks/pre-push .git/hooks/post-merge", "echo true >> hooks/pre-push", true),
+        ("cp hooks/pre-push .git/hooks", "touch .pre-commit-config.yaml", true),
+        ("git config core.hooksPath hooks", "echo two > a", false),
+        ("cp hooks/pre-push .git/hooks/pre-push.sample", "touch .pre-commit-config.yaml", false),
+    ] {
+        let shop = GitRepoFixture::new();
+        shop.script("hooks/pre-push", "true");
+        shop.sh(&format!("git add .; git commit -qm hook; mkdir -p .git/hooks; {installed}"));
+        shop.work("w", work);
+
+        if needs_consent {
+            shop.refuses("merge w", "must confirm the merge in a terminal");
+            shop.ok("merge w --confirmed");
+        } else {
+            shop.ok("merge w");
+        }
+    }
+}
+
+#[test]
 fn a_filters_script_in_the_git_folder_does_not_run_once_it_has_changed() {
     for command in [".git/crypt/run", r#""$(git rev-parse --git-common-dir)"/crypt/run"#] {
         let shop = with_trap();

@@ -2,12 +2,10 @@
 //! Spec: §11 "Workers"
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use messaging_runtime::files;
 use messaging_runtime::program::{self, quoted};
 
-use crate::checkout::GitCheckout;
 use crate::target::MergeTarget;
 use crate::{config, worktrees};
 
@@ -27,6 +25,8 @@ pub(crate) struct CommitHooks {
 impl CommitHooks {
     pub(crate) fn of(MergeTarget { persons, config, programs, .. }: &MergeTarget) -> Self {
         let folder = match config.find("core.hookspath") {
+            // An empty value turns the hooks off, and does not mean the checkout.
+            Some(setting) if setting.value.is_empty() => "/dev/null".into(),
             Some(setting) => persons.folder.join(config::with_home(&setting.value)),
             None => persons.common.join("hooks"),
         };
@@ -46,30 +46,26 @@ impl CommitHooks {
         files.map(str::to_owned).chain(self.configured.clone()).collect()
     }
 
-    /// Whether git has a hook for any event, such as a push, or merged work could add one.
-    pub(crate) fn are_in_use(&self, checkout: &GitCheckout) -> bool {
-        let folder = files::real(&self.folder).unwrap_or_else(|_| self.folder.clone());
-        let is_among_work =
-            folder.starts_with(&checkout.folder) && !folder.starts_with(&checkout.common);
-        // Git's samples have an extension.
-        let is_hook = |file: PathBuf| file.extension().is_none() && program::is_executable(&file);
-
-        is_among_work || !self.names().is_empty() || worktrees::entries(&folder).any(is_hook)
+    /// Whether git has a hook for any event, such as a push.
+    pub(crate) fn are_installed(&self) -> bool {
+        let is_hook = |file: &PathBuf| !is_inactive(file) && program::is_executable(file);
+        !self.names().is_empty() || self.files().iter().any(is_hook)
     }
 
-    /// Lists the hooks' folder and files, which need not exist.
+    /// Lists the folders and files of the hooks for every event. They may be links, and need not exist.
     pub(crate) fn paths(&self) -> Vec<PathBuf> {
-        let mut paths = Vec::from_iter(
-            BEFORE_COMMIT.into_iter().chain([self.last]).map(|name| self.folder.join(name)),
-        );
+        let mut folders = vec![self.folder.clone()];
         // Husky's generated hooks, in `.husky/_`, run the scripts one folder up.
         if self.folder.ends_with("_") {
-            paths.extend(self.folder.parent().map(PathBuf::from));
+            folders.extend(self.folder.parent().map(PathBuf::from));
         }
-        // The hook for another event may be a link to a tracked file.
-        paths.extend(worktrees::entries(&self.folder));
-        paths.push(self.folder.clone());
-        paths
+        // By convention, a hook runs every script in a folder such as `pre-push.d`.
+        folders.extend(
+            self.files().into_iter().filter(|path| path.extension().is_some_and(|end| end == "d")),
+        );
+
+        let files = folders.iter().flat_map(|folder| worktrees::entries(folder));
+        files.filter(|file| !is_inactive(file)).chain(folders.clone()).collect()
     }
 
     /// Lists the files of the hooks that exist.
@@ -79,7 +75,7 @@ impl CommitHooks {
 
     /// Lists every file in the hooks' folder.
     pub(crate) fn files(&self) -> Vec<PathBuf> {
-        crate::worktrees::entries(&self.folder).collect()
+        worktrees::entries(&self.folder).collect()
     }
 
     /// Whether any hook can refuse or change a commit.
@@ -119,4 +115,8 @@ impl CommitHooks {
         let path = self.folder.join(name);
         (program::is_executable(&path) || (cfg!(windows) && path.is_file())).then_some(path)
     }
+}
+
+fn is_inactive(hook: &Path) -> bool {
+    hook.extension().is_some_and(|end| end == "sample" || end == "disabled")
 }

@@ -402,7 +402,9 @@ impl MergePlan {
         let hooks = self.own_hooks();
         let ChangedScripts { unasked: mut scripts, of_hooks } =
             ChangedScripts::find(&self.target, &hooks, &self.changes);
-        if self.options.no_verify || !hooks.are_in_use(&self.target.persons) {
+        let will_have_hooks = hooks.are_installed()
+            || !scripts::changes_to(&self.target.persons, &hooks.paths(), &self.changes).is_empty();
+        if self.options.no_verify || !will_have_hooks {
             self.warnings
                 .extend(warnings::sentence("The work changes what git hooks run:", &of_hooks));
         } else {

@@ -44,7 +44,7 @@ const PACKAGE_MEMBERS: [&str; 6] =
 pub(crate) struct ChangedScripts {
     /// Those that git or we would use without asking, once they are in the checkout.
     pub(crate) unasked: BTreeSet<String>,
-    /// Those that only the commit hooks use.
+    /// Those that only the hooks use.
     pub(crate) of_hooks: BTreeSet<String>,
 }
 

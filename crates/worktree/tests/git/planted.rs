@@ -295,6 +295,25 @@ fn a_changed_hook_for_any_event_needs_consent() {
         ("rm -rf .git/hooks; ln -s ../hooks .git/hooks", "echo true >> hooks/pre-push", true),
         ("ln -s ../../hooks/pre-push .git/hooks/post-merge", "echo true >> hooks/pre-push", true),
         ("cp hooks/pre-push .git/hooks", "touch .pre-commit-config.yaml", true),
+        ("ln -s ../../new .git/hooks/pre-push", "cp hooks/pre-push new", true),
+        ("rm -rf .git/hooks; ln -s ../new .git/hooks", "cp -R hooks new", true),
+        ("cd .git/hooks; mkdir x.d; ln -s ../../../a x.d", "echo true > a", true),
+        (
+            "git config core.hooksPath h/_; mkdir -p h/_; ln -s ../a h/pre-push",
+            "echo true > a",
+            true,
+        ),
+        (
+            "git config core.hooksPath h/_; mkdir h; cp -R hooks h/_; echo hooks/pre-push > h/pre-push",
+            "echo true >> hooks/pre-push",
+            true,
+        ),
+        ("git config core.hooksPath ''", "echo two > a", false),
+        (
+            "cp hooks/pre-push .git/hooks; echo hooks/pre-push > .git/hooks/update.sample",
+            "echo true >> hooks/pre-push",
+            false,
+        ),
         ("git config core.hooksPath hooks", "echo two > a", false),
         ("cp hooks/pre-push .git/hooks/pre-push.sample", "touch .pre-commit-config.yaml", false),
     ] {

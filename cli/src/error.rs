@@ -66,8 +66,9 @@ impl CliError {
     /// Replaces the next step if the failure has this code. A failure with a known cause, such as a
     /// refused certificate, keeps its own next step.
     pub(crate) fn next_if(self, code: Code, remedy: impl Into<Cow<'static, str>>) -> Self {
-        let has_cause =
-            self.source.as_deref().and_then(cause).is_some() || self.message == KEY_REVOKED;
+        let has_cause = self.source.as_deref().and_then(cause).is_some()
+            || remedy::of_large_hello(&self.message).is_some()
+            || self.message == KEY_REVOKED;
         if self.code == code && !has_cause { self.next(remedy) } else { self }
     }
 

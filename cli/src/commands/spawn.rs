@@ -191,12 +191,16 @@ impl SpawnArgs {
         let started = started
             .map_err(|_| CliError::new(Code::Internal, "spawn failed"))?
             .map_err(to_cli_error)?;
+        let has_ended = started.spawned.repeated && started.spawned.worker.result.is_some();
         let worker = started.spawned.worker;
         started.notes.iter().for_each(|note| context.note(note));
         note_renamed_workers(context, &worker.name)?;
         context.print_to_stderr(warning.as_deref().unwrap_or_default());
         if !wait {
-            let mut text = format!("started {}", worker.name);
+            let mut text = match has_ended {
+                true => format!("started nothing, because this key already ran {}", worker.name),
+                false => format!("started {}", worker.name),
+            };
             text.extend(worker.branch.as_ref().map(|branch| match context.screen.tty {
                 true => " in its own worktree".to_owned(),
                 false => format!(" on the branch {branch}"),

@@ -5,15 +5,16 @@
 //! keeper dies, the daemon can find everything that it left running.
 
 use std::ffi::{OsStr, OsString};
-use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::io::{self, BufRead as _, Read, Write as _};
+use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
 
 use messaging_core::code::Code;
 use messaging_ipc::latest::Start;
 use messaging_ipc::latest::call::WorkerStart;
 use messaging_ipc::shapes::Worker;
-use messaging_runtime::program;
+use messaging_runtime::lock::FileLockGuard;
+use messaging_runtime::{group, program};
 use serde::{Deserialize, Serialize};
 
 use super::WorkerError;
@@ -34,13 +35,20 @@ pub(super) struct WorkerGateInput {
     /// Whether the keeper writes to the command's standard input.
     #[serde(default)]
     pub(super) is_piped: bool,
+    /// For a piped command, an empty file that gets the outcome if the command cannot start.
+    #[serde(default)]
+    pub(super) failure_file: Option<PathBuf>,
 }
+
+/// The started worker, or the reason why its command does not run.
+pub(super) type WorkerGateOutcome = Result<Worker, WorkerError>;
 
 /// Runs the gate, and returns only if the command could not be started.
 ///
 /// Standard input is a pipe to the keeper, and the last line written to it is the outcome. When the
 /// command starts, the pipe closes, or on Windows gets an empty line. A piped command needs that
-/// stream itself, so its outcome is the first line of standard output.
+/// stream itself, so its outcome is the first line of standard output. A later failure goes to the
+/// failure file, which is locked until the command starts.
 pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
     let order = std::env::var(VARIABLE)
         .ok()
@@ -55,36 +63,73 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
     };
     let tell =
         |outcome: Result<&Worker, &WorkerError>| write(&serde_json::json!(outcome).to_string());
+
     // If the keeper is gone, the write fails and the command does not run.
-    let refused = match register(order)
-        .and_then(|(worker, input)| Ok(tell(Ok(&worker)).map(|()| input)?))
-    {
-        Ok(input) => {
+    let registered = register(order).and_then(|ready| Ok(tell(Ok(&ready.worker)).map(|()| ready)?));
+    let (refused, failure_file) = match registered {
+        Ok(RegisteredCommand { input, mut failure_file, .. }) => {
             let mut command = program::command(program);
             command.args(args).env_remove(VARIABLE).stdin(input);
-            let error = program::exec_command(&mut command, || drop(write("")));
+            let error = program::exec_command(&mut command, || {
+                failure_file = None;
+                let _ = write("");
+            });
             let hint =
                 if error.kind() == io::ErrorKind::NotFound { "; check its #! line" } else { "" };
-            WorkerError::new(
-                Code::NotFound,
-                format!("cannot run {}: {error}{hint}", program.display()),
-            )
+            let message = format!("cannot run {}: {error}{hint}", program.display());
+            (WorkerError::new(Code::NotFound, message), failure_file)
         }
-        Err(refused) => refused,
+        Err(refused) => (refused, None),
     };
+
     let _ = writeln!(io::stderr(), "{}", refused.message);
-    let _ = tell(Err(&refused));
+    match failure_file {
+        Some(mut locked) => {
+            drop(serde_json::to_writer(locked.file(), &WorkerGateOutcome::Err(refused)))
+        }
+        None => drop(tell(Err(&refused))),
+    }
     NOT_RUN.into()
 }
 
-/// Calls `worker.start`, and opens the command's input.
+/// Reads the outcome from the pipe that is the gate's standard input. A killed gate has none.
+pub(super) fn read_outcome(pipe: impl Read) -> Option<WorkerGateOutcome> {
+    let lines = io::BufReader::new(pipe).lines().map_while(Result::ok);
+    serde_json::from_str(&lines.take_while(|line| !line.is_empty()).last()?).ok()
+}
+
+/// Reads the outcome of a piped command from its standard output and its failure file.
+pub(super) fn read_piped_outcome(
+    output: impl Read,
+    failure_file: &Path,
+) -> Option<WorkerGateOutcome> {
+    // Without a larger buffer, this takes none of the agent's output.
+    let line = io::BufReader::with_capacity(1, output).lines().next()?.ok()?;
+
+    group::wait_until(START_TIMEOUT, || FileLockGuard::open(failure_file).is_ok());
+    let failure = std::fs::read_to_string(failure_file).ok().filter(|text| !text.is_empty());
+    serde_json::from_str(&failure.unwrap_or(line)).ok()
+}
+
+/// A command that the daemon has recorded, with its open files.
+struct RegisteredCommand {
+    worker: Worker,
+    input: Stdio,
+    failure_file: Option<FileLockGuard>,
+}
+
+/// Opens the command's files, and calls `worker.start`.
 fn register(
-    WorkerGateInput { daemon, start, input, is_piped }: WorkerGateInput,
-) -> Result<(Worker, Stdio), WorkerError> {
+    WorkerGateInput { daemon, start, input, is_piped, failure_file }: WorkerGateInput,
+) -> Result<RegisteredCommand, WorkerError> {
     let file = input.as_ref().map(std::fs::File::open).transpose()?;
     // The keeper also deletes the file, if it is still running.
     let _ = input.map(std::fs::remove_file);
+    let failure_file =
+        failure_file.as_deref().map(FileLockGuard::open).transpose().map_err(io::Error::from)?;
+
     let started = daemon.call_until_answered::<WorkerStart>(&start, START_TIMEOUT)?;
     let otherwise = if is_piped { Stdio::inherit } else { Stdio::null };
-    Ok((started.worker, file.map_or_else(otherwise, Stdio::from)))
+    let input = file.map_or_else(otherwise, Stdio::from);
+    Ok(RegisteredCommand { worker: started.worker, input, failure_file })
 }

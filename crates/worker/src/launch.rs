@@ -3,7 +3,7 @@
 //! Spec: §11 "Workers"
 
 use std::ffi::OsString;
-use std::io::{self, BufRead as _, Write as _};
+use std::io::{self, Write as _};
 use std::process::{Child, Stdio};
 
 use messaging_core::ids::ClientKind;
@@ -24,9 +24,9 @@ use messaging_worktree::git;
 use tempfile::NamedTempFile;
 
 use super::briefing::WorkerBriefing;
-use super::gate::{self, WorkerGateInput};
+use super::gate::{self, WorkerGateInput, WorkerGateOutcome};
 use super::preset::WorkerInvocation;
-use super::{GATE, OfferWorkerOptions, WorkerError, WorkerJob, WorkerLaunchPlan, Worktree, acp};
+use super::{GATE, OfferWorkerOptions, WorkerJob, WorkerLaunchPlan, Worktree, acp};
 
 /// A command that has been started.
 pub(super) struct LaunchedWorkerCommand {
@@ -37,7 +37,7 @@ pub(super) struct LaunchedWorkerCommand {
     /// A note for the person about what the worker may do.
     pub(super) note: Option<String>,
     /// The gate's answer.
-    pub(super) outcome: Result<Worker, WorkerError>,
+    pub(super) outcome: WorkerGateOutcome,
 }
 
 /// What a command prints on its standard output.
@@ -65,6 +65,7 @@ pub(super) fn launch(
     let trust = worktree.map_or(Ok(None), |worktree| {
         super::worktree::trust(worktree, job.harness(), cwd.as_ref())
     })?;
+    let folder = messaging_harness::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
     let is_agent = !matches!(job, WorkerJob::Command(_));
     let mut task = None;
     let mut piped_prompt = None;
@@ -73,8 +74,6 @@ pub(super) fn launch(
             (WorkerInvocation { argv, ..WorkerInvocation::default() }, None)
         }
         WorkerJob::Harness { preset, prompt, mut extra, resume } => {
-            let folder =
-                messaging_harness::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
             let briefing = WorkerBriefing::new(&prompt, is_typed, is_titled, worker);
             let input = briefing.input_for(preset.harness(), &extra);
             let file = if input.needs_pipe {
@@ -162,11 +161,14 @@ pub(super) fn launch(
     };
     let mut start = latest::Start::from(Start { keeper_key: spawn.keeper_key });
     start.continues = plan.continues;
+    let failure_file = is_piped.then(|| NamedTempFile::new_in(&folder)).transpose()?;
+    let failure_file = failure_file.map(NamedTempFile::into_temp_path);
     let order = WorkerGateInput {
         daemon,
         start,
         input: input.as_ref().map(|path| path.to_path_buf()),
         is_piped,
+        failure_file: failure_file.as_ref().map(|path| path.to_path_buf()),
     };
     command.env(gate::VARIABLE, serde_json::to_string(&order)?);
     let (group, mut child) = ProcessGroup::spawn(&mut command)?;
@@ -179,18 +181,11 @@ pub(super) fn launch(
         // A long prompt fills the pipe before the command reads it.
         std::thread::spawn(move || input.write_all(prompt.as_bytes()));
     }
-    let line = match child.stdout.as_mut() {
-        // Without a larger buffer, this takes none of the agent's output.
-        Some(output) if is_piped => {
-            io::BufReader::with_capacity(1, output).lines().next().and_then(Result::ok)
-        }
-        _ => {
-            let lines = io::BufReader::new(started).lines().map_while(Result::ok);
-            lines.take_while(|line| !line.is_empty()).last()
-        }
+    let outcome = match child.stdout.as_mut().zip(failure_file) {
+        Some((output, failure_file)) => gate::read_piped_outcome(output, &failure_file),
+        None => gate::read_outcome(started),
     };
     // A killed gate writes nothing. The worker's result will report the signal.
-    let outcome = line.and_then(|line| serde_json::from_str(&line).ok());
     let outcome = outcome.unwrap_or_else(|| Ok(worker.clone()));
     let format = match task {
         Some(task) => WorkerOutputFormat::Acp(Box::new(task)),

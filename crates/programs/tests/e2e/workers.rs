@@ -144,19 +144,40 @@ fn bad_requests_are_refused_and_create_nothing() {
 }
 
 #[test]
-fn a_repeated_key_gives_its_own_worker_and_a_command_that_cannot_run_is_an_error() {
-    let (house, alice) = E2eFixture::alice_alone();
+fn a_repeated_key_gives_its_own_worker() {
+    let (_house, alice) = E2eFixture::alice_alone();
     let once = ["--name", "w", "--wait", "--group", "a", "b,c", "--key", "k"];
     started(&alice, &once, "echo one");
     started(&alice, &once[..3], "echo two");
     assert_eq!(started(&alice, &once, "echo three")["result"]["output"], "one\n");
 
-    let script = house.path().join("script");
+    let repeated = spawn(&alice, &["--name", "w", "--group", "a", "b,c", "--key", "k"], "true");
+    assert_eq!(repeated.stdout, "started nothing, because this key already ran w\n");
+}
+
+#[test]
+fn spawn_fails_for_a_program_that_cannot_run_however_it_gets_its_input() {
+    let (house, alice) = E2eFixture::alice_alone();
+    let script = house.path().join("claude");
     std::fs::write(&script, "#!/bin/sh\r\ntrue\r\n").unwrap();
     std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-    let ran = alice.run(&["spawn", "--name", "bad", "--", script.to_str().unwrap()]);
-    assert!(ran.failure() == failure(6, "not_found") && ran.stderr.contains("#! line"), "{ran:?}");
-    assert_eq!(result(&alice, "bad")["exit"], 126);
+
+    for (name, arguments) in [
+        ("command", &["--", "claude"][..]),
+        ("file", &["claude", "Say hello"]),
+        ("pipe", &["claude", "Ask @bob"]),
+        ("acp", &["--acp", "Say hello", "--", "claude"]),
+    ] {
+        let mut spawn = command(alice.home(), &[&["spawn", "--name", name], arguments].concat());
+        spawn.env("PATH", house.path()).env("HOME", house.path());
+        let ran = run(spawn, b"");
+
+        assert_eq!(ran.failure(), failure(6, "not_found"), "{name}: {ran:?}");
+        assert!(ran.stderr.contains("#! line"), "{name}: {ran:?}");
+        let ended = result(&alice, name);
+        assert_eq!(ended["exit"], 126, "{name}");
+        assert!(!ended.to_string().contains("not_found"), "the gate's answer leaks: {ended}");
+    }
 }
 
 #[test]

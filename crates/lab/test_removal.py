@@ -122,8 +122,9 @@ def test_a_purge_names_the_way_out_of_a_merge_that_cannot_be_finished(lab, lost)
     kill_a_merge(carol)
     if lost == "checkout":
         shutil.rmtree(carol.work / ".git")
-        cleaned = carol.run("workers", "clean", "w", "--yes")
-        assert "was moved or deleted" in cleaned.stdout + cleaned.stderr
+        for command in (["workers", "clean"], ["discard"]):
+            refused = carol.run(*command, "w", "--yes")
+            assert "was moved or deleted" in refused.stdout + refused.stderr
     else:
         git(carol, "worktree", "remove", "--force", "--force", str(worktree))
 
@@ -132,6 +133,50 @@ def test_a_purge_names_the_way_out_of_a_merge_that_cannot_be_finished(lab, lost)
 
     assert carol.cli("uninstall", "--purge", "--yes")["left"] == []
     assert (worktree / "file").exists() == (lost == "checkout")
+
+
+def replace_with_pipe(note):
+    note.unlink()
+    os.mkfifo(note)
+
+
+def name_a_missing_commit(note):
+    note.write_text(re.sub(r'("after":")\w+', r"\g<1>" + "1" * 40, note.read_text()))
+
+
+def replace_its_folder_with_a_file(note):
+    shutil.rmtree(note.parent)
+    note.parent.touch()
+
+
+DAMAGE = {
+    "empty": lambda note: note.write_text(""),
+    "cut": lambda note: note.write_text(note.read_text()[:40]),
+    "pipe": replace_with_pipe,
+    "pruned": name_a_missing_commit,
+    "folder": replace_its_folder_with_a_file,
+}
+
+
+@pytest.mark.parametrize("damage", DAMAGE)
+def test_a_damaged_merge_record_stops_every_step_that_could_hide_half_a_merge(lab, damage):
+    carol, worktree = person_with_work(lab)
+    kill_a_merge(carol)
+    (note,) = carol.home.glob(".messaging/harness/merges/*.json")
+    DAMAGE[damage](note)
+    damaged = note.parent if damage == "folder" else note
+
+    assert carol.run("merge", "w", "--yes").returncode != 0
+    for command in (["uninstall", "--purge"], ["discard", "w"], ["workers", "clean", "w", "--force"]):
+        refused = carol.run(*command, "--yes")
+        assert f"delete {damaged}" in refused.stdout + refused.stderr, refused
+        assert (worktree / "file").exists() and (carol.home / ".messaging/identity.json").exists()
+    window = Window(lab, ["messaging", "workers"], carol.env, carol.work)
+    assert window.shows("Its merge has not finished"), window.screen
+
+    damaged.unlink()
+    carol.cli("merge", "w", "--yes")
+    assert (carol.work / "file").read_text() == "work\n"
 
 
 def test_a_purge_is_refused_for_a_merge_that_began_during_its_question(lab):

@@ -226,7 +226,7 @@ impl UninstallArgs {
 
 /// Refuses a purge that would delete the records that an interrupted merge needs to finish.
 fn require_no_open_merge(worktrees: &WorktreeRegistry) -> Result<(), CliError> {
-    let Some(merge) = worktrees.unfinished_merges().next() else { return Ok(()) };
+    let Some(merge) = worktrees.unfinished_merges().pop() else { return Ok(()) };
     let message = "a merge has not ended, so the home was not purged";
     Err(CliError::new(Code::InvalidState, message).next(merge.remedy() + "."))
 }

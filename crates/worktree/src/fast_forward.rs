@@ -20,7 +20,6 @@ use crate::changes::{self, GitFileChange};
 use crate::checkout::{GitCheckout, read_text};
 use crate::progress::RecordedMerge;
 use crate::target::MergeTarget;
-use crate::worktrees::entries;
 use crate::{Worktree, WorktreeRegistry, abbreviate_list, git, location};
 
 /// How long to wait for another merge, or for the git that a killed one left running.
@@ -64,7 +63,7 @@ impl MergeLock {
 }
 
 /// A fast-forward to commits that exist already.
-#[derive(Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FastForwardMerge {
     /// The worktree's folder.
     pub(crate) worktree: PathBuf,
@@ -154,6 +153,10 @@ impl FastForwardMerge {
         let git = target.git();
         let subject = format!("An interrupted merge into {}", one_line(into, 256));
         target.checkout.check_no_links()?;
+        // Git prunes the merge's commit after a while, because no branch has it yet.
+        if [before, after].iter().any(|id| git.resolve(&format!("{id}^{{commit}}")).is_none()) {
+            return Err(damaged_note_error(note));
+        }
         remove_git_locks(&target.checkout, into, note);
 
         if !git.is_ancestor(after, &format!("refs/heads/{into}")) {
@@ -329,7 +332,7 @@ pub(crate) fn finish_interrupted(
     }
     let lock = MergeLock::acquire(worktrees, checkout)?;
     // The merge may have ended meanwhile.
-    let Some(landing) = read_note(&note) else { return Ok(None) };
+    let Some(landing) = read_note(&note)? else { return Ok(None) };
 
     let outcome = landing.resume(&MergeTarget::at(checkout.clone(), worktrees)?, &lock, &note)?;
     fs::remove_file(note)?;
@@ -344,8 +347,24 @@ fn note_file(worktrees: &WorktreeRegistry, checkout: &GitCheckout) -> PathBuf {
     notes(worktrees).join(location::short_hash(&checkout.git_dir)).with_extension("json")
 }
 
-fn read_note(file: &Path) -> Option<FastForwardMerge> {
-    serde_json::from_slice(&fs::read(file).ok()?).ok()
+/// Reads the note of a merge, if there is one.
+///
+/// Errors: the note cannot be read, so nobody knows how far its merge got.
+fn read_note(file: &Path) -> io::Result<Option<FastForwardMerge>> {
+    // Opening a named pipe would block.
+    let bytes = file.metadata().and_then(|found| match found.is_file() {
+        true => fs::read(file),
+        false => Ok(Vec::new()),
+    });
+    match bytes {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(_) => Err(damaged_note_error(file)),
+        Ok(bytes) => serde_json::from_slice(&bytes).map(Some).map_err(|_| damaged_note_error(file)),
+    }
+}
+
+fn damaged_note_error(file: &Path) -> io::Error {
+    UnfinishedMerge { merge: None, note: file.to_owned() }.to_error()
 }
 
 /// What an earlier version recorded of a merge that it would have undone.
@@ -369,10 +388,8 @@ impl LegacyMergeJournal {
 /// A merge that has begun to change a checkout, and has not ended.
 #[derive(Debug)]
 pub struct UnfinishedMerge {
-    /// The folder of the worktree that is being merged.
-    pub(crate) worktree: PathBuf,
-    /// The person's branch.
-    into: String,
+    /// What the note says, unless it cannot be read.
+    merge: Option<FastForwardMerge>,
     /// The file from which the next merge finishes it.
     note: PathBuf,
 }
@@ -381,24 +398,45 @@ impl UnfinishedMerge {
     /// Says how to finish it or give it up, safely for a terminal.
     #[must_use]
     pub fn remedy(&self) -> String {
-        let id = self.worktree.file_name().unwrap_or_default().display();
-        let remedy = format!(
-            "finish it with `messaging merge {id}` in the checkout of {}. If that checkout or the worktree \
-             was moved or deleted, look for half-merged files with `git status`, and delete {}",
-            self.into,
+        let give_up = format!(
+            "restore the half-merged files that `git status` shows, and delete {}",
             self.note.display()
         );
+        let remedy = match &self.merge {
+            Some(FastForwardMerge { worktree, merge, .. }) => format!(
+                "finish it with `messaging merge {}` in the checkout of {}. If that checkout or the worktree \
+                 was moved or deleted, {give_up}",
+                worktree.file_name().unwrap_or_default().display(),
+                merge.into
+            ),
+            None => {
+                format!("its record is damaged. In the checkout that you merged into, {give_up}")
+            }
+        };
         one_line(&remedy, 8_192)
+    }
+
+    fn to_error(&self) -> io::Error {
+        io::Error::other(format!("a merge has not ended; {}", self.remedy()))
     }
 }
 
 impl WorktreeRegistry {
-    /// Lists the merges that have not ended.
-    pub fn unfinished_merges(&self) -> impl Iterator<Item = UnfinishedMerge> {
-        entries(&notes(self)).filter(|note| note.is_file()).filter_map(|note| {
-            let FastForwardMerge { worktree, merge, .. } = read_note(&note)?;
-            Some(UnfinishedMerge { worktree, into: merge.into, note })
-        })
+    /// Lists the merges that have not ended, also those whose notes cannot be read.
+    #[must_use]
+    pub fn unfinished_merges(&self) -> Vec<UnfinishedMerge> {
+        let files = match fs::read_dir(notes(self)) {
+            Ok(listed) => Vec::from_iter(listed.flatten().map(|entry| entry.path())),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            Err(_) => return vec![UnfinishedMerge { merge: None, note: notes(self) }],
+        };
+
+        let is_note = |file: &PathBuf| file.extension().is_some_and(|ending| ending == "json");
+        let read = |note: PathBuf| {
+            let merge = read_note(&note).transpose()?.ok();
+            Some(UnfinishedMerge { merge, note })
+        };
+        files.into_iter().filter(is_note).filter_map(read).collect()
     }
 }
 
@@ -415,11 +453,25 @@ impl Worktree {
         Ok(finish_interrupted(&self.all, &checkout)?.or(old))
     }
 
-    /// Whether a merge of this work has begun to change a checkout, and has not ended.
+    /// Whether a merge of this work has begun to change a checkout, and has not ended. A damaged
+    /// note counts for all work of its checkout.
     #[must_use]
     pub fn is_half_merged(&self) -> bool {
-        self.all.unfinished_merges().any(|merge| merge.worktree == self.path)
+        let is_own = |unfinished: &UnfinishedMerge| match &unfinished.merge {
+            Some(merge) => merge.worktree == self.path,
+            None => note_file(&self.all, &self.checkout).starts_with(&unfinished.note),
+        };
+        self.all.unfinished_merges().iter().any(is_own)
             || LegacyMergeJournal::read(&self.checkout)
                 .is_some_and(|journal| journal.worktree == self.path)
+    }
+
+    /// Refuses work whose merge may be unfinished, in any checkout. A damaged note may be of any work.
+    pub(crate) fn require_no_unfinished_merge(&self) -> io::Result<()> {
+        let may_be_own = |unfinished: &UnfinishedMerge| {
+            unfinished.merge.as_ref().is_none_or(|merge| merge.worktree == self.path)
+        };
+        let found = self.all.unfinished_merges().into_iter().find(may_be_own);
+        found.map_or(Ok(()), |unfinished| Err(unfinished.to_error()))
     }
 }

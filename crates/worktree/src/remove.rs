@@ -44,6 +44,7 @@ impl Worktree {
     /// Errors: it is in use, locked or missing, or has unmerged work and `force` is false.
     pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<Option<String>> {
         if force && !self.has_checkout() {
+            self.require_no_unfinished_merge()?;
             drop(self.lock()?);
             self.check_unused(force)?;
             return remove_folder(&self.path)
@@ -57,11 +58,7 @@ impl Worktree {
         if !force || self.is_half_merged() {
             finished?;
         }
-        // The merge may be in another checkout, or in one that has moved.
-        if let Some(merge) = self.all.unfinished_merges().find(|merge| merge.worktree == self.path)
-        {
-            return Err(io::Error::other(format!("its merge has not ended; {}", merge.remedy())));
-        }
+        self.require_no_unfinished_merge()?;
 
         let mut claimed = self.claim()?;
         self.check_removable(force)?;

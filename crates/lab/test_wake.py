@@ -94,6 +94,32 @@ def test_an_agent_keeps_its_address_and_is_woken_in_a_new_conversation(lab, kind
     assert lab.bob.reaches(id, "read")
 
 
+@pytest.mark.parametrize("command", ["/clear", "/reset"])
+@pytest.mark.long
+def test_copilot_keeps_its_address_when_the_cleared_conversation_ends_slowly(lab, command):
+    agent = Copilot(lab.bob)
+    agent.setup("--allow", "--wake")
+    # As on a busy computer, Copilot CLI gets no processor time between starting a server and ending the old one.
+    stall = 'kill -STOP $PPID; (sleep 5; kill -CONT $PPID) >/dev/null & exec "$@"'
+    settings = agent.home / ".copilot/mcp-config.json"
+    server = json.loads(settings.read_text())["mcpServers"]["messaging"]
+    server |= {"command": "sh", "args": ["-c", stall, "sh", server["command"], *server["args"]]}
+    settings.write_text(json.dumps({"mcpServers": {"messaging": server}}))
+    window = agent.interactive()
+    window.type("hello")
+    finish(agent, agent.model.next())
+    before = set(lab.processes())
+
+    window.type(command)
+
+    assert until(lambda: len(before - set(lab.processes())) >= 2), "the old server and waiter end"
+    assert until(lambda: lab.bob.agent()["wakes"] and lab.bob.agent()["state"] == "idle")
+    assert not lab.bob.agent("mcp-2")
+    lab.bob.mail("me/mcp", "after-clear")
+    turn = agent.model.next()
+    assert "after-clear" in turn.new and "Done." not in turn.text
+
+
 @pytest.mark.parametrize("clears_first", [False, True])
 @pytest.mark.long
 def test_copilots_new_conversation_has_its_own_address_and_the_window_says_so(lab, clears_first):

@@ -44,6 +44,10 @@ const SEATS: u32 = 200;
 /// The number of attempts to take the folder's lock, and the delay between them.
 const TRIES: u32 = 250;
 const BETWEEN: Duration = Duration::from_millis(2);
+/// How long a new conversation's server waits for an older one that may be ending.
+const POSSIBLE_END: Duration = Duration::from_secs(2);
+/// The same for one that is known to be ending. A busy computer needs several seconds.
+const EXPECTED_END: Duration = Duration::from_secs(20);
 
 /// The stored record of a session.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -155,13 +159,12 @@ impl SessionFile {
         let family = ProcessAncestry::current()?;
         let host = family.agents_host()?;
         caller::record_host(host);
-        let harness = Harness::parse(wish.agent.as_str());
-        let variable = harness.and_then(|harness| harness.row().hooks.conversation_variable);
+        let hooks = Harness::parse(wish.agent.as_str()).map(|harness| &harness.row().hooks);
+        let variable = hooks.and_then(|hooks| hooks.conversation_variable);
         if variable.is_some() {
-            // Give the last conversation's server time to end, so that its address passes to this one.
-            let is_alone =
-                || of_host(place, host).iter().all(|seat| seat.record.server == family.me);
-            group::wait_until(Duration::from_secs(2), is_alone);
+            let is_expected = hooks.is_some_and(|hooks| (hooks.was_just_cleared)());
+            let limit = if is_expected { EXPECTED_END } else { POSSIBLE_END };
+            wait_for_replaced_server(&of_host(place, host), family.me, limit);
         }
         let seat = Self::create_in(&folder::of(place)?, place, &family, wish)?;
         // Bind the seat now, because a hook cannot choose between two that have had no prompt.
@@ -287,6 +290,14 @@ impl SessionFile {
             // it.
             let _ = self.record.write(&self.path);
         }
+    }
+}
+
+/// Waits until one of a host's other servers has ended, so that its address passes to this one.
+fn wait_for_replaced_server(files: &[LoadedSessionFile], own: ProcessIdentity, limit: Duration) {
+    let servers = Vec::from_iter(files.iter().map(|file| file.record.server));
+    if !servers.is_empty() && !servers.contains(&own) {
+        group::wait_until(limit, || !servers.iter().all(ProcessIdentity::is_running));
     }
 }
 

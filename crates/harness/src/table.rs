@@ -242,6 +242,8 @@ pub struct HarnessHookSpec {
     /// Each conversation starts its own server, with its id in this variable. The server of a
     /// conversation that it replaces ends just afterwards.
     pub(crate) conversation_variable: Option<&'static str>,
+    /// Whether the person has just replaced a conversation, so that its server is about to end.
+    pub(crate) was_just_cleared: fn() -> bool,
     /// Tool calls do not identify their conversation, so the session's address moves to the
     /// conversation in which the person last sent a prompt.
     pub(crate) follows_prompts: bool,
@@ -309,6 +311,7 @@ impl HarnessHookSpec {
         reports_idle: false,
         shares_server: false,
         conversation_variable: None,
+        was_just_cleared: || false,
         follows_prompts: false,
         keeps_interrupted_text: false,
         runs_scripts: false,

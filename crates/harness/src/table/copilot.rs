@@ -7,6 +7,7 @@
 mod events;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use messaging_ipc::scalars::Str;
 use messaging_runtime::ancestry::ProcessIdentity;
@@ -29,6 +30,8 @@ use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 const FOLDER: &str = "COPILOT_HOME";
 const SESSION: &str = "COPILOT_AGENT_SESSION_ID";
+/// The longest time from a typed `/clear` to the start of the new conversation's server.
+const CLEARED_WITHIN: Duration = Duration::from_secs(60);
 
 pub(super) const ROW: HarnessSpec = HarnessSpec {
     name: "copilot",
@@ -76,6 +79,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         edit_tools: &["Write", "Edit"],
         shell_tools: &["Bash"],
         conversation_variable: Some(SESSION),
+        was_just_cleared: || was_just_cleared().unwrap_or(false),
         mcp_client: Some("copilot-cli"),
         follows_prompts: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
@@ -111,6 +115,33 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
 
 fn folder(places: &UserSettingsDirs) -> PathBuf {
     places.folder(FOLDER, ".copilot")
+}
+
+/// Returns the folder of the Copilot CLI that started this process.
+fn own_folder() -> Option<PathBuf> {
+    let moved = std::env::var_os(FOLDER).map(PathBuf::from);
+    moved.or_else(|| Some(std::env::home_dir()?.join(".copilot")))
+}
+
+/// Whether the person's last command, a moment ago, was `/clear` or its alias. When a conversation's
+/// server starts, only the history tells that from `/new`, which keeps the old conversation.
+fn was_just_cleared() -> Option<bool> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct CopilotHistory {
+        /// The newest is first.
+        command_history: Vec<String>,
+    }
+
+    let file = own_folder()?.join("command-history-state.json");
+    let age = file.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
+    if age > CLEARED_WITHIN {
+        return Some(false);
+    }
+
+    let history: CopilotHistory = serde_json::from_slice(&std::fs::read(file).ok()?).ok()?;
+    let command = history.command_history.first()?.split_whitespace().next()?;
+    Some(["/clear", "/reset"].iter().any(|name| command.eq_ignore_ascii_case(name)))
 }
 
 fn targets(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {
@@ -160,9 +191,7 @@ fn refine(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
         // Each conversation has a server of its own, and must not take another's.
         HookEventKind::Start { .. } => event.moment = HookEventKind::Start { afresh: true },
         HookEventKind::Prompt(_) => {
-            let moved = std::env::var_os(FOLDER).map(PathBuf::from);
-            let folder = moved.or_else(|| Some(std::env::home_dir()?.join(".copilot")))?;
-            let session = folder.join("session-state").join(&event.conversation);
+            let session = own_folder()?.join("session-state").join(&event.conversation);
             event.transcript = Some(session.join("events.jsonl"));
         }
         HookEventKind::Stop { .. } => {

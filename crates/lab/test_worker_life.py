@@ -3,8 +3,10 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
+import threading
 
 import pytest
 
@@ -116,6 +118,9 @@ def test_the_command_line_does_the_same_with_every_process_killed_half_way(lab):
     assert until(lambda: shop.stages() == {"tax": "interrupted", "fee": "to_review", "docs": "to_review"})
     listed = carol.run("workers")
     assert listed.stdout == "" and "I could not test the fee." in listed.stderr and "send me/tax" in listed.stderr
+    table = Window(lab, ["messaging", "workers"], carol.env, carol.work)
+    assert table.shows("ENDED") and re.search(r"to review +1 ", table.screen), table.screen
+    assert not re.search(r"interrupted +\d+ ", table.screen), "nobody has counted its files"
     refused = carol.run("send", "me/tax", "Continue.")
     assert "unknown_session" in refused.stderr and "as `claude`" in refused.stderr and not keepers(lab)
     tasks = {carol.cli("send", "me/tax", "Continue.", "--yes", "--key", "k")["taskId"] for _ in range(2)}
@@ -133,6 +138,23 @@ def test_the_command_line_does_the_same_with_every_process_killed_half_way(lab):
     shop.check_merged()
     assert len(carol.cli("workers", "clean")["removed"]) == 3
     assert carol.cli("workers", "show", "fee")["worker"]["stage"] == "merged"
+
+
+def test_a_message_right_after_a_daemon_restart_continues_the_worker(lab):
+    carol, agent = after_init(lab, ClaudeCode)
+    _, turn = start(carol, agent)
+    turn.say()
+    ended(carol)
+    assert until(lambda: len(keepers(lab)) == 1)
+    (resting,) = keepers(lab)
+
+    os.kill(resting, signal.SIGSTOP)
+    carol.cli("daemon", "restart")
+    threading.Timer(0.5, os.kill, (resting, signal.SIGCONT)).start()  # so that the message comes first
+    sent = carol.run("send", "me/w", "AFTER-RESTART")
+
+    assert sent.stdout.startswith("continued w"), sent
+    assert "AFTER-RESTART" in agent.model.next(60).new
 
 
 @pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)

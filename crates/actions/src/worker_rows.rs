@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::{Activity, ActivityState, Worker};
+use messaging_ipc::shapes::{Activity, ActivityState, EndReason, Worker};
 use messaging_worker::{
     CheckState, WorkReviewFacts, WorkerAwaitingReview, WorkerRunRecord, WorkerStage, WorkerUsage,
     failure,
@@ -40,7 +40,8 @@ pub struct WorkerRow {
     pub state: &'static str,
     pub tone: StateTone,
     pub is_running: bool,
-    /// The number of changed files, once it has ended in a worktree.
+    /// The number of changed files, once it has ended in a worktree. Nobody has counted those of
+    /// an interrupted run.
     pub files: Option<u64>,
     pub check: Option<CheckState>,
     /// When it ended, or else when it started.
@@ -103,7 +104,8 @@ impl WorkerRow {
         let WorkerRowSource { record, waiting, .. } = source;
         let worker = &record.worker;
         let (state, tone) = source.state();
-        let has_files = worker.result.is_some() && worker.branch.is_some();
+        let is_counted = worker.result.as_ref().is_some_and(|end| end.reason != EndReason::Lost);
+        let has_files = is_counted && worker.branch.is_some();
 
         Self {
             name: record.handle(),

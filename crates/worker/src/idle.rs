@@ -24,7 +24,9 @@ use super::daemon::{CALL, DaemonLocation};
 /// The longest rest, in case the daemon stays away.
 const LONGEST: Duration = Duration::from_secs(86_400);
 /// The first and the longest delay before another attempt to reach the daemon.
-const RETRY: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(5)];
+const RETRY: [Duration; 2] = [Duration::from_millis(100), Duration::from_secs(1)];
+/// How soon after the daemon's start a resting keeper has reached it again.
+pub const KEEPER_RECONNECT: Duration = RETRY[1].saturating_mul(2);
 
 /// Starts the keeper of the run after `last`, and returns once the daemon knows it.
 pub(super) fn begin(last: WorkerLaunchPlan, conversation: String) -> Option<()> {

@@ -61,6 +61,7 @@ use serde::{Deserialize, Serialize};
 
 pub use attach::WorkerWindow;
 use daemon::DaemonLocation;
+pub use idle::KEEPER_RECONNECT;
 pub use logs::{RUN_SEPARATOR, read_log_end};
 pub use preset::WorkerHarness;
 pub use record::{EarlierWorkerRun, WorkerRecordFolder, WorkerRunRecord};

@@ -15,7 +15,9 @@ use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Printable, SessionKey, Target};
 use messaging_ipc::shapes::{Content, Worker};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
+use messaging_worker::{
+    KEEPER_RECONNECT, WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord,
+};
 use serde_json::json;
 
 use super::WorkerApiClient;
@@ -140,6 +142,10 @@ pub(in crate::commands) async fn restart(
     let ended = |why: String| CliError::new(Code::UnknownSession, why);
     let mut restart = WorkerRestartPlan::of(&context.place()?, &record, send.key.clone(), text)
         .map_err(|why| ended(why.message).next("see `messaging spawn --help`."))?;
+    if let Some(sent) = resend_to_reconnecting_keeper(link, send).await? {
+        return Ok(Some(sent));
+    }
+
     if context.globals.yes || !prompt::can_ask() {
         context.print_to_stderr(&format!("{}\n", restart.question));
     }
@@ -158,4 +164,22 @@ pub(in crate::commands) async fn restart(
         .map_err(|_| CliError::new(Code::Internal, "spawn failed"))?
         .map_err(spawn::to_cli_error)?;
     link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
+}
+
+/// Repeats a refused message for a moment, because a daemon that has just started does not know
+/// the resting keepers yet. `None` if the worker has none.
+async fn resend_to_reconnecting_keeper(
+    link: &DaemonLink<'_>,
+    send: &msg::Send,
+) -> Result<Option<Sent>, CliError> {
+    const ATTEMPTS: u32 = 8;
+
+    for _ in 0..ATTEMPTS {
+        tokio::time::sleep(KEEPER_RECONNECT / ATTEMPTS).await;
+        match link.call::<MsgSend>(send).await {
+            Err(fault) if fault.code == Code::UnknownSession => {}
+            sent => return sent.map(Some),
+        }
+    }
+    Ok(None)
 }

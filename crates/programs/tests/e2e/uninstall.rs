@@ -23,7 +23,7 @@ const THEIRS: [&str; 29] = [
     "harness/main.c",
     "harness/guards/night.session",
     "harness/logs/run.log",
-    "harness/merges/202612302318.json",
+    "harness/merges/202612302318.json.bak",
     "harness/merges/202612302318.lock",
     "harness/messaging-scratch-pad/notes.txt",
     "harness/workers/windows/build.lock",

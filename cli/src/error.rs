@@ -208,6 +208,7 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
             "see `messaging status`: the device is being recovered from its relay. To abandon the team, run `messaging team leave`."
         }
         Some(Reason::Unbound) => ELSEWHERE,
+        Some(Reason::NotOnAgentList) => "your user can see the limit with `messaging grant list`.",
         Some(Reason::OutOfScope) => {
             "write to the worker's parent instead. The parent can introduce the two with `messaging workers allow`, and the person can widen the scope with `messaging workers scope`."
         }

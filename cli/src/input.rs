@@ -63,7 +63,7 @@ pub(crate) fn name<T: FromStr>(text: &str) -> Result<T, T::Err> {
 }
 
 /// Parses the name of an agent on this device, as `api` or `me/api`.
-fn parse_own_agent(text: &str) -> Result<SessionName, <SessionName as FromStr>::Err> {
+pub(crate) fn parse_own_agent(text: &str) -> Result<SessionName, <SessionName as FromStr>::Err> {
     let text = input::address(text);
     text.strip_prefix("me/").unwrap_or(&text).parse()
 }

@@ -6,6 +6,7 @@
 //! JSON.
 
 pub(crate) mod agent_history;
+pub(crate) mod agent_lists;
 pub(crate) mod allowed;
 pub(crate) mod allowed_calls;
 pub(crate) mod archive;

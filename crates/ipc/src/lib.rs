@@ -27,6 +27,7 @@
 //! ```
 #![forbid(unsafe_code)]
 
+pub mod agent_list;
 pub mod call;
 pub mod error;
 pub mod event;

@@ -298,6 +298,8 @@ mod tests {
                 "share.set",
                 "share.remove",
                 "share.list",
+                "grant.agents.set",
+                "grant.agents.list",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

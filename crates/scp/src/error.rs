@@ -133,7 +133,7 @@ impl ScpError {
 
     fn from_daemon_error(code: Code, reason: Option<Reason>, message: &str) -> Self {
         let kind = match (code, reason) {
-            (_, Some(Reason::OutOfScope)) => return Self::out_of_scope(),
+            (_, Some(Reason::OutOfScope | Reason::NotOnAgentList)) => return Self::out_of_scope(),
             (_, Some(Reason::InboxFull)) => ScpErrorKind::InboxFull,
             (_, Some(Reason::NameTaken)) => ScpErrorKind::NameTaken,
             (

@@ -3,10 +3,13 @@
 //! Spec: §11, §8.2, §6.9
 
 use messaging_core::time::Ms;
+use messaging_ipc::agent_list::AgentList;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, GrantView};
+use serde_json::json;
 
+use super::agents::{self, AgentListArgs};
 use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -19,12 +22,24 @@ pub(super) async fn edit_grant(
     whom: &str,
     change: impl FnOnce(&mut SetGrant),
 ) -> Result<CliOutput, CliError> {
+    edit_grant_and_agents(context, whom, Some(change), AgentListArgs::default()).await
+}
+
+/// Changes a grant, the agents that its person is limited to, or both, after one confirmation.
+pub(super) async fn edit_grant_and_agents(
+    context: &CliContext,
+    whom: &str,
+    change: Option<impl FnOnce(&mut SetGrant)>,
+    agents: AgentListArgs,
+) -> Result<CliOutput, CliError> {
     let grantee = CliRecipient::parse(whom)?;
     let link = context.connect().await?;
     let subject = grantee.resolve_subject(&link).await?;
+    let list = agents.build_list(&link, &subject).await?;
+
     let mut grant = fetch_grant(context, &link, subject).await?;
-    change(&mut grant);
-    confirm_and_set(context, &link, grant).await
+    let changes_grant = change.map(|change| change(&mut grant)).is_some();
+    confirm_and_set(context, &link, changes_grant.then_some(grant), list).await
 }
 
 /// Returns a grant that would leave the subject's levels as they are.
@@ -38,20 +53,42 @@ pub(in crate::commands) async fn fetch_grant(
     Ok(copy_current_levels(subject, current_grant.as_ref(), context.screen.now))
 }
 
-/// Previews a grant, asks for confirmation, and sets it.
+/// Previews a grant and a list of agents, asks for confirmation, and sets them.
 pub(super) async fn confirm_and_set(
     context: &CliContext,
     link: &DaemonLink<'_>,
-    grant: SetGrant,
+    grant: Option<SetGrant>,
+    list: Option<AgentList>,
 ) -> Result<CliOutput, CliError> {
-    let preview = link.call::<call::GrantSetPreview>(&grant).await?;
-    if !context.confirm(&preview.sentence).await? {
+    let mut sentences = Vec::new();
+    if let Some(grant) = &grant {
+        sentences.push(link.call::<call::GrantSetPreview>(grant).await?.sentence);
+    }
+    if let Some(list) = &list {
+        let who = link.fetch_display_names(list).await.typeable_name(&list.person);
+        sentences.push(agents::describe(list, &who));
+        sentences.push(
+            "This does not follow the grant to your other devices: set it there too.".to_owned(),
+        );
+    }
+    let preview = sentences.join(" ");
+    if !context.confirm(&preview).await? {
         return Ok(CliOutput::declined());
     }
-    let set_result = link.call::<call::GrantSet>(&grant).await?;
-    // Print the preview sentence only with --yes. Otherwise the prompt has already shown it.
-    let text = if context.globals.yes { safe_line(&preview.sentence) } else { "done".to_owned() };
-    Ok(CliOutput::of(&set_result, text + "\n"))
+
+    // The list goes first, so that a wider grant never applies without it.
+    let mut document = json!({});
+    if let Some(list) = &list {
+        link.call::<call::GrantAgentsSet>(list).await?;
+        document["agentList"] = json!(list);
+    }
+    if let Some(grant) = &grant {
+        document["grant"] = json!(link.call::<call::GrantSet>(grant).await?.grant);
+    }
+
+    // Print the preview only with --yes. Otherwise the prompt has already shown it.
+    let text = if context.globals.yes { safe_line(&preview) } else { "done".to_owned() };
+    Ok(CliOutput::new(document, text + "\n"))
 }
 
 /// Copies the current grant's levels into a new grant. Omits expired trust, and levels that this
@@ -81,7 +118,6 @@ pub(super) fn set_ask_level(grant: &mut SetGrant, ask: Option<Ask>) {
 mod tests {
     use super::*;
     use messaging_ipc::shapes::{ChatLevel, GrantSubject};
-    use serde_json::json;
 
     fn grant(trusted_until: u64) -> GrantView {
         serde_json::from_value(json!({

@@ -8,6 +8,7 @@ use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::ListGrants;
 use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel, GrantSubject, GrantView};
 
+use super::agents;
 use crate::address::CliRecipient;
 use crate::complete;
 use crate::context::CliContext;
@@ -41,28 +42,37 @@ impl GrantListArgs {
             Some(grantee) => Some(grantee.resolve_subject(&link).await?),
             None => None,
         };
+        let lists = agents::fetch_lists(&link, subject.as_ref()).await?;
         let grants = link.call::<call::GrantList>(&ListGrants { subject }).await?;
         let mut table = OutputTable::new(
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "SET"],
             "No grants. By default in a team, chat messages are accepted and requests wait for your approval.",
         );
-        let names = DisplayNames::of(&link, &grants.grants).await;
+        let names = DisplayNames::of(&link, &(&grants.grants, &lists)).await;
         for grant in &grants.grants {
             table.add_row(grant_row(context, &names, grant));
         }
-        let report = CliOutput::of(&grants, table.render(&context.screen));
+        let mut report = CliOutput::of(&grants, table.render(&context.screen));
+        if !lists.is_empty() {
+            report.json["agentLists"] = serde_json::json!(lists);
+        }
+
+        let mut notes: Vec<_> = lists
+            .iter()
+            .map(|list| agents::describe(list, &names.typeable_name(&list.person)))
+            .collect();
         let leaves_open = |grant: &GrantView| {
             let lines = grant.chat.is_none() && grant.discoverable.is_none();
             let is_blocked = matches!(grant.chat, Some(ChatLevel::Blocked));
             !is_blocked && (lines || grant.agent_mail.is_none() || grant.ask.is_none())
         };
-        Ok(if !grants.review.is_empty() {
-            report.with_note("Some of your grants have lapsed: see `messaging grant review`.")
+        if !grants.review.is_empty() {
+            notes.push("Some of your grants have lapsed: see `messaging grant review`.".to_owned());
         } else if grants.grants.iter().any(leaves_open) {
-            report.with_note("`default` in a team: chat messages are accepted and requests wait for your approval.")
-        } else {
-            report
-        })
+            let realm = if link.is_in_directory().await { "your organisation" } else { "a team" };
+            notes.push(format!("`default` in {realm}: chat messages are accepted and requests wait for your approval."));
+        }
+        Ok(if notes.is_empty() { report } else { report.with_note(notes.join("\n")) })
     }
 }
 

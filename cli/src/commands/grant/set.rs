@@ -4,8 +4,10 @@
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::time::Ms;
+use messaging_ipc::params::consent::SetGrant;
 use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel};
 
+use super::agents::AgentListArgs;
 use super::change;
 use crate::complete;
 use crate::context::CliContext;
@@ -20,6 +22,7 @@ use crate::render::CliOutput;
 ///
 /// Examples:
 ///   messaging grant set bob --ask open
+///   messaging grant set bob --agents shop
 ///   messaging grant set bob --chat muted --agent-mail blocked
 ///   messaging grant set bob --ask open --trusted-until 2027-01-31
 ///   messaging grant set '#ops' --ask request
@@ -27,7 +30,7 @@ use crate::render::CliOutput;
 /// See also: messaging grant list, messaging grant trust, messaging grant clear
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-#[group(id = "levels", required = true, multiple = true, args = ["chat", "agent_mail", "ask", "trust", "trusted_until"])]
+#[group(id = "levels", required = true, multiple = true, args = ["chat", "agent_mail", "ask", "trust", "trusted_until", "agents", "direction"])]
 pub(crate) struct GrantSetArgs {
     /// Person, or '#<channel>'
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
@@ -47,6 +50,8 @@ pub(crate) struct GrantSetArgs {
     /// Trust the person until this time, or the end of this local date; at most 90 days from now
     #[arg(long, value_name = "DATE", value_parser = crate::input::deadline)]
     trusted_until: Option<Ms>,
+    #[command(flatten)]
+    agent_list: AgentListArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -77,7 +82,12 @@ impl GrantSetArgs {
         let is_untrusted = matches!(self.ask, Some(AskGrantArg::Open))
             && !self.trust
             && self.trusted_until.is_none();
-        let mut report = change::edit_grant(context, &self.subject, |grant| {
+        let has_level = self.chat.is_some()
+            || self.agent_mail.is_some()
+            || self.ask.is_some()
+            || self.trust
+            || self.trusted_until.is_some();
+        let set_levels = |grant: &mut SetGrant| {
             if let Some(chat) = self.chat {
                 grant.chat = match chat {
                     ChatGrantArg::Open => Some(ChatLevel::Open),
@@ -109,7 +119,13 @@ impl GrantSetArgs {
             if self.trusted_until.is_some() {
                 grant.trusted_until = self.trusted_until;
             }
-        })
+        };
+        let mut report = change::edit_grant_and_agents(
+            context,
+            &self.subject,
+            has_level.then_some(set_levels),
+            self.agent_list,
+        )
         .await?;
 
         if is_untrusted && report.exit == CliExitCode::Done {

@@ -8,6 +8,7 @@ use messaging_core::limits::TRUST_MAX_MS;
 use messaging_ipc::params::consent::{SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, ChatLevel};
 
+use super::agents::AgentListArgs;
 use super::change;
 use crate::address::own_person;
 use crate::complete;
@@ -137,10 +138,9 @@ enum OnOffArg {
 
 impl GrantClearArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        change::edit_grant(context, &self.subject, |grant| {
-            *grant = empty_grant(grant.subject.clone());
-        })
-        .await
+        let clear = |grant: &mut SetGrant| *grant = empty_grant(grant.subject.clone());
+        change::edit_grant_and_agents(context, &self.subject, Some(clear), AgentListArgs::CLEAR)
+            .await
     }
 }
 
@@ -190,7 +190,7 @@ impl GrantDiscoverableArgs {
             discoverable: Some(self.setting == OnOffArg::On),
             ..empty_grant(own_subject)
         };
-        change::confirm_and_set(context, &link, grant).await
+        change::confirm_and_set(context, &link, Some(grant), None).await
     }
 }
 

@@ -5,7 +5,10 @@ use messaging_core::code::Code;
 use messaging_core::consent::{AskLevel, Levels, Subject};
 use messaging_core::limits::TRUST_DEFAULT_MS;
 use messaging_core::time::Ms;
+use messaging_ipc::agent_list::{AgentList, AgentLists};
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject as Named};
+use messaging_ipc::results::Done;
 use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
 use messaging_store::StoreReader;
 
@@ -13,7 +16,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error}
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{grants, views};
-use crate::store::{channels, grants as rows};
+use crate::store::{agent_lists, channels, grants as rows};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Lists the grants, newest first, and the lapsed ones that need review.
@@ -61,6 +64,39 @@ pub(super) fn set_preview(
     let grant = grants::sign_replacement_grant(engine, cx, &subject, levels)?;
     let sentence = views::describe_prepared_grant(&engine.realm, cx.tx, &grant, cx.wall())?;
     Ok(HandlerResponse::Now(GrantPreview { sentence }))
+}
+
+/// Limits a person to some agents of this device, or ends that.
+pub(super) fn set_agents(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    list: AgentList,
+) -> HandlerResult<Done> {
+    if engine.active_member()?.me.person == list.person {
+        return Err(invalid_field_error("person", "you and your own agents need no grant"));
+    }
+    if !list.is_unlimited() {
+        key_directory::ensure_looked_up(engine, &list.person)?;
+        if !engine.realm.knows_person(&list.person) {
+            return Err(CallError::refused(Code::UnknownAddress, "unknown person"));
+        }
+    }
+
+    agent_lists::set(cx.tx, &list)?;
+    Ok(HandlerResponse::Now(Done::OK))
+}
+
+/// Lists the people who are limited to some agents, or to one direction.
+pub(super) fn list_agents(
+    _: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    _: Nothing,
+) -> HandlerResult<AgentLists> {
+    let mut result = AgentLists::default();
+    result.lists = agent_lists::all(cx.tx)?;
+    Ok(HandlerResponse::Now(result))
 }
 
 /// Reads the subject and levels from a call, converting trust to its expiry time.

@@ -148,7 +148,7 @@ pub(super) fn send(
     if session.is_guest && !engine.is_this_device(&to.device) {
         return Err(CallError::refused(Code::UnknownSession, LOCAL_ONLY));
     }
-    check_scope(engine, cx, session, &to, answered.as_ref())?;
+    check_scope(engine, cx, session, &to, answered.as_ref(), kind)?;
     let reply_context = answered.map(|answered| answered.context);
     let links = causal_links(&params, &relation);
     let place = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
@@ -299,17 +299,26 @@ fn ask_judge(
 }
 
 /// Errors: `forbidden` if the scope of the sender, or of a local recipient, excludes the other. A
-/// reply passes, unless one of the two names has a new holder.
+/// reply passes, unless one of the two names has a new holder. The person's list of agents applies too.
 fn check_scope(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     from: &SessionRow,
     to: &EnvelopeRecipient,
     answered: Option<&RepliedToMessage>,
+    kind: TaskOrMessage,
 ) -> CallResult<()> {
+    let received_at = answered.and_then(|answered| answered.received_time_if_from(to));
+    lineage::check_agent_list(
+        cx.tx,
+        from,
+        &to.person,
+        received_at.is_some() && kind == TaskOrMessage::Message,
+    )?;
+
     let name = if engine.is_this_device(&to.device) { to.agent.as_ref() } else { None };
     let recipient = name.map(|name| sessions::by_name(cx.tx, name)).transpose()?;
-    if let Some(at) = answered.and_then(|answered| answered.received_time_if_from(to)) {
+    if let Some(at) = received_at {
         let is_same_recipient = match &recipient {
             Some(Some(local)) => lineage::held_name_at(cx.tx, local, at)?,
             _ => true,

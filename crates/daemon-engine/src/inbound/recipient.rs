@@ -2,8 +2,10 @@
 //! Spec: §8.3, §11 "Workers"
 
 use messaging_core::code::Code;
+use messaging_core::ids::PersonId;
 use messaging_core::payload::MessageKind;
-use messaging_store::StoreError;
+use messaging_ipc::agent_list::ExchangeDirection;
+use messaging_store::{StoreError, StoreReader};
 
 use super::deliver::{IncomingMail, is_text_message};
 use super::reply::answered_message;
@@ -11,9 +13,10 @@ use crate::agents::addresses;
 use crate::agents::shares::is_listed;
 use crate::clients::lineage;
 use crate::engine::DaemonEngine;
+use crate::people::consent::chain_persons;
 use crate::realm::{EnvelopeRecipient, RealmDevice};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::shares;
+use crate::store::{agent_lists, shares};
 use crate::turn::ctx::TurnContext;
 
 /// Returns the session that a message is addressed to, or the rejection code.
@@ -23,7 +26,14 @@ pub(super) fn session_for(
     incoming: &IncomingMail<'_>,
     sender: &RealmDevice,
 ) -> Result<Result<SessionRow, Code>, StoreError> {
-    Ok(match sessions::by_name(cx.tx, incoming.to)? {
+    let session = sessions::by_name(cx.tx, incoming.to)?;
+    let is_own = engine.own_device().is_some_and(|own| own.person == sender.person);
+    // This comes first, so that the refusal does not reveal which other sessions exist.
+    if !is_own && !is_on_agent_lists(cx.tx, incoming, session.as_ref())? {
+        return Ok(Err(Code::Refused));
+    }
+
+    Ok(match session {
         None => Err(Code::UnknownSession),
         Some(session) if session.is_guest && !engine.is_this_device(&sender.machine) => {
             Err(Code::UnknownSession)
@@ -46,6 +56,30 @@ pub(super) fn session_for(
         }
         Some(session) => Ok(session),
     })
+}
+
+/// Whether the recipient is on the list of the sender, and of everybody on whose behalf they ask.
+fn is_on_agent_lists(
+    view: &StoreReader<'_>,
+    incoming: &IncomingMail<'_>,
+    session: Option<&SessionRow>,
+) -> Result<bool, StoreError> {
+    let is_answer = match session {
+        Some(session) if session.is_cli() => return Ok(true),
+        Some(session) if incoming.payload.kind == MessageKind::Message => {
+            answered_message(view, incoming, session)?.is_some()
+        }
+        _ => false,
+    };
+
+    let delegators = chain_persons(incoming.payload);
+    let delegators = delegators.iter().filter_map(|person| PersonId::parse(person).ok());
+    for person in delegators.chain([incoming.envelope.from.person.clone()]) {
+        if !agent_lists::get(view, &person)?.admits(incoming.to, ExchangeDirection::In, is_answer) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Whether a share accepts this mail: only text, from a listed person.

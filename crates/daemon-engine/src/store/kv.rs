@@ -23,6 +23,8 @@ pub(crate) const ALLOWED_CALLS: &str = "approvals.always";
 pub(crate) const BROWSERS: &str = "web.browsers";
 /// The prefix of an offer's policy, which is JSON. The offer's name follows.
 pub(crate) const OFFER: &str = "offer.";
+/// The prefix of a person's list of agents, which is JSON. The person's id follows.
+pub(crate) const AGENT_LIST: &str = "grant.agents.";
 /// Set only in a snapshot, until a daemon opens it.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 /// A snapshot's [`APPROVERS`].

@@ -81,6 +81,8 @@ reasons! {
     RelayForbids "relay_forbids" "the relay does not allow this action";
     /// The address is that of a person in a key directory who has not let this person reach their agents.
     AskNotGranted "ask_not_granted" "that person has not allowed you to reach their agents";
+    /// The person has limited the recipient to other agents, or to answers.
+    NotOnAgentList "not_on_agent_list" "your user has not allowed this agent to write to that person; tell your user, and do not send it through another agent";
 }
 
 impl Reason {

@@ -363,6 +363,10 @@ macro_rules! for_each_method {
                 $crate::share::RemoveShare => $crate::results::Done, share::remove, "ours, §11";
             ShareList "share.list" [Human] View Free Grant Any Anyone
                 $crate::params::Nothing => $crate::share::Shares, share::list, "ours, §11";
+            GrantAgentsSet "grant.agents.set" [Human] Local Free Grant Any Device
+                $crate::agent_list::AgentList => $crate::results::Done, grant::set_agents, "ours, §6.9";
+            GrantAgentsList "grant.agents.list" [Human] View Free Grant Any Device
+                $crate::params::Nothing => $crate::agent_list::AgentLists, grant::list_agents, "ours, §6.9";
         }
     };
 }

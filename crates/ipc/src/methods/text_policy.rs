@@ -114,7 +114,7 @@ impl Method {
             | Self::TeamReloadHost | Self::TauReload | Self::GuestRegister | Self::SessionReset
             | Self::SessionReportLoop | Self::ConvFind | Self::ChannelRepair | Self::HistoryList
             | Self::HistorySet
-            | Self::ShareRemove | Self::ShareList => (Skip, Absent),
+            | Self::ShareRemove | Self::ShareList | Self::GrantAgentsSet | Self::GrantAgentsList => (Skip, Absent),
         }
     }
 }

@@ -71,6 +71,9 @@ pub(super) fn send(
     if *room != Room::Dm(own_person.clone()) {
         lineage::check_send(cx.tx, session, MessageCounterpart::Other)?;
     }
+    if let Room::Dm(person) = room {
+        lineage::check_agent_list(cx.tx, session, person, false)?;
+    }
     key_directory::check_records_fresh(engine, cx, &chats::addressees(cx.tx, room)?)?;
     let room_key = chats::resolve_for_writing(&engine.realm, cx.tx, room)?;
     let thread =

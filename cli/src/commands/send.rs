@@ -117,6 +117,8 @@ pub(in crate::commands) struct MessageArgs {
 }
 
 const WAIT: Duration = Duration::from_secs(60);
+/// The longest that a healthy daemon takes to answer a send: a lookup, a presence and a verdict. A shorter timeout would report it as missing.
+const DAEMON_SEND_TIME: Duration = Duration::from_secs(21);
 /// The next step after this device's judge, an optional message check, has refused a message.
 pub(in crate::commands) const JUDGED: &str =
     "Next: change the message, or see `messaging config get judge`.";
@@ -327,7 +329,7 @@ impl MessageArgs {
         follows: bool,
     ) -> Result<SubmittedMessage<'_>, CliError> {
         let (draft, body) = self.prepare_draft(context).await?;
-        let link = context.connect().await?;
+        let link = context.connect_for(DAEMON_SEND_TIME.saturating_sub(context.timeout())).await?;
         // A device's label or an answered message already says which agent is meant.
         let is_short_name = matches!(to, CliRecipient::MyAgent(..))
             && !input::address(&self.to).contains('@')

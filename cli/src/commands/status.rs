@@ -313,11 +313,24 @@ impl StatusCommandData {
         CliOutput::new(document, facts.render(screen))
     }
 
+    fn describe_judge_failure(&self) -> Option<String> {
+        let failure = self.status.judge_failure.as_ref()?;
+        let effect = if failure.stops_messages { "are held or refused" } else { "pass unjudged" };
+        Some(format!(
+            "failing: no verdict on {} ({}), so messages {effect} (`messaging config get judge`)",
+            count_with_noun(failure.count, "message"),
+            failure.outcome
+        ))
+    }
+
     fn status_rows(&self, screen: &OutputSettings) -> KeyValueList {
         let status = &self.status;
         let mut facts = KeyValueList::default();
         for alarm in self.alarms() {
             facts.add_styled("Alarm", alarm, TextStyle::Bad);
+        }
+        if let Some(failure) = self.describe_judge_failure() {
+            facts.add_styled("Judge", failure, TextStyle::Bad);
         }
         for advice in &self.channel_advice {
             facts.add_styled("Channel", advice, TextStyle::Warn);

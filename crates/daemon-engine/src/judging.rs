@@ -6,16 +6,18 @@
 //! ([`DaemonInput::Judged`](crate::DaemonInput::Judged)). Verdicts are applied in the order of each device's
 //! messages. Owns `judging`.
 
+mod answer;
+mod cache;
 mod redaction;
 mod senders;
 
 use std::collections::BTreeSet;
 
 use messaging_core::ids::{MachineId, PersonId, SessionAddress, Ulid};
-use messaging_core::json::{self, utf16_cut};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_core::time::Mono;
+use messaging_ipc::latest::JudgeFailure;
 use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -31,22 +33,23 @@ use crate::store::judging::{
 };
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
-use crate::turn::input::{DaemonEffect, JUDGE_OUTPUT_BYTES, MailJudgeId, WakeAttemptOutcome};
+use crate::turn::input::{DaemonEffect, MailJudgeId, WakeAttemptOutcome};
+use answer::{MailJudgeAnswer, REDACT};
+use cache::VerdictCache;
 use redaction::JudgeRedactions;
 use senders::SendsAwaitingVerdict;
 
 /// How many commands run at once.
 const AT_ONCE: usize = 4;
-/// The maximum length of a verdict's reason, in UTF-16 units.
-const REASON_UNITS: usize = 200;
-/// The verdict that lets a message pass without the passages that it quotes.
-const REDACT: &str = "redact";
 
 /// The running commands, and the calls that wait for them.
 #[derive(Debug)]
 pub(crate) struct MailJudgeRunState {
     pub(crate) senders: SendsAwaitingVerdict,
     running: BTreeSet<i64>,
+    cache: VerdictCache,
+    /// Set from a failure of the command until its next verdict.
+    pub(crate) failure: Option<JudgeFailure>,
     /// Whether a stored question may be ready to be asked, or its verdict to be applied.
     due: bool,
 }
@@ -54,7 +57,13 @@ pub(crate) struct MailJudgeRunState {
 impl MailJudgeRunState {
     /// Schedules a first check, for cases left by the previous process.
     pub(crate) fn new() -> Self {
-        Self { senders: SendsAwaitingVerdict::default(), running: BTreeSet::new(), due: true }
+        Self {
+            senders: SendsAwaitingVerdict::default(),
+            running: BTreeSet::new(),
+            cache: VerdictCache::default(),
+            failure: None,
+            due: true,
+        }
     }
 
     /// Asks every open question again, because a failed turn may have lost a command or its answer.
@@ -149,25 +158,27 @@ pub(crate) fn on_judge_finished(
         return Ok(());
     };
 
+    let judge = engine.config.judge.as_ref();
+    if let Ok(output) = &output
+        && judge.is_some_and(|judge| judge.caches)
+    {
+        engine.judging.cache.insert(&rows::judge_input(cx.tx, seq)?, output.clone(), cx.mono());
+    }
+
     let output = output.map_err(WakeAttemptOutcome::as_str);
-    match output.and_then(|output| parse(&output).ok_or("malformed")) {
-        Ok(MailJudgeAnswer::Decide(verdict, reason)) => record_verdict(cx, &case, verdict, &reason),
-        Ok(MailJudgeAnswer::Redact(redactions)) => {
-            let is_redacted = match redactions {
-                Some(redactions) => !case.waits || redact(engine, cx, &case, &redactions)?,
-                None => false,
-            };
-            if !is_redacted {
-                // Whatever `judge.fail` says: the judge has objected to this text.
-                let reason = "the judge's redactions could not be applied, so allowing it delivers the whole text";
-                return record_verdict(cx, &case, MailJudgeDecision::Hold, reason);
-            }
-            log_verdict(cx, &case, REDACT);
-            rows::set_verdict(cx.tx, case.seq, MailJudgeDecision::Pass, "")
+    match output.and_then(|output| MailJudgeAnswer::parse(&output).ok_or("malformed")) {
+        Ok(answer) => {
+            engine.judging.failure = None;
+            record_answer(engine, cx, &case, answer)
         }
         Err(outcome) => {
             cx.log(LogEvent::JudgeFailed { outcome });
-            let fails_closed = engine.config.judge.as_ref().is_some_and(|judge| judge.fails_closed);
+            let fails_closed = judge.is_some_and(|judge| judge.fails_closed);
+            let failure = engine.judging.failure.get_or_insert_default();
+            failure.count += 1;
+            failure.outcome = outcome.to_owned();
+            failure.stops_messages = fails_closed && case.waits;
+
             let verdict =
                 if fails_closed { MailJudgeDecision::Hold } else { MailJudgeDecision::Pass };
             record_verdict(cx, &case, verdict, "the judge gave no verdict")
@@ -175,30 +186,26 @@ pub(crate) fn on_judge_finished(
     }
 }
 
-/// The output of the judge's command.
-enum MailJudgeAnswer {
-    /// A verdict, and its reason.
-    Decide(MailJudgeDecision, String),
-    /// The message may pass without these passages. `None` if their list is invalid.
-    Redact(Option<JudgeRedactions>),
-}
-
-fn parse(output: &PeerText) -> Option<MailJudgeAnswer> {
-    let output = output.as_untrusted().trim();
-    let Ok(answer) = json::parse(output.as_bytes(), JUDGE_OUTPUT_BYTES) else {
-        // A sender can make the judge quote more than is read. That must not count as a failure.
-        return output.contains("\"redact").then_some(MailJudgeAnswer::Redact(None));
-    };
-    let verdict = answer["verdict"].as_str()?;
-    let redactions = &answer["redactions"];
-    let has_redactions = !redactions.is_null() && redactions.as_array() != Some(&Vec::new());
-    if verdict == REDACT || (verdict == MailJudgeDecision::Pass.as_str() && has_redactions) {
-        return Some(MailJudgeAnswer::Redact(JudgeRedactions::parse(redactions)));
+fn record_answer(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    case: &MailJudgeCaseRow,
+    answer: MailJudgeAnswer,
+) -> Result<(), StoreError> {
+    match answer {
+        MailJudgeAnswer::Decide(verdict, reason) => record_verdict(cx, case, verdict, &reason),
+        MailJudgeAnswer::Redact(Some(redactions))
+            if !case.waits || redact(engine, cx, case, &redactions)? =>
+        {
+            log_verdict(cx, case, REDACT);
+            rows::set_verdict(cx.tx, case.seq, MailJudgeDecision::Pass, "")
+        }
+        // Whatever `judge.fail` says: the judge has objected to this text.
+        MailJudgeAnswer::Redact(_) => {
+            let reason = "the judge's redactions could not be applied, so allowing it delivers the whole text";
+            record_verdict(cx, case, MailJudgeDecision::Hold, reason)
+        }
     }
-
-    let reason = answer["reason"].as_str().filter(|reason| !reason.trim().is_empty());
-    let reason = utf16_cut(reason.unwrap_or("the judge gave no reason"), REASON_UNITS);
-    Some(MailJudgeAnswer::Decide(MailJudgeDecision::parse(verdict)?, reason.to_owned()))
 }
 
 /// Rewrites a waiting message at once, so that no quoted passage is stored with its verdict.
@@ -240,19 +247,18 @@ pub(crate) fn run_due(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     if std::mem::take(&mut engine.judging.due) {
-        start_pending_cases(&engine.config, &mut engine.judging.running, cx)?;
+        start_pending_cases(engine, cx)?;
         apply_verdicts(engine, cx)?;
     }
     engine.judging.senders.answer_due_senders(cx, None)
 }
 
 fn start_pending_cases(
-    config: &DaemonConfig,
-    running: &mut BTreeSet<i64>,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     for case in rows::all(cx.tx)?.iter().filter(|case| case.verdict.is_none()) {
-        match config.judge.as_ref().filter(|judge| judge.enforces || !case.waits) {
+        match engine.config.judge.as_ref().filter(|judge| judge.enforces || !case.waits) {
             // The person has since turned off the judge or its enforcement.
             None => rows::set_verdict(cx.tx, case.seq, MailJudgeDecision::Pass, "")?,
             Some(MailJudgeConfig { argv: None, .. }) => {
@@ -272,17 +278,26 @@ fn start_pending_cases(
                 )?;
             }
             Some(MailJudgeConfig { argv: Some(argv), timeout_seconds, .. }) => {
-                if running.len() < AT_ONCE && running.insert(case.seq) {
-                    let question = PeerText::new(rows::judge_input(cx.tx, case.seq)?);
-                    let judge_id = MailJudgeId(case.seq);
-                    let timeout_seconds = *timeout_seconds;
-                    cx.emit(DaemonEffect::Judge {
-                        call: judge_id,
-                        argv: argv.clone(),
-                        timeout_seconds,
-                        question,
-                    });
+                let running = &engine.judging.running;
+                if running.len() >= AT_ONCE || running.contains(&case.seq) {
+                    continue;
                 }
+
+                let question = rows::judge_input(cx.tx, case.seq)?;
+                if let Some(answer) =
+                    engine.judging.cache.get(&question, cx.mono()).and_then(MailJudgeAnswer::parse)
+                {
+                    record_answer(engine, cx, case, answer)?;
+                    continue;
+                }
+
+                engine.judging.running.insert(case.seq);
+                cx.emit(DaemonEffect::Judge {
+                    call: MailJudgeId(case.seq),
+                    argv: argv.clone(),
+                    timeout_seconds: *timeout_seconds,
+                    question: PeerText::new(question),
+                });
             }
         }
     }

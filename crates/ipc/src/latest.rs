@@ -39,7 +39,7 @@ pub use guard::{AnsweredCall, GuardExemption, GuardedMail, GuardedSender, ListRe
 pub use question::{Choice, Question};
 pub use results::{
     Activities, AgentView, Agents, Answered, Approval, Approvals, DaemonStatus, Decision,
-    Encryption, Notice, NoticeKind, Notices, OutboxState, Reported, Workers,
+    Encryption, JudgeFailure, Notice, NoticeKind, Notices, OutboxState, Reported, Workers,
 };
 
 /// The parameters of `agents.list`.

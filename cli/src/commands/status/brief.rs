@@ -46,6 +46,9 @@ impl StatusCommandData {
         for alarm in self.alarms() {
             facts.add_styled("Alarm", alarm, TextStyle::Bad);
         }
+        if let Some(failure) = self.describe_judge_failure() {
+            facts.add_styled("Judge", failure, TextStyle::Bad);
+        }
         for advice in &self.channel_advice {
             facts.add_styled("Channel", advice, TextStyle::Warn);
         }

@@ -12,9 +12,10 @@ pub struct MailJudgeConfig {
     pub fails_closed: bool,
     /// How long the command may run.
     pub timeout_seconds: u16,
+    /// Whether a verdict is reused for an identical message.
+    pub caches: bool,
 }
 
-/// The raw, unvalidated `judge` setting.
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -32,6 +33,7 @@ mod tests {
             enforces: false,
             fails_closed: false,
             timeout_seconds: 12,
+            caches: false,
         };
         assert_eq!(read(json!({})), Ok(Some(plain)));
         let strict = read(json!({"mode": "Enforce", "fail": "closed"})).unwrap().unwrap();

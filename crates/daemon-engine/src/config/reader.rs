@@ -77,6 +77,7 @@ impl<'a> ConfigReader<'a> {
                 enforces: self.read_keyword(key::JUDGE_MODE) == "enforce",
                 fails_closed: self.read_keyword(key::JUDGE_FAIL) == "closed",
                 timeout_seconds: self.read_number(key::JUDGE_TIMEOUT),
+                caches: self.read_bool(key::JUDGE_CACHE),
             }),
             tls_post_quantum: self.read_bool(key::TLS_POST_QUANTUM),
             push_local: self.read_bool(key::WEB_PUSH_LOCAL),

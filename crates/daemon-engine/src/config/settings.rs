@@ -165,6 +165,8 @@ settings! {
     JUDGE_FAIL = "judge.fail", r#""open""#, Words(&["open", "closed"]);
     /// When the command's process group is killed.
     JUDGE_TIMEOUT = "judge.timeoutSeconds", "12", number_range(" of seconds", 1, 300);
+    /// Whether the command's verdict is reused for the same text between the same addresses.
+    JUDGE_CACHE = "judge.cache", "false", Switch;
     /// Whether to show [notifications](../users/notifications.md) on the desktop. Not on Windows.
     NOTIFY_DESKTOP = "notify.desktop", "false", Switch;
     /// A command that gets each notification as a line of JSON.

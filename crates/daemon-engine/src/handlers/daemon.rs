@@ -27,6 +27,7 @@ pub(super) fn status(
     let mut status = DaemonStatus::from(status::daemon_status(engine, cx.wall()));
     status.twin_since = engine.link.duplicate_since(cx.mono());
     status.key_revoked = engine.is_own_key_revoked().then_some(True);
+    status.judge_failure = engine.judging.failure.clone();
     status.tls_group =
         if engine.link.is_ready() { engine.link.tls_group.map(String::from) } else { None };
     status.relay_cause = engine.link.last_error().and_then(|error| error.failure.cause());

@@ -102,6 +102,9 @@ grown! {
         /// The key exchange of the TLS connection to the relay, such as `X25519MLKEM768`.
         #[serde(skip_serializing_if = "Option::is_none")]
         tls_group: Option<String>,
+        /// Set if the judge's command gave no verdict the last time that it ran.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        judge_failure: Option<JudgeFailure>,
     }
 
     /// The outbox status of a message or chat message.
@@ -252,4 +255,17 @@ impl Approval {
     pub fn sender_name(&self) -> Option<String> {
         Some(self.guarded_for.as_ref()?.name(self.sender_email.as_ref()))
     }
+}
+
+/// The failures of the judge's command since its last verdict, or since the daemon started.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct JudgeFailure {
+    /// How many messages got no verdict.
+    pub count: u64,
+    /// How the last run ended, as in the log event `judge.failed`.
+    pub outcome: String,
+    /// Whether such a message is held or refused. Otherwise it passes.
+    pub stops_messages: bool,
 }

@@ -37,6 +37,11 @@ pub(crate) async fn deferral_after_send(
     }
 }
 
+/// Whether this device's judge held a message for its person.
+pub(crate) async fn is_held_here(link: &DaemonLink<'_>, id: Ulid) -> bool {
+    link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.held_here)
+}
+
 /// Asks why a message is waiting.
 pub(crate) async fn fetch_delay_cause(link: &DaemonLink<'_>, id: Ulid) -> Delay {
     let state = link.call::<call::OutboxStatus>(&OneSent { id }).await;

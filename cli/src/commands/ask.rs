@@ -321,6 +321,10 @@ async fn poll_status(
     let is_offline = may_be_offline && link.is_offline().await;
     status.outcome = Outcome::of(Seen { present: recipient.is_some(), ..seen });
     status.progress.obstacle = AnswerObstacle::of(stage, expect, is_offline);
+    if stage == Stage::Accepted && crate::waiting::is_held_here(link, result.envelope_id).await {
+        status.progress.obstacle = Some(AnswerObstacle::HeldByJudge);
+        return Ok(status);
+    }
 
     if state.is_none() && (progress.needs_approval || status.progress.obstacle.is_some()) {
         status.share = contacts.alternative_share(&result.to).cloned();

@@ -297,6 +297,19 @@ impl MessageArgs {
             !is_reply && !context.globals.json && outcome::may_need_approval(&link, &result).await;
         let to = link.fetch_display_names(&result.to).await.with_person_name(&result.to);
         let mut send_report = report_send(&result, &to, exit_code, needs_approval);
+        let id = result.envelope_id;
+        if matches!(result.stage, Stage::Accepted | Stage::Held)
+            && waiting::is_held_here(&link, id).await
+        {
+            let details = send_report.text.split_once('\n').map_or("", |(_, rest)| rest);
+            send_report.text =
+                format!("not sent yet to {to}: held by the judge on this device\n{details}");
+            send_report.json["heldHere"] = true.into();
+            return Ok(send_report.with_note(format!(
+                "Next: this device's owner runs `messaging allow {id}` or `messaging deny {id}`."
+            )));
+        }
+
         let may_be_refused = !is_reply && matches!(result.stage, Stage::Accepted | Stage::Relayed);
         if (may_be_refused || matches!(result.code, Some(Code::Refused | Code::RequestRequired)))
             && !context.globals.json

@@ -8,6 +8,7 @@ use messaging_core::task::TaskState;
 use messaging_ipc::error::TWIN;
 use messaging_ipc::latest::{Approval, ListRequests};
 use messaging_ipc::params::consent::Answer;
+use messaging_ipc::results::request::AnswerPreview;
 use messaging_ipc::shapes::{
     A2aObject, Content, DaemonAlarm, DaemonHealth, DaemonStatus, DirectoryEntry, Expect,
     HealthAlarm, HeldAsk, SessionState, TaskDelivery,
@@ -20,11 +21,13 @@ pub fn count_with_noun(count: u64, one: &str) -> String {
 }
 
 /// Completes the daemon's description of what an answer to a request will do.
-pub fn complete_answer_preview(sentence: &str, answer: Answer) -> String {
+pub fn complete_answer_preview(preview: &AnswerPreview, answer: Answer) -> String {
     const GUARDED: &str = " Your agent can then read the files that git tracks and answer, and needs your approval for anything else.";
     const NO_WAKE: &str = " Their later requests wake an idle agent only when you allow them, or after `messaging grant trust`.";
+    let sentence = &preview.sentence;
     match answer {
-        Answer::Once => format!("{sentence}{GUARDED}"),
+        // The person's own held message names no agent, and starts no guard.
+        Answer::Once if preview.to.is_some() => format!("{sentence}{GUARDED}"),
         Answer::Always => format!("{sentence}{NO_WAKE}"),
         _ => sentence.to_owned(),
     }

@@ -27,10 +27,12 @@ use crate::config::{DaemonConfig, MailJudgeConfig};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
-use crate::store::held;
+use crate::people::consent::outgoing;
+use crate::store::inbox::ItemKind;
 use crate::store::judging::{
     self as rows, JudgedMailDirection, MailJudgeCaseRow, MailJudgeDecision,
 };
+use crate::store::{held, sent};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, MailJudgeId, WakeAttemptOutcome};
@@ -41,6 +43,8 @@ use senders::SendsAwaitingVerdict;
 
 /// How many commands run at once.
 const AT_ONCE: usize = 4;
+/// Why a follow-up that passed is held.
+pub(crate) const FOLLOWS_HELD_TASK: &str = "it follows a task that waits for approval";
 
 /// The running commands, and the calls that wait for them.
 #[derive(Debug)]
@@ -327,10 +331,38 @@ fn apply_verdicts(
                 inbound::apply_verdict(engine, cx, &case.id, verdict, reason)?
             }
             JudgedMailDirection::Out => {
-                outbox::apply_verdict(engine, cx, &case.id, verdict == MailJudgeDecision::Pass)?;
-                engine.judging.senders.answer_due_senders(cx, Some(&case.id))?;
+                apply_outgoing_verdict(engine, cx, &case.id, verdict, reason)?
             }
         }
+        engine.judging.senders.answer_due_senders(cx, Some(&case.id))?;
     }
     Ok(())
+}
+
+fn apply_outgoing_verdict(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+    verdict: MailJudgeDecision,
+    reason: String,
+) -> Result<(), StoreError> {
+    let task = sent::get(cx.tx, id)?.and_then(|row| row.task_id);
+    let earlier = engine
+        .home
+        .machine
+        .zip(task)
+        .map(|(own, task)| held::of_task(cx.tx, &own, &task))
+        .transpose()?;
+    let follows_held_task = earlier.iter().flatten().any(|row| row.kind == ItemKind::Task);
+    let holds_outgoing = engine.config.judge.as_ref().is_some_and(|judge| judge.holds_outgoing);
+
+    let is_kept = match verdict {
+        MailJudgeDecision::Pass if follows_held_task => {
+            outgoing::hold(engine, cx, id, FOLLOWS_HELD_TASK.to_owned())?
+        }
+        MailJudgeDecision::Pass => true,
+        MailJudgeDecision::Hold => holds_outgoing && outgoing::hold(engine, cx, id, reason)?,
+        MailJudgeDecision::Refuse => false,
+    };
+    outbox::apply_verdict(engine, cx, id, is_kept)
 }

@@ -240,7 +240,7 @@ impl TuiActionRunner {
             &UserAction::Preview(id, answer) => {
                 let params = AnswerRequest { id, answer, all: false };
                 let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
-                let question = wording::complete_answer_preview(&preview.sentence, answer);
+                let question = wording::complete_answer_preview(&preview, answer);
                 return Ok(TuiBackendUpdate::Ask(
                     act.clone(),
                     question,

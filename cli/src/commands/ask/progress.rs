@@ -12,6 +12,7 @@ pub(super) enum AnswerObstacle {
     NotRunning,
     /// The agent is idle, and the question does not wake it.
     NotWoken,
+    HeldByJudge,
 }
 
 impl AnswerObstacle {
@@ -36,6 +37,7 @@ impl AnswerObstacle {
             Self::RecipientOffline => "recipient_offline",
             Self::NotRunning => "not_running",
             Self::NotWoken => "not_woken",
+            Self::HeldByJudge => "held_by_judge",
         }
     }
 
@@ -48,6 +50,9 @@ impl AnswerObstacle {
             (Self::RecipientOffline, _) => "the recipient's device is offline",
             (Self::NotRunning, _) => "the agent is not running",
             (Self::NotWoken, _) => "the agent is idle until its owner wakes it",
+            (Self::HeldByJudge, _) => {
+                "the judge on this device holds the question in `messaging request list`"
+            }
         }
     }
 }
@@ -65,7 +70,11 @@ impl QuestionProgress {
     pub(super) const fn is_stalled(self) -> bool {
         match self.obstacle {
             Some(AnswerObstacle::NotRunning) => !self.needs_approval,
-            Some(AnswerObstacle::ThisDeviceOffline | AnswerObstacle::RecipientOffline) => true,
+            Some(
+                AnswerObstacle::ThisDeviceOffline
+                | AnswerObstacle::RecipientOffline
+                | AnswerObstacle::HeldByJudge,
+            ) => true,
             Some(AnswerObstacle::NotWoken) | None => false,
         }
     }

@@ -226,7 +226,7 @@ impl RequestSelectionArgs {
                     "check the kind of request with `messaging request show`.",
                 )
             })?;
-            wording::complete_answer_preview(&preview.sentence, answer)
+            wording::complete_answer_preview(&preview, answer)
         };
 
         let will_prompt = !context.globals.yes && prompt::can_ask();

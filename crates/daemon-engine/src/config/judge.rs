@@ -14,6 +14,10 @@ pub struct MailJudgeConfig {
     pub timeout_seconds: u16,
     /// Whether a verdict is reused for an identical message.
     pub caches: bool,
+    /// Whether mail between the person's own agents is judged too.
+    pub reviews_own: bool,
+    /// Whether an outgoing `hold` waits for the person, and is not refused.
+    pub holds_outgoing: bool,
 }
 
 #[cfg(test)]
@@ -34,6 +38,8 @@ mod tests {
             fails_closed: false,
             timeout_seconds: 12,
             caches: false,
+            reviews_own: false,
+            holds_outgoing: false,
         };
         assert_eq!(read(json!({})), Ok(Some(plain)));
         let strict = read(json!({"mode": "Enforce", "fail": "closed"})).unwrap().unwrap();

@@ -78,6 +78,8 @@ impl<'a> ConfigReader<'a> {
                 fails_closed: self.read_keyword(key::JUDGE_FAIL) == "closed",
                 timeout_seconds: self.read_number(key::JUDGE_TIMEOUT),
                 caches: self.read_bool(key::JUDGE_CACHE),
+                reviews_own: self.read_bool(key::JUDGE_OWN),
+                holds_outgoing: self.read_bool(key::JUDGE_HOLD_OUTGOING),
             }),
             tls_post_quantum: self.read_bool(key::TLS_POST_QUANTUM),
             push_local: self.read_bool(key::WEB_PUSH_LOCAL),

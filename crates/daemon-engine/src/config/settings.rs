@@ -167,6 +167,10 @@ settings! {
     JUDGE_TIMEOUT = "judge.timeoutSeconds", "12", number_range(" of seconds", 1, 300);
     /// Whether the command's verdict is reused for the same text between the same addresses.
     JUDGE_CACHE = "judge.cache", "false", Switch;
+    /// Whether the judge also reads what your own agents send to an agent of this device.
+    JUDGE_OWN = "judge.own", "false", Switch;
+    /// Whether an outgoing message with the verdict `hold` waits for your approval. Otherwise it is refused.
+    JUDGE_HOLD_OUTGOING = "judge.holdOutgoing", "false", Switch;
     /// Whether to show [notifications](../users/notifications.md) on the desktop. Not on Windows.
     NOTIFY_DESKTOP = "notify.desktop", "false", Switch;
     /// A command that gets each notification as a line of JSON.

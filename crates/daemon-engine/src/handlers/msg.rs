@@ -41,7 +41,7 @@ use crate::realm::EnvelopeRecipient;
 use crate::store::judging::JudgedMailDirection;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
-use crate::store::{awaited, guard, inbox, news, reminders};
+use crate::store::{awaited, guard, held, inbox, news, reminders};
 use crate::transport::outbound;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 use directory::{is_local_in_directory, resolve_agent};
@@ -275,7 +275,8 @@ fn check_guest(engine: &DaemonEngine, params: &Send) -> CallResult<()> {
     }
 }
 
-/// Asks the judge about mail to another person. Returns whether the mail waits for the verdict.
+/// Asks the judge about mail to another person. Returns whether the mail waits for a verdict; local
+/// mail may do so since its arrival.
 fn ask_judge(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -284,7 +285,7 @@ fn ask_judge(
     to: &SessionAddress,
 ) -> CallResult<bool> {
     if judging::judge_for_person(engine, &draft.to.person).is_none() {
-        return Ok(false);
+        return Ok(engine.config.judge.is_some() && held::by_id(cx.tx, &id)?.is_some());
     }
     let own_device = engine.active_member()?.me;
     let from = SessionAddress::new(&own_device.person, &draft.session.name, &own_device.label);

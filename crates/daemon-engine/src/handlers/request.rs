@@ -169,5 +169,8 @@ pub(super) fn answer_preview(
     let AnswerRequest { id, answer, all } = params;
     let answer_target =
         answers::find_answered_request(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;
+    if let answers::AnsweredRequest::Asks { person, .. } = &answer_target {
+        answers::check_answer_to_own(engine, person, answer, false)?;
+    }
     Ok(HandlerResponse::Now(views::answer_preview(engine, &id, answer_target, answer)?))
 }

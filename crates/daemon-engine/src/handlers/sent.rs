@@ -14,7 +14,7 @@ use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::outbox::OutboxFilter;
 use crate::store::sent::{self, SentRow};
-use crate::store::sent_text;
+use crate::store::{held, sent_text};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 
@@ -51,6 +51,8 @@ pub(super) fn outbox_status(
     let deferral = outbox::current_deferral(cx, &params.id)?;
     let mut state = latest::OutboxState::from(OutboxState { pending, waiting: deferral });
     state.approved = sent::was_approved(cx.tx, &params.id)?;
+    state.held_here = held::by_id(cx.tx, &params.id)?
+        .is_some_and(|row| row.judged_in.is_none() && engine.is_this_device(&row.device));
     state.delay = engine.outbox.delays.most_serious_cause(cx.tx, OutboxFilter::Of(&params.id))?;
     if pending && state.delay.is_none() {
         state.delay = engine

@@ -25,7 +25,6 @@ use super::{judged, line, task};
 use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
-use crate::judging;
 use crate::membership::key_directory;
 use crate::people::chats::MemberListHint;
 use crate::people::consent::holds::{self, RequestToApprove};
@@ -211,7 +210,7 @@ impl IncomingMail<'_> {
             payload: self.raw,
             message: self.payload,
             kind: item_kind(self.payload),
-            session: session.id,
+            session: Some(session.id),
             from: self.from,
             to: self.to,
         }
@@ -334,7 +333,7 @@ pub(super) fn check_consent_and_policy(
             Decision::Hold => None,
         };
     let is_judged =
-        judging::judge_for_person(engine, &sender.person).is_some_and(|judge| judge.enforces);
+        judged::judge_for_mail(engine, cx, incoming)?.is_some_and(|judge| judge.enforces);
     let decision =
         match class {
             Some(class) if !is_judged => apply_inbound_policy(engine, cx, incoming, sender, class)?
@@ -405,7 +404,7 @@ pub(super) fn apply_inbound_policy(
 }
 
 /// Whether the sender's presence shows the session as a person's terminal.
-fn is_sender_terminal(
+pub(super) fn is_sender_terminal(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     sender: &RealmDevice,
@@ -497,7 +496,7 @@ pub(super) fn store_in_inbox(
     if is_awaited(cx, &row, &incoming.raw["message"])? {
         awaited::mark_awaited(cx.tx, &row.id)?;
     }
-    if judging::judge_for_person(engine, &row.from_person).is_some_and(|judge| !judge.enforces) {
+    if judged::judge_for_mail(engine, cx, incoming)?.is_some_and(|judge| !judge.enforces) {
         judged::queue_for_judge(engine, cx, incoming)?;
     }
 

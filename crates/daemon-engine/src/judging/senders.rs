@@ -57,9 +57,9 @@ impl SendsAwaitingVerdict {
         {
             for one in &mut result.results {
                 let row = sent::get(cx.tx, &one.envelope_id)?.ok_or(StoreError::Other)?;
+                one.stage = row.stage;
                 if row.stage.is_final() {
                     news::forget_sent(cx.tx, &row)?;
-                    one.stage = row.stage;
                     one.code = row.code;
                     one.expect = None;
                 }

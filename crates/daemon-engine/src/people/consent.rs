@@ -12,6 +12,7 @@ pub(crate) mod cards;
 pub(crate) mod grants;
 pub(crate) mod holds;
 pub(crate) mod names;
+pub(crate) mod outgoing;
 mod previews;
 pub(crate) mod requests;
 pub(crate) mod signers;

@@ -151,7 +151,7 @@ pub(crate) fn sweep_chats(
 /// Expires everything that has timed out, and resends what must not be lost.
 fn expire(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     outbox::expire(engine, cx)?;
-    holds::expire(cx)?;
+    holds::expire(engine, cx)?;
     grants::warn_expiring_trust(engine, cx)?;
     stages::expire(engine, cx)?;
     executor::resend::on_update_expired(engine, cx)?;

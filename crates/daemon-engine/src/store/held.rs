@@ -3,7 +3,7 @@
 //! Spec: §6.9 "Holds"
 
 use messaging_core::consent::ConsentClass;
-use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
+use messaging_core::ids::{MachineId, PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::DelegationSummary;
@@ -68,6 +68,9 @@ pub(crate) struct HeldRequestSummary {
     /// Why the judge held it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,
+    /// The recipient of a message that the judge held on its way to another person.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outgoing_to: Option<SessionAddress>,
 }
 
 const COLUMNS: &str = "device, id, session_id, person, kind, task, shown, at, exp, judged_in";
@@ -217,7 +220,13 @@ pub(crate) fn delete(tx: &mut StoreTx<'_>, row: &HeldRequestRow) -> Result<(), S
     Ok(())
 }
 
-/// Deletes the requests that expired unanswered, without notifying anyone. Returns their number.
-pub(crate) fn expire(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
-    tx.execute("DELETE FROM held WHERE exp <= ?1", params![now.as_i64()])
+/// Deletes the requests that expired unanswered, without notifying anyone. Returns their senders and ids.
+pub(crate) fn expire(tx: &mut StoreTx<'_>, now: Ms) -> Result<Vec<(MachineId, Ulid)>, StoreError> {
+    let expired =
+        tx.rows("SELECT device, id FROM held WHERE exp <= ?1", params![now.as_i64()], |row| {
+            let mut columns = ColumnReader::of(row);
+            Ok((columns.parse_text()?, columns.parse_text()?))
+        })?;
+    tx.execute("DELETE FROM held WHERE exp <= ?1", params![now.as_i64()])?;
+    Ok(expired)
 }

@@ -32,7 +32,7 @@ use crate::transport::link;
 use crate::transport::link::RelayLink;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
-pub(crate) use reseal::rewrite_payload;
+pub(crate) use reseal::{open_queued, rewrite_payload, seal_again};
 
 /// A summary of the outbox rows, in memory.
 #[derive(Debug)]

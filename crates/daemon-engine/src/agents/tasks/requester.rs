@@ -14,13 +14,17 @@ use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
 use super::{MOST_ARTIFACTS, REQUESTER_BYTES, artifacts, executor, view};
+use crate::agents::stages;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
+use crate::people::notices;
 use crate::realm::EnvelopeRecipient;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::tasks::{self, ArtifactChunk, TaskContents, TaskRequestDelivery, TaskRow};
+use crate::store::{held, judging};
 use crate::transport::outbound::{self, UnsealedEnvelope};
+use crate::transport::outbox;
 use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
 
@@ -287,6 +291,9 @@ pub(crate) fn cancel(
     if row.state.is_terminal() {
         return Ok((row, false));
     }
+    if cancel_before_release(engine, cx, &row)? {
+        return Ok((load_task(cx, &row.id)?.unwrap_or(row), false));
+    }
     if engine.is_this_device(&row.peer_device) {
         subscriptions::emit_task_event(engine, cx, &row, None, caller)?;
         if let Some(executor) = executor::load_task(cx, &row.id)? {
@@ -312,6 +319,38 @@ pub(crate) fn cancel(
     send_cancel(engine, cx, &row, reason)?;
     subscriptions::emit_task_event(engine, cx, &row, None, caller)?;
     Ok((row, true))
+}
+
+/// Ends a task that this device's judge has not let pass yet. Returns whether it was one.
+fn cancel_before_release(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    task: &TaskRow,
+) -> Result<bool, StoreError> {
+    let Some(own) = engine.home.machine else { return Ok(false) };
+    let held_rows = held::of_task(cx.tx, &own, &task.id)?;
+    let may_be_held = engine.config.judge.as_ref().is_some_and(|judge| judge.holds_outgoing)
+        && judging::all(cx.tx)?.iter().any(|case| case.waits && case.id == task.request_id);
+    if !may_be_held && held_rows.iter().all(|row| row.id != task.request_id) {
+        return Ok(false);
+    }
+
+    end_locally(
+        engine,
+        cx,
+        task.clone(),
+        TaskState::Canceled,
+        "canceled before the judge let it pass",
+    )?;
+    outbox::withdraw(&mut engine.outbox, cx, &task.request_id)?;
+    for row in &held_rows {
+        held::delete(cx.tx, row)?;
+        notices::ack_request_notice(cx, &row.id)?;
+    }
+    for id in held_rows.iter().map(|row| &row.id).chain([&task.request_id]) {
+        stages::advance(engine, cx, id, Stage::Rejected, Some(Code::InvalidState))?;
+    }
+    Ok(true)
 }
 
 /// Cancels the tasks that a browser gave, because it is no longer paired. A task whose cancel

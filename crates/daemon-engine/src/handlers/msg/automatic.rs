@@ -2,7 +2,7 @@
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::code::Code;
-use messaging_core::ids::Address;
+use messaging_core::ids::{Address, SessionAddress};
 use messaging_core::json;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::scalars::{SessionKey, Target};
@@ -69,6 +69,7 @@ fn send_reply(
         label: item.from_label.clone(),
         agent: Some(agent.clone()),
     };
+    let full_address = SessionAddress::new(&recipient.person, &agent, &recipient.label);
     let address = Address {
         person: recipient.person.clone(),
         session: agent,
@@ -114,7 +115,9 @@ fn send_reply(
     let sent_row = outbound::send(engine, cx, prepared_mail)?;
     // The agent did not write this reply, so it is not notified of a rejection.
     news::forget_sent(cx.tx, &sent_row)?;
-    if kind != ReplyKind::Answer {
+    if kind == ReplyKind::Answer {
+        super::ask_judge(engine, cx, &draft, sent_row.id, &full_address)?;
+    } else {
         reminders::set_automatic(cx.tx, &sent_row.id)?;
     }
     subscriptions::emit_agent_event(&engine.ipc, cx, &session.name);

@@ -22,7 +22,8 @@ use messaging_ipc::results::request::Answered;
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
-use super::{chain_persons, decide_consent, grants, relation_and_policy, requests};
+use super::{chain_persons, decide_consent, grants, outgoing, relation_and_policy, requests};
+use crate::agents::stages;
 use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
@@ -34,7 +35,7 @@ use crate::store::inbox::{self, InboxRow};
 use crate::store::suggestions::{self, SuggestionRow};
 use crate::store::{guard, sessions, stalled, stopped_calls};
 use crate::transport::receipts;
-use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 const ANSWERS_FOR_AGENTS: &str =
     "answer a request for an agent with once, always, decline or block";
@@ -161,6 +162,7 @@ pub(crate) fn apply_answer(
         }
         AnsweredRequest::Asks { person, rows } => (person, rows),
     };
+    check_answer_to_own(engine, &person, answer, approved == Approved::Act || fresh.is_some())?;
     if let Some(grant) = implied_grant(engine, cx, &person, answer)? {
         grants::store_and_announce(engine, cx, &grant)?;
     }
@@ -173,6 +175,27 @@ pub(crate) fn apply_answer(
         }
     }
     Ok(result)
+}
+
+/// Refuses the answers that make sense only for another person's request.
+pub(crate) fn check_answer_to_own(
+    engine: &DaemonEngine,
+    sender: &PersonId,
+    answer: Answer,
+    has_option: bool,
+) -> CallResult<()> {
+    if is_own_person(engine, sender)
+        && (has_option || !matches!(answer, Answer::Once | Answer::Decline))
+    {
+        return Err(not_of_the_kind(
+            "this is your own message, which the judge held: allow it once, or deny it",
+        ));
+    }
+    Ok(())
+}
+
+pub(super) fn is_own_person(engine: &DaemonEngine, person: &PersonId) -> bool {
+    engine.own_device().is_some_and(|own| own.person == *person)
 }
 
 /// Lets delivered requests wake their agent under the guard or get a fresh answer, or takes them out of its news.
@@ -257,6 +280,22 @@ fn answer_one(
         return Ok(Some(engine.realm.unknown_device_code()));
     }
 
+    if row.shown.as_ref().is_some_and(|shown| shown.outgoing_to.is_some()) {
+        let refusal = match contents {
+            Some((envelope, payload)) => {
+                split_refusal(outgoing::release(engine, cx, envelope, &payload))?
+                    .err()
+                    .map(|refusal| refusal.as_code())
+            }
+            // `declined` would say that the recipient did it.
+            None => Some(Code::Forbidden),
+        };
+        if refusal.is_some() {
+            stages::advance(engine, cx, &row.id, Stage::Rejected, refusal)?;
+        }
+        return Ok(refusal);
+    }
+
     let refusal = match contents {
         None => Some(Code::Declined),
         Some((envelope, payload)) => {
@@ -270,7 +309,7 @@ fn answer_one(
                         payload,
                         message,
                         class,
-                        approved: Some(approved),
+                        approved: (class != ConsentClass::Own).then_some(approved),
                         fresh,
                         was_judged,
                     };
@@ -305,7 +344,7 @@ fn consent_class_for_answer(
     {
         return Ok(Err(Code::Declined));
     }
-    if answer == Answer::Once {
+    if answer == Answer::Once && row.person != own {
         return Ok(Ok(ConsentClass::Guarded));
     }
     let chain = chain_persons(message);

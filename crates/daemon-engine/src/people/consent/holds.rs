@@ -9,12 +9,14 @@ use messaging_core::jcs;
 use messaging_core::limits::{HELD_PER_SENDER, HELD_TOTAL};
 use messaging_core::payload::MessagePayload;
 use messaging_core::receipt::{Receipt, ReceiptStage};
+use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::DelegationSummary as ChainView;
 use messaging_store::StoreError;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::agents::stages;
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -39,7 +41,7 @@ pub(crate) struct RequestToApprove<'a> {
     /// The receiving agent.
     pub(crate) to: &'a SessionName,
     pub(crate) kind: ItemKind,
-    pub(crate) session: SessionId,
+    pub(crate) session: Option<SessionId>,
 }
 
 /// Holds a request for approval, and sends its sender a receipt. No agent sees the request.
@@ -66,7 +68,10 @@ pub(crate) fn hold_row_for_approval(
         return Ok(Err(Code::RateLimited));
     }
     held::insert(cx.tx, row, envelope, payload)?;
-    receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
+    // Outgoing mail stays `accepted`, because `held` says that the recipient has it.
+    if row.shown.as_ref().is_none_or(|shown| shown.outgoing_to.is_none()) {
+        receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
+    }
     notices::record_request_notice(
         engine,
         cx,
@@ -84,7 +89,7 @@ pub(crate) fn build_held_row(asked: &RequestToApprove<'_>, at: Ms) -> HeldReques
     HeldRequestRow {
         device: envelope.from.device,
         id: envelope.id,
-        session: Some(asked.session),
+        session: asked.session,
         person: envelope.from.person.clone(),
         kind: asked.kind,
         task: asked.message.message.task_id,
@@ -108,6 +113,7 @@ fn summarize(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
         acts: false,
         fresh: None,
         reason: None,
+        outgoing_to: None,
         chain: chain
             .and_then(|chain| jcs::to_value(&chain).ok())
             .and_then(|chain| ChainView::deserialize(chain).ok()),
@@ -141,7 +147,15 @@ pub(crate) fn cancel(
 
 /// Deletes the requests that expired unanswered. Each sender expires its own record by its own
 /// clock.
-pub(crate) fn expire(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn expire(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
     let now = cx.wall();
-    held::expire(cx.tx, now).map(drop)
+    for (device, id) in held::expire(cx.tx, now)? {
+        if engine.is_this_device(&device) {
+            stages::advance(engine, cx, &id, Stage::Expired, None)?;
+        }
+    }
+    Ok(())
 }

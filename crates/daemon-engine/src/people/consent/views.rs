@@ -14,7 +14,7 @@ use messaging_ipc::shapes::{
 };
 use messaging_store::{StoreError, StoreReader};
 
-use super::answers::AnsweredRequest;
+use super::answers::{AnsweredRequest, is_own_person};
 use super::{previews, requests};
 use crate::engine::DaemonEngine;
 use crate::people::notices;
@@ -22,7 +22,7 @@ use crate::realm::RealmState;
 use crate::store::channels;
 use crate::store::contacts::ContactRow;
 use crate::store::grants::LapsedGrantRow;
-use crate::store::held::HeldRequestRow;
+use crate::store::held::{HeldRequestRow, HeldRequestSummary};
 use crate::store::inbox::ItemKind;
 use crate::store::suggestions::SuggestionRow;
 
@@ -106,6 +106,7 @@ fn sender_device_label(realm: &RealmState, device: &MachineId) -> Option<Label> 
 /// still be declined.
 pub(crate) fn held_request(realm: &RealmState, row: HeldRequestRow) -> Option<RequestView> {
     let (shown, label) = row.shown.clone().zip(sender_device_label(realm, &row.device))?;
+    let reason = describe_hold(realm, &shown);
     let view = HeldAsk {
         id: row.id,
         address: SessionAddress::new(&row.person, &shown.from, &label),
@@ -116,7 +117,7 @@ pub(crate) fn held_request(realm: &RealmState, row: HeldRequestRow) -> Option<Re
         to: shown.to,
         preview: PeerText::new(shown.preview),
         flags: shown.flags,
-        reason: shown.reason.map(PeerText::new),
+        reason: reason.map(PeerText::new),
         held_at: row.at,
         exp: row.exp,
         chain: shown.chain,
@@ -125,6 +126,25 @@ pub(crate) fn held_request(realm: &RealmState, row: HeldRequestRow) -> Option<Re
         ItemKind::Message => RequestView::Message(view),
         ItemKind::Task => RequestView::Task(view),
     })
+}
+
+/// Says why the judge held a message. Every client shows this, so it also names an outgoing message's recipient.
+fn describe_hold(realm: &RealmState, shown: &HeldRequestSummary) -> Option<String> {
+    let mut text = shown.reason.clone()?;
+    if shown.outgoing_to.is_some() {
+        text = format!("outgoing to {}: {text}", describe_recipient(realm, shown));
+    }
+    Some(text)
+}
+
+fn describe_recipient(realm: &RealmState, shown: &HeldRequestSummary) -> String {
+    let Some(address) = &shown.outgoing_to else { return format!("your agent {}", shown.to) };
+    match PersonId::parse(address.person()) {
+        Ok(person) if person.is_hosted() => {
+            format!("{} of {}", shown.to, notices::notice_sender(realm, &person).verified())
+        }
+        _ => address.to_string(),
+    }
 }
 
 /// Describes a contact request. The sender's name comes from the realm, never from the text.
@@ -183,6 +203,26 @@ pub(crate) fn answer_preview(
             let count = rows.len();
             let row = rows.iter().find(|row| row.id == *named).ok_or(StoreError::Other)?;
             let request_summary = row.shown.clone().ok_or(StoreError::Corrupt)?;
+            if is_own_person(engine, &person) {
+                let verb = if answer == Answer::Once { "Send" } else { "Discard" };
+                let sentence = match count {
+                    1 => format!(
+                        "{verb} the message from {} to {}, which the judge held.",
+                        request_summary.from,
+                        describe_recipient(&engine.realm, &request_summary)
+                    ),
+                    _ => format!("{verb} all {count} of your messages that the judge held."),
+                };
+                return Ok(AnswerPreview {
+                    kind: request_kind(row.kind),
+                    sentence,
+                    from: notices::notice_sender(&engine.realm, &person),
+                    agent: Some(request_summary.from),
+                    to: None,
+                    count: count as u64,
+                });
+            }
+
             Ok(AnswerPreview {
                 kind: request_kind(row.kind),
                 sentence: previews::describe_answer(

@@ -13,7 +13,7 @@ use messaging_core::limits::{CLOCK_SKEW_MS, FRAME_BYTES, TTL_MS};
 use messaging_core::seal::reopen;
 use messaging_core::time::Ms;
 use messaging_core::{jcs, json};
-use messaging_store::StoreError;
+use messaging_store::{StoreError, StoreReader};
 use messaging_wire::directory::xwing;
 use serde_json::Value;
 
@@ -93,16 +93,30 @@ pub(crate) fn rewrite_payload(
     id: &Ulid,
     edit: impl FnOnce(&Value) -> Option<Value>,
 ) -> Result<bool, StoreError> {
-    let Some(row) = outbox::by_id(cx.tx, id)? else { return Ok(false) };
-    let old = outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
-    let new = old.and_then(|(text, keys)| {
-        let (old, payload) = open(&text, &keys).ok()?;
-        seal_again(engine, cx, old.envelope(), &edit(&payload)?, (old.envelope().ts, row.exp)).ok()
+    let new = open_queued(cx.tx, id)?.and_then(|(old, payload)| {
+        seal_again(
+            engine,
+            cx,
+            old.envelope(),
+            &edit(&payload)?,
+            (old.envelope().ts, old.envelope().exp),
+        )
+        .ok()
     });
 
     let Some(new_payload) = new else { return Ok(false) };
     outbox::set_envelope(cx.tx, id, new_payload.envelope.text.as_str(), &new_payload.keys)
         .map(|()| true)
+}
+
+/// Returns a queued envelope and its payload, if it can be opened.
+pub(crate) fn open_queued(
+    view: &StoreReader<'_>,
+    id: &Ulid,
+) -> Result<Option<(Checked, Value)>, StoreError> {
+    let Some(row) = outbox::by_id(view, id)? else { return Ok(None) };
+    let sealed = outbox::envelope(view, row.seq)?.zip(outbox::seal_keys(view, row.seq)?);
+    Ok(sealed.and_then(|(text, keys)| open(&text, &keys).ok()))
 }
 
 /// Returns a row's envelope as its recipient's current statement demands, or `None` if that fails. Spec: §15.4
@@ -149,7 +163,7 @@ fn open(text: &str, keys: &SealKeys) -> Result<(Checked, Value), Failure> {
 }
 
 /// Seals `payload` with the id and the ends of `envelope`, and this date and expiry.
-fn seal_again(
+pub(crate) fn seal_again(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,

@@ -1,0 +1,81 @@
+//! Keeps outgoing mail that the judge held until the person answers. It waits among the requests and
+//! not in the outbox, so that neither a later setting nor an older daemon sends it.
+//! Spec: §11 "Pre-filter and judge"
+
+use messaging_core::code::Code;
+use messaging_core::envelope::{Checked, SealedType};
+use messaging_core::ids::{SessionAddress, Ulid};
+use messaging_core::json;
+use messaging_core::payload::{MessageKind, MessagePayload};
+use messaging_store::StoreError;
+use serde_json::Value;
+
+use super::holds::{self, RequestToApprove};
+use crate::clients::lineage;
+use crate::engine::DaemonEngine;
+use crate::store::held::HeldRequestSummary;
+use crate::store::inbox::ItemKind;
+use crate::store::{sent, sessions};
+use crate::transport::{outbound, outbox};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+
+/// Moves a message from the outbox to the requests. Returns `false` if too many wait, or it cannot be opened.
+pub(crate) fn hold(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+    reason: String,
+) -> Result<bool, StoreError> {
+    let queued = outbox::open_queued(cx.tx, id)?.zip(sent::get(cx.tx, id)?);
+    let Some(((checked, payload), sent)) = queued else { return Ok(false) };
+    let message: MessagePayload = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
+    let (from, to) = sent.session_name.zip(sent.to_agent).ok_or(StoreError::Corrupt)?;
+
+    let request = RequestToApprove {
+        envelope: checked.envelope(),
+        wire: checked.raw(),
+        payload: &payload,
+        message: &message,
+        from: &from,
+        to: &to,
+        kind: if message.kind == MessageKind::Task { ItemKind::Task } else { ItemKind::Message },
+        session: None,
+    };
+    let mut row = holds::build_held_row(&request, cx.wall());
+    row.shown = row.shown.map(|shown| HeldRequestSummary {
+        reason: Some(reason),
+        outgoing_to: Some(SessionAddress::new(&sent.to_person, &to, &sent.to_label)),
+        ..shown
+    });
+
+    if holds::hold_row_for_approval(engine, cx, &row, checked.raw(), &payload)?.is_err() {
+        return Ok(false);
+    }
+    outbox::withdraw(&mut engine.outbox, cx, id).map(|()| true)
+}
+
+/// Seals an approved message for its recipient's current key, and queues it.
+///
+/// Errors: `no_recipients` if that device was removed; `forbidden` if the sender has left the recipient's list of agents.
+pub(super) fn release(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    envelope: Value,
+    payload: &Value,
+) -> CallResult<()> {
+    let checked = Checked::read(envelope).map_err(|_| StoreError::Corrupt)?;
+    let envelope = checked.envelope();
+    let to = envelope.to().ok_or(StoreError::Corrupt)?;
+    if engine.realm.device(&to.device).is_none() {
+        return Err(CallError::refused(Code::NoRecipients, "the recipient's device was removed"));
+    }
+    if let Some(sent) = sent::get(cx.tx, &envelope.id)?
+        && let Some(session) = sent.session
+        && let Some(sender) = sessions::get(cx.tx, session)?
+    {
+        lineage::check_agent_list(cx.tx, &sender, &to.person, sent.reply_to.is_some())?;
+    }
+
+    let sealed = outbox::seal_again(engine, cx, envelope, payload, (envelope.ts, envelope.exp))?;
+    Ok(outbound::queue(engine, cx, (&to.device, &to.person), SealedType::Message, &sealed)?)
+}

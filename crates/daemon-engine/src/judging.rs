@@ -39,6 +39,7 @@ use crate::turn::input::{DaemonEffect, MailJudgeId, WakeAttemptOutcome};
 use answer::{MailJudgeAnswer, REDACT};
 use cache::VerdictCache;
 use redaction::JudgeRedactions;
+pub(crate) use redaction::redact_request;
 use senders::SendsAwaitingVerdict;
 
 /// How many commands run at once.
@@ -197,7 +198,11 @@ fn record_answer(
     answer: MailJudgeAnswer,
 ) -> Result<(), StoreError> {
     match answer {
-        MailJudgeAnswer::Decide(verdict, reason) => record_verdict(cx, case, verdict, &reason),
+        MailJudgeAnswer::Decide(verdict, reason, redactions) => {
+            record_verdict(cx, case, verdict, &reason)?;
+            redactions
+                .map_or(Ok(()), |redactions| rows::set_redactions(cx.tx, case.seq, &redactions.0))
+        }
         MailJudgeAnswer::Redact(Some(redactions))
             if !case.waits || redact(engine, cx, case, &redactions)? =>
         {
@@ -324,7 +329,6 @@ fn apply_verdicts(
             }
             continue;
         };
-        rows::delete(cx.tx, case.seq)?;
         match case.side {
             _ if !case.waits => {}
             JudgedMailDirection::In => {
@@ -334,6 +338,8 @@ fn apply_verdicts(
                 apply_outgoing_verdict(engine, cx, &case.id, verdict, reason)?
             }
         }
+        rows::copy_redactions_to_request(cx.tx, case.seq)?;
+        rows::delete(cx.tx, case.seq)?;
         engine.judging.senders.answer_due_senders(cx, Some(&case.id))?;
     }
     Ok(())

@@ -5,6 +5,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::Flag;
 use messaging_ipc::call as ipc;
+use messaging_ipc::latest;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::params::inbox::GetItem;
@@ -16,7 +17,7 @@ use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::broker::ScpBroker;
 use crate::error::{ScpErrorKind, ScpResult};
 use crate::methods::ScpCallContext;
-use crate::params::{ScpIdParams, ScpUnsupportedParam};
+use crate::params::ScpIdParams;
 use crate::protocol::{ScpTimestamp, derived_id};
 use crate::send::{ScpSendDelivery, ScpSendResult};
 use crate::{delivery, policy};
@@ -84,11 +85,14 @@ async fn answer(
     ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
     id: &str,
     answer: Answer,
+    is_redacted: bool,
 ) -> ScpResult<HeldAsk> {
     let held_request = find(broker, id).await?;
-    broker
-        .call::<ipc::RequestAnswer>(&AnswerRequest { id: held_request.id, answer, all: false })
-        .await?;
+    let mut params =
+        latest::AnswerRequest::from(AnswerRequest { id: held_request.id, answer, all: false });
+    params.redacted = is_redacted;
+    let answered = broker.call::<latest::call::newest::RequestAnswer>(&params).await?;
+
     broker.audit(
         &ScpAuditEntry::new(
             "judge_answered",
@@ -97,7 +101,11 @@ async fn answer(
         )
         .with_reference(id),
     )?;
-    Ok(held_request)
+    match answered.undelivered.get(&held_request.id) {
+        Some(code) => Err(ScpErrorKind::NotFound
+            .error(format!("the hold has ended, but its message was not delivered: {code}"))),
+        None => Ok(held_request),
+    }
 }
 
 #[derive(Deserialize)]
@@ -138,16 +146,15 @@ pub(crate) async fn show(
 pub(crate) struct ScpHoldReleaseParams {
     id: String,
     #[serde(default)]
-    redacted: ScpUnsupportedParam,
+    redacted: bool,
 }
 
 pub(crate) async fn release(
     call @ ScpCallContext { broker, .. }: &ScpCallContext<'_>,
     params: ScpHoldReleaseParams,
 ) -> ScpResult<ScpSendResult> {
-    params.redacted.refuse_if_set("redacted")?;
     policy::check(&broker.options)?;
-    let held_request = answer(call, &params.id, Answer::Once).await?;
+    let held_request = answer(call, &params.id, Answer::Once, params.redacted).await?;
     let mut delivery = None;
     if let Some(row) = broker.endpoint_by_handle(&held_request.to)
         && let Ok(entry) = broker
@@ -183,7 +190,7 @@ pub(crate) async fn refuse(
     call: &ScpCallContext<'_>,
     ScpIdParams { id }: ScpIdParams,
 ) -> ScpResult<ScpHeldMessage> {
-    let hold = ScpHeldMessage::of(call.broker, answer(call, &id, Answer::Decline).await?)?;
+    let hold = ScpHeldMessage::of(call.broker, answer(call, &id, Answer::Decline, false).await?)?;
     Ok(ScpHeldMessage {
         state: "refused",
         by: Some(call.me.address()),

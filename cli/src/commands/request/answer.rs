@@ -67,6 +67,7 @@ pub(super) struct RequestAnswerOptions {
     pub(super) reason: Option<String>,
     pub(super) answers: Vec<String>,
     pub(super) act: bool,
+    pub(super) is_redacted: bool,
     /// Whether the request is shown even if no question follows.
     pub(super) shows: bool,
     /// Whether the person gave no id, so that this may be a newer request than the one that they read.
@@ -186,6 +187,12 @@ impl RequestSelectionArgs {
         let link = context.connect().await?;
         if let Some(approval) = self.id.find_approval(&link).await? {
             match approval.request {
+                _ if extra.is_redacted => {
+                    return Err(CliError::usage(
+                        "a permission prompt has no redactions",
+                        "omit --redacted.",
+                    ));
+                }
                 // These two answers are about the whole request for which the guard stopped the call.
                 Some(request) if extra.act || answer == Answer::Block => self.id = request.into(),
                 _ => {
@@ -226,7 +233,9 @@ impl RequestSelectionArgs {
                     "check the kind of request with `messaging request show`.",
                 )
             })?;
-            wording::complete_answer_preview(&preview, answer)
+            let redaction_note =
+                if extra.is_redacted { " The judge's passages are removed first." } else { "" };
+            wording::complete_answer_preview(&preview, answer) + redaction_note
         };
 
         let will_prompt = !context.globals.yes && prompt::can_ask();
@@ -258,6 +267,7 @@ impl RequestSelectionArgs {
             && extra.shows
             && answer == Answer::Once
             && !extra.act
+            && !extra.is_redacted
             && let Some(output) = super::fresh::offer(context, &link, id).await?
         {
             return Ok(output);
@@ -276,6 +286,7 @@ impl RequestSelectionArgs {
         };
         let mut params = latest::AnswerRequest::from(params);
         params.act = extra.act;
+        params.redacted = extra.is_redacted;
         let answer_result = link.call::<call::newest::RequestAnswer>(&params).await.map_err(
             |fault| match extra.act {
                 true => fault.with_remedy_for_code(Code::Forbidden, TYPE_IT),

@@ -40,6 +40,9 @@ pub(crate) struct AllowArgs {
     /// Answer the message in a new conversation that can only read the last commit; the agent's window never sees it
     #[arg(long, conflicts_with_all = ["always", "act", "answers"])]
     fresh: bool,
+    /// Deliver a message that the judge held without the passages that it quoted
+    #[arg(long, conflicts_with_all = ["always", "act", "answers", "fresh"])]
+    redacted: bool,
     /// Answer an agent's question with option numbers or your own words; repeat it for each question
     #[arg(long = "answer", value_name = "TEXT", allow_hyphen_values = true, requires = "id")]
     answers: Vec<String>,
@@ -77,6 +80,7 @@ impl AllowArgs {
             match (self.act, self.fresh) {
                 (true, _) => "allow --act",
                 (_, true) => "allow --fresh",
+                _ if self.redacted => "allow --redacted",
                 _ => "allow",
             },
             self.id,
@@ -94,6 +98,7 @@ impl AllowArgs {
 
         let answer_options = RequestAnswerOptions {
             act: self.act,
+            is_redacted: self.redacted,
             answers: self.answers,
             shows: true,
             is_unnamed: typed_request_ref.as_ref() != Some(&id),

@@ -18,11 +18,11 @@ use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::unapproved;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::inbound;
 use crate::people::consent::{answers, is_blocked, views};
 use crate::store::inbox::InboxRow;
 use crate::store::{contacts, guard, held, inbox, sessions, suggestions};
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
+use crate::{inbound, judging};
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
 /// requests, then suggestions.
@@ -95,7 +95,7 @@ pub(super) fn answer(
     call: &IpcCallContext,
     params: latest::AnswerRequest,
 ) -> HandlerResult<latest::Answered> {
-    let latest::AnswerRequest { id, answer, all, act, fresh, .. } = params;
+    let latest::AnswerRequest { id, answer, all, act, fresh, redacted, .. } = params;
     if fresh.is_some() {
         super::share::require_person(engine, call)?;
         let is_text = |item: &InboxRow| item.task_id.is_none() && item.attachments == 0;
@@ -107,6 +107,10 @@ pub(super) fn answer(
     if act && engine.ipc.person_input_source(call.conn()).is_none() {
         let error_message = "this gives the agent your instruction, so it must be typed in a terminal or a paired browser";
         return Err(CallError::refused(Code::Forbidden, error_message));
+    }
+
+    if redacted {
+        judging::redact_request(cx.tx, &id)?;
     }
 
     let approval_kind = if act { Approved::Act } else { Approved::Answer };

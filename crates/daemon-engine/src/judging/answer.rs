@@ -15,8 +15,8 @@ pub(super) const REDACT: &str = "redact";
 
 /// The output of the judge's command.
 pub(super) enum MailJudgeAnswer {
-    /// A verdict, and its reason.
-    Decide(MailJudgeDecision, String),
+    /// A verdict, its reason, and the passages that the person may remove from a held message.
+    Decide(MailJudgeDecision, String, Option<JudgeRedactions>),
     /// The message may pass without these passages. `None` if their list is invalid.
     Redact(Option<JudgeRedactions>),
 }
@@ -37,6 +37,10 @@ impl MailJudgeAnswer {
 
         let reason = answer["reason"].as_str().filter(|reason| !reason.trim().is_empty());
         let reason = utf16_cut(reason.unwrap_or("the judge gave no reason"), REASON_UNITS);
-        Some(Self::Decide(MailJudgeDecision::parse(verdict)?, reason.to_owned()))
+        Some(Self::Decide(
+            MailJudgeDecision::parse(verdict)?,
+            reason.to_owned(),
+            JudgeRedactions::parse(redactions),
+        ))
     }
 }

@@ -1,13 +1,18 @@
 //! Replaces the passages that a judge quotes in a message's text.
 //! Spec: §11 "Pre-filter and judge"
 
+use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
 use messaging_core::json;
 use messaging_core::limits::PLAINTEXT_BYTES;
 use messaging_core::payload::MessagePayload;
+use messaging_store::{StoreError, StoreTx};
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::clients::views;
+use crate::store::held;
+use crate::turn::ctx::{CallError, CallResult};
 
 /// Stands in the place of each passage.
 const MARKER: &str = "[redacted]";
@@ -22,7 +27,7 @@ enum QuotedPassage {
 }
 
 /// The passages that a verdict quotes. None is empty.
-pub(crate) struct JudgeRedactions(Vec<String>);
+pub(crate) struct JudgeRedactions(pub(super) Vec<String>);
 
 impl JudgeRedactions {
     /// Reads a verdict's `redactions`. Returns `None` unless it lists 1 to 64 passages.
@@ -81,6 +86,21 @@ impl JudgeRedactions {
         }
         result
     }
+}
+
+/// Removes from a held request the passages that the judge proposed.
+///
+/// Errors: `invalid_request` if there are none, or one would remain. Nothing changes then.
+pub(crate) fn redact_request(tx: &mut StoreTx<'_>, id: &Ulid) -> CallResult<()> {
+    let refusal = |why| CallError::refused(Code::InvalidRequest, why);
+    let request = held::by_id(tx, id)?.and_then(|row| Some((row.shown.clone()?.redactions, row)));
+    let (passages, row) = request
+        .filter(|(passages, _)| !passages.is_empty())
+        .ok_or_else(|| refusal("the judge proposed no redactions for that request"))?;
+
+    let (_, payload) = held::contents(tx, &row)?.ok_or(StoreError::Corrupt)?;
+    let redacted = JudgeRedactions(passages).apply(&payload).ok_or_else(|| refusal("a passage is not in the text, or is also in a file, a link or data; the request still waits"))?;
+    Ok(held::set_payload(tx, &row, &redacted)?)
 }
 
 fn has_string_with(value: &Value, quote: &str) -> bool {

@@ -71,6 +71,9 @@ pub(crate) struct HeldRequestSummary {
     /// The recipient of a message that the judge held on its way to another person.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) outgoing_to: Option<SessionAddress>,
+    /// The passages that the judge proposes to remove.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) redactions: Vec<String>,
 }
 
 const COLUMNS: &str = "device, id, session_id, person, kind, task, shown, at, exp, judged_in";

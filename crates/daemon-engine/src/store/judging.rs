@@ -148,6 +148,23 @@ pub(crate) fn set_verdict(
     tx.execute(sql, params![seq, verdict.as_str(), reason]).map(drop)
 }
 
+/// Keeps a hold's passages until it is applied, in the place of its question.
+pub(crate) fn set_redactions(
+    tx: &mut StoreTx<'_>,
+    seq: i64,
+    passages: &[String],
+) -> Result<(), StoreError> {
+    let json = serde_json::to_string(passages).map_err(|_| StoreError::Other)?;
+    tx.execute("UPDATE judging SET question = ?2 WHERE seq = ?1", params![seq, json]).map(drop)
+}
+
+/// Copies a hold's passages, if it has any, to its held request.
+pub(crate) fn copy_redactions_to_request(tx: &mut StoreTx<'_>, seq: i64) -> Result<(), StoreError> {
+    let sql = "UPDATE held SET shown = json_set(shown, '$.redactions', json(question))
+               FROM judging WHERE seq = ?1 AND waits AND question != '' AND held.id = judging.id";
+    tx.execute(sql, params![seq]).map(drop)
+}
+
 /// Deletes a case whose verdict was applied.
 pub(crate) fn delete(tx: &mut StoreTx<'_>, seq: i64) -> Result<(), StoreError> {
     tx.execute("DELETE FROM judging WHERE seq = ?1", params![seq]).map(drop)

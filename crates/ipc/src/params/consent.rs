@@ -118,6 +118,9 @@ crate::latest::grown_params! {
         /// It excludes `all` and `act`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub fresh: Option<Ulid>,
+        /// With `once`, first removes the passages that the judge proposed. It excludes `all`, `act` and `fresh`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub redacted: bool,
     }
 }
 
@@ -128,6 +131,9 @@ impl Params for answer_request::AnswerRequest {
         let allows_one = !self.all && self.answer == Answer::Once;
         if self.fresh.is_some() && (self.act || !allows_one) {
             return Err("fresh");
+        }
+        if self.redacted && (self.act || self.fresh.is_some() || !allows_one) {
+            return Err("redacted");
         }
         if self.act && !allows_one { Err("act") } else { Ok(()) }
     }

@@ -114,6 +114,7 @@ fn summarize(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
         fresh: None,
         reason: None,
         outgoing_to: None,
+        redactions: Vec::new(),
         chain: chain
             .and_then(|chain| jcs::to_value(&chain).ok())
             .and_then(|chain| ChainView::deserialize(chain).ok()),

@@ -5,6 +5,7 @@ use messaging_core::consent::{
     ConsentGrant, EffectivePolicy, Levels, Relation, Subject, VerifiedGrant,
 };
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, Ulid};
+use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_ipc::params::consent::Answer;
@@ -25,6 +26,9 @@ use crate::store::grants::LapsedGrantRow;
 use crate::store::held::{HeldRequestRow, HeldRequestSummary};
 use crate::store::inbox::ItemKind;
 use crate::store::suggestions::SuggestionRow;
+
+/// The longest reason of a hold, with its redactions, in UTF-16 units.
+const HOLD_REASON_UNITS: usize = 800;
 
 /// Converts a grant to its IPC view.
 pub(crate) fn grant(view: &StoreReader<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
@@ -134,7 +138,12 @@ fn describe_hold(realm: &RealmState, shown: &HeldRequestSummary) -> Option<Strin
     if shown.outgoing_to.is_some() {
         text = format!("outgoing to {}: {text}", describe_recipient(realm, shown));
     }
-    Some(text)
+    if !shown.redactions.is_empty() {
+        text += &format!(" (`allow --redacted` removes {:?})", shown.redactions);
+    }
+
+    let kept = utf16_cut(&text, HOLD_REASON_UNITS);
+    Some(if kept.len() < text.len() { format!("{kept}…") } else { text })
 }
 
 fn describe_recipient(realm: &RealmState, shown: &HeldRequestSummary) -> String {

@@ -39,7 +39,9 @@ pub(crate) async fn deferral_after_send(
 
 /// Whether this device's judge held a message for its person.
 pub(crate) async fn is_held_here(link: &DaemonLink<'_>, id: Ulid) -> bool {
-    link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.held_here)
+    link.call::<call::OutboxStatus>(&OneSent { id })
+        .await
+        .is_ok_and(|state| state.held_for.is_some())
 }
 
 /// Asks why a message is waiting.

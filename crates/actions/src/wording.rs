@@ -40,6 +40,8 @@ pub fn undelivered_reason(code: Code) -> &'static str {
         Code::NotMember | Code::UnknownDevice => "its sender's device was removed",
         Code::UnknownSession => "its agent has ended",
         Code::RateLimited => "its sender's inbox quota is full",
+        Code::NoRecipients => "its recipient's device was removed",
+        Code::Refused | Code::Forbidden => "your lists do not allow it; see `messaging grant list`",
         Code::Declined => "its sender is blocked",
         other => other.as_str(),
     }

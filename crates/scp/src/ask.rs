@@ -1,7 +1,6 @@
 //! Tracks a sent message: waits for its reply, and reports its receipts.
 
 use messaging_core::code::Code;
-use messaging_core::ids::Ulid;
 use messaging_core::stage::Stage;
 use messaging_ipc::call as ipc;
 use messaging_ipc::params::inbox::ReadItem;
@@ -15,6 +14,7 @@ use tokio::time::Instant;
 use crate::broker::{ScpBroker, ScpPresence};
 use crate::envelope::{ScpEnvelope, ScpMessageKind};
 use crate::error::{ScpError, ScpResult};
+use crate::holds::ScpHoldRef;
 use crate::methods::ScpCallContext;
 use crate::params::{ScpIdParams, ScpWaitSeconds};
 use crate::protocol::ScpTimestamp;
@@ -50,12 +50,6 @@ struct ScpEndedRecipient {
 }
 
 #[derive(Serialize)]
-struct ScpHoldRef {
-    hold_id: Ulid,
-    side: &'static str,
-}
-
-#[derive(Serialize)]
 pub(crate) struct ScpAskResult<Request> {
     #[serde(flatten)]
     request: Request,
@@ -68,7 +62,10 @@ pub(crate) async fn ask(
     params: send::ScpSendParams,
 ) -> ScpResult<ScpAskResult<send::ScpSendResult>> {
     let deadline = params.wait_s.unwrap_or_else(ScpWaitSeconds::longest).deadline();
-    let request = send::post(call, params, true).await?;
+    let mut request = send::post(call, params, true).await?;
+    if let Some(held) = request.held.take() {
+        return Ok(ScpAskResult { request, answer: ScpAskOutcome::Held { held } });
+    }
     Ok(ScpAskResult { answer: wait_for_outcome(call, &request.id, deadline, true).await?, request })
 }
 

@@ -1,18 +1,18 @@
 //! Holds: mail and tasks that wait for the person's approval, because of the consent rules or the
 //! judge (an optional message check).
 
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{Address, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::Flag;
 use messaging_ipc::call as ipc;
 use messaging_ipc::latest;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
-use messaging_ipc::params::inbox::GetItem;
+use messaging_ipc::params::inbox::{GetItem, OneSent};
 use messaging_ipc::shapes::{HeldAsk, RequestView};
 use serde::{Deserialize, Serialize};
 
-use crate::address::{self, ScpAddress};
+use crate::address::ScpAddress;
 use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::broker::ScpBroker;
 use crate::error::{ScpErrorKind, ScpResult};
@@ -42,7 +42,7 @@ pub(crate) struct ScpHeldMessage {
 }
 
 impl ScpHeldMessage {
-    fn of(broker: &ScpBroker, held: HeldAsk) -> ScpResult<Self> {
+    fn of(broker: &ScpBroker, held: HeldAsk, to: &ScpAddress) -> ScpResult<Self> {
         Ok(Self {
             id: held.id,
             from: broker.format_address(&broker.daemon_link()?.device.address(
@@ -50,20 +50,52 @@ impl ScpHeldMessage {
                 held.label,
                 held.agent,
             )),
-            to: [address::format_local_address(&held.to)],
+            to: [broker.format_address(to)],
             state: "held",
             created_at: ScpTimestamp(held.held_at),
             expires_at: ScpTimestamp(held.exp),
             categories: held.flags,
             source: if held.reason.is_some() { "model" } else { "prefilter" },
             reason: held.reason.unwrap_or_else(|| "the sender needs your approval".into()),
-            boundary: "ingress",
+            boundary: side_of(to),
             bytes: held.preview.as_untrusted().len(),
             by: None,
             resolved_at: None,
             body: None,
         })
     }
+}
+
+/// Names a hold in the result of a send.
+#[derive(Serialize)]
+pub(crate) struct ScpHoldRef {
+    pub(crate) hold_id: Ulid,
+    pub(crate) side: &'static str,
+}
+
+impl ScpHoldRef {
+    /// Returns the hold of a sent message, if it waits for this device's person.
+    pub(crate) async fn fetch(broker: &ScpBroker, hold_id: Ulid) -> Option<Self> {
+        let to = fetch_own_holds_recipient(broker, hold_id).await?;
+        Some(Self { hold_id, side: side_of(&to) })
+    }
+}
+
+fn side_of(to: &ScpAddress) -> &'static str {
+    if to.is_local() { "ingress" } else { "egress" }
+}
+
+/// Returns the recipient of a message that this device both sent and holds. An older daemon has none.
+async fn fetch_own_holds_recipient(broker: &ScpBroker, id: Ulid) -> Option<ScpAddress> {
+    let state = broker.call::<latest::call::OutboxStatus>(&OneSent { id }).await.ok()?;
+    let to = Address::parse(state.held_for?.as_str()).ok()?;
+    Some(broker.daemon_link().ok()?.device.address(to.person, to.label?, to.session))
+}
+
+async fn fetch_recipient(broker: &ScpBroker, held: &HeldAsk) -> ScpAddress {
+    fetch_own_holds_recipient(broker, held.id)
+        .await
+        .unwrap_or_else(|| ScpAddress::Local(held.to.clone()))
 }
 
 async fn fetch_held_requests(broker: &ScpBroker) -> ScpResult<impl Iterator<Item = HeldAsk>> {
@@ -74,22 +106,21 @@ async fn fetch_held_requests(broker: &ScpBroker) -> ScpResult<impl Iterator<Item
     }))
 }
 
-async fn find(broker: &ScpBroker, id: &str) -> ScpResult<HeldAsk> {
-    fetch_held_requests(broker)
-        .await?
-        .find(|held| held.id.as_str() == id)
-        .ok_or_else(|| ScpErrorKind::NotFound.error("no such hold"))
+/// Returns a hold and its recipient.
+async fn find(broker: &ScpBroker, id: &str) -> ScpResult<(HeldAsk, ScpAddress)> {
+    let held = fetch_held_requests(broker).await?.find(|held| held.id.as_str() == id);
+    let held = held.ok_or_else(|| ScpErrorKind::NotFound.error("no such hold"))?;
+    let to = fetch_recipient(broker, &held).await;
+    Ok((held, to))
 }
 
 async fn answer(
     ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
-    id: &str,
+    id: Ulid,
     answer: Answer,
     is_redacted: bool,
-) -> ScpResult<HeldAsk> {
-    let held_request = find(broker, id).await?;
-    let mut params =
-        latest::AnswerRequest::from(AnswerRequest { id: held_request.id, answer, all: false });
+) -> ScpResult<()> {
+    let mut params = latest::AnswerRequest::from(AnswerRequest { id, answer, all: false });
     params.redacted = is_redacted;
     let answered = broker.call::<latest::call::newest::RequestAnswer>(&params).await?;
 
@@ -99,12 +130,12 @@ async fn answer(
             me.address(),
             ScpAuditDetail { answer: Some(answer), ..ScpAuditDetail::default() },
         )
-        .with_reference(id),
+        .with_reference(id.as_str()),
     )?;
-    match answered.undelivered.get(&held_request.id) {
+    match answered.undelivered.get(&id) {
         Some(code) => Err(ScpErrorKind::NotFound
             .error(format!("the hold has ended, but its message was not delivered: {code}"))),
-        None => Ok(held_request),
+        None => Ok(()),
     }
 }
 
@@ -124,20 +155,20 @@ pub(crate) async fn list(
     query: ScpHoldQuery,
 ) -> ScpResult<ScpHeldMessageList> {
     let includes_held = matches!(query.state.as_deref(), None | Some("held" | "all"));
-    let held = fetch_held_requests(broker).await?;
-    if !includes_held {
-        return Ok(ScpHeldMessageList { holds: Vec::new() });
+    let mut holds = Vec::new();
+    for held in fetch_held_requests(broker).await?.filter(|_| includes_held) {
+        let to = fetch_recipient(broker, &held).await;
+        holds.push(ScpHeldMessage::of(broker, held, &to)?);
     }
-    Ok(ScpHeldMessageList {
-        holds: held.map(|held| ScpHeldMessage::of(broker, held)).collect::<ScpResult<_>>()?,
-    })
+    Ok(ScpHeldMessageList { holds })
 }
 
 pub(crate) async fn show(
     ScpCallContext { broker, .. }: &ScpCallContext<'_>,
     ScpIdParams { id }: ScpIdParams,
 ) -> ScpResult<ScpHeldMessage> {
-    let hold = ScpHeldMessage::of(broker, find(broker, &id).await?)?;
+    let (held, to) = find(broker, &id).await?;
+    let hold = ScpHeldMessage::of(broker, held, &to)?;
     let body = broker.call::<ipc::RequestGet>(&GetRequest { id: hold.id }).await?.text;
     Ok(ScpHeldMessage { body: Some(body), ..hold })
 }
@@ -154,9 +185,11 @@ pub(crate) async fn release(
     params: ScpHoldReleaseParams,
 ) -> ScpResult<ScpSendResult> {
     policy::check(&broker.options)?;
-    let held_request = answer(call, &params.id, Answer::Once, params.redacted).await?;
+    let (held_request, to) = find(broker, &params.id).await?;
+    answer(call, held_request.id, Answer::Once, params.redacted).await?;
+
     let mut delivery = None;
-    if let Some(row) = broker.endpoint_by_handle(&held_request.to)
+    if let Some(row) = broker.endpoint_at(&to)
         && let Ok(entry) = broker
             .call::<ipc::InboxGet>(&GetItem {
                 key: row.key.clone(),
@@ -168,7 +201,6 @@ pub(crate) async fn release(
         delivery::record_arrival(broker, &row, &entry.item).await?;
         delivery = broker.db.delivery_by_envelope(&row.id, &held_request.id)?;
     }
-    let to = ScpAddress::Local(held_request.to);
     let seq = delivery.as_ref().map_or(0, |one| one.seq);
     let deliveries = vec![ScpSendDelivery {
         endpoint: broker.id_of(&to)?,
@@ -183,14 +215,25 @@ pub(crate) async fn release(
             (derived_id("msg", held_request.held_at, held_request.id.as_str()), String::new(), 0)
         }
     };
-    Ok(ScpSendResult { id, thread, hop, deliveries, duplicate: None, warnings: Vec::new() })
+    Ok(ScpSendResult {
+        id,
+        thread,
+        hop,
+        deliveries,
+        duplicate: None,
+        held: None,
+        warnings: Vec::new(),
+    })
 }
 
 pub(crate) async fn refuse(
     call: &ScpCallContext<'_>,
     ScpIdParams { id }: ScpIdParams,
 ) -> ScpResult<ScpHeldMessage> {
-    let hold = ScpHeldMessage::of(call.broker, answer(call, &id, Answer::Decline, false).await?)?;
+    let (held, to) = find(call.broker, &id).await?;
+    answer(call, held.id, Answer::Decline, false).await?;
+
+    let hold = ScpHeldMessage::of(call.broker, held, &to)?;
     Ok(ScpHeldMessage {
         state: "refused",
         by: Some(call.me.address()),

@@ -181,7 +181,8 @@ pub(crate) fn create_session_file(broker: &ScpBroker, row: &ScpParticipant) {
     broker.with_live_state(&row.id, |live| live.session_file = session_file);
 }
 
-async fn catch_up(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<()> {
+/// Records the mail and the refusals of which the server has missed the events.
+pub(crate) async fn catch_up(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<()> {
     let mut unread: Vec<InboxItem> = Vec::new();
     loop {
         let before = unread.last().map(|last| EntryCursor { at: last.at, id: last.id });

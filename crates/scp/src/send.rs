@@ -22,6 +22,7 @@ use crate::broker::ScpBroker;
 use crate::delivery::{self, ScpIncomingMail};
 use crate::envelope::{EXTENSION, ScpMessageKind};
 use crate::error::{ScpError, ScpErrorKind, ScpResult};
+use crate::holds::ScpHoldRef;
 use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::ScpCallContext;
 use crate::protocol::{ScpTimestamp, hash, new_id};
@@ -47,6 +48,8 @@ pub(crate) struct ScpSendResult {
     pub(crate) deliveries: Vec<ScpSendDelivery>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) duplicate: Option<True>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) held: Option<ScpHoldRef>,
     /// Warnings about recipients that were refused after the message had already been sent to
     /// another recipient.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -57,7 +60,7 @@ pub(crate) struct ScpSendResult {
 pub(crate) struct ScpSendDelivery {
     pub(crate) endpoint: String,
     pub(crate) address: String,
-    /// 0 for a recipient that is no endpoint of this server.
+    /// 0 for a recipient that is no endpoint of this server, or that does not have the message yet.
     pub(crate) seq: i64,
     pub(crate) offline: bool,
     pub(crate) last_seen: Option<ScpTimestamp>,
@@ -171,6 +174,13 @@ pub(crate) async fn post(
     broker.sending.borrow_mut().remove(&outgoing.new_id);
     let outcome = outcome?;
 
+    // A copy that the judge passed while the others were being sent has no number yet.
+    let waiting = outcome.deliveries.iter().filter(|delivery| delivery.seq == 0);
+    for row in waiting.filter_map(|delivery| broker.endpoint(&delivery.endpoint).ok()) {
+        // An absent endpoint catches up when it returns.
+        let _ = crate::link::catch_up(broker, &row).await;
+    }
+
     outgoing.close_parent().await?;
     Ok(outcome)
 }
@@ -208,6 +218,7 @@ impl ScpOutgoingMessage<'_> {
             hop: self.draft.extension.hop.unwrap_or(0),
             deliveries: Vec::new(),
             duplicate: None,
+            held: None,
             warnings: Vec::new(),
         };
 
@@ -216,7 +227,12 @@ impl ScpOutgoingMessage<'_> {
         {
             let display_address = self.broker.format_address(address);
             let copy_result = match self.send_copy(number, address, &outcome.id).await {
-                Ok(result) => self.record_sent_copy(address, result).await,
+                Ok(result) => {
+                    if is_undelivered(&result) && outcome.held.is_none() {
+                        outcome.held = ScpHoldRef::fetch(self.broker, result.envelope_id).await;
+                    }
+                    self.record_sent_copy(address, result).await
+                }
                 Err(error) => Err(error),
             };
             let (id, seq) = match copy_result {
@@ -314,6 +330,7 @@ impl ScpOutgoingMessage<'_> {
         result: SendResult,
     ) -> ScpResult<(String, i64)> {
         let Self { broker, sender, draft, .. } = self;
+        let is_pending = !to.is_local() || is_undelivered(&result);
         let sent_copy =
             broker.db.sent_copy(&sender.id, &result.envelope_id)?.unwrap_or_else(|| ScpSentCopy {
                 envelope: result.envelope_id,
@@ -324,7 +341,7 @@ impl ScpOutgoingMessage<'_> {
                 hop: draft.extension.hop.unwrap_or(0),
                 digest: self.digest.clone(),
                 expires: wall().plus(draft.extension.ttl_s.unwrap_or(WEEK_S).min(WEEK_S) * 1_000),
-                is_pending: !to.is_local(),
+                is_pending,
             });
         if sent_copy.digest != self.digest {
             return Err(ScpError::invalid("this client_id was used for another message"));
@@ -346,7 +363,8 @@ impl ScpOutgoingMessage<'_> {
             };
             delivery::build_delivery(broker, &row, &mail, &draft.extension)
         };
-        let delivery = broker.endpoint_at(to).map(delivery_for).transpose()?;
+        let delivery =
+            broker.endpoint_at(to).filter(|_| !is_pending).map(delivery_for).transpose()?;
 
         let detail = ScpAuditDetail {
             to: Some(sent_copy.address.clone()),
@@ -368,7 +386,7 @@ impl ScpOutgoingMessage<'_> {
 
         if let (Some(one), Some((_, true))) = (&delivery, stored_delivery) {
             delivery::announce(broker, one).await;
-        } else if delivery.is_none() && sent_copy.id == self.new_id {
+        } else if broker.endpoint_at(to).is_none() && sent_copy.id == self.new_id {
             let event = watch::ScpWatchEvent::Message {
                 id: &sent_copy.id,
                 thread: &sent_copy.thread,
@@ -405,6 +423,11 @@ impl ScpOutgoingMessage<'_> {
         inbox::acknowledge(broker, sender, &[parent.seq]).await?;
         inbox::mark_stage(broker, sender, &[parent.seq], ScpDeliveryStage::Answered).map(drop)
     }
+}
+
+/// Whether a message still waits on this device: in the outbox, or for the judge or the person.
+fn is_undelivered(result: &SendResult) -> bool {
+    matches!(result.stage, Stage::Accepted | Stage::Held)
 }
 
 /// Returns the relation that the daemon gives a message between two endpoints, without asking it.

@@ -223,6 +223,7 @@ impl RequestSelectionArgs {
             self.id.id(&link).await?
         };
         let params = AnswerRequest { id, answer, all: self.all };
+        let mut suggests_fresh = extra.shows && answer == Answer::Once && !extra.is_redacted;
         let question = if extra.act {
             wording::ACT.to_owned()
         } else {
@@ -233,6 +234,7 @@ impl RequestSelectionArgs {
                     "check the kind of request with `messaging request show`.",
                 )
             })?;
+            suggests_fresh &= preview.to.is_some();
             let redaction_note =
                 if extra.is_redacted { " The judge's passages are removed first." } else { "" };
             wording::complete_answer_preview(&preview, answer) + redaction_note
@@ -264,15 +266,13 @@ impl RequestSelectionArgs {
             }
         }
         if will_prompt
-            && extra.shows
-            && answer == Answer::Once
+            && suggests_fresh
             && !extra.act
-            && !extra.is_redacted
             && let Some(output) = super::fresh::offer(context, &link, id).await?
         {
             return Ok(output);
         }
-        if !will_prompt && extra.shows && answer == Answer::Once {
+        if !will_prompt && suggests_fresh {
             super::fresh::note_if_closed(context, &link, id).await;
         }
         if !context.confirm(&question).await? {

@@ -51,8 +51,12 @@ pub(super) fn outbox_status(
     let deferral = outbox::current_deferral(cx, &params.id)?;
     let mut state = latest::OutboxState::from(OutboxState { pending, waiting: deferral });
     state.approved = sent::was_approved(cx.tx, &params.id)?;
-    state.held_here = held::by_id(cx.tx, &params.id)?
-        .is_some_and(|row| row.judged_in.is_none() && engine.is_this_device(&row.device));
+    if held::by_id(cx.tx, &params.id)?.is_some_and(|row| row.judged_in.is_none())
+        && let Some(row) = sent::get(cx.tx, &params.id)?
+    {
+        state.held_for =
+            row.to_agent.map(|agent| SessionAddress::new(&row.to_person, &agent, &row.to_label));
+    }
     state.delay = engine.outbox.delays.most_serious_cause(cx.tx, OutboxFilter::Of(&params.id))?;
     if pending && state.delay.is_none() {
         state.delay = engine

@@ -115,9 +115,9 @@ grown! {
         /// Whether the recipient has approved a held message. Its stage stays `held` until the agent gets it.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         approved: bool,
-        /// Whether this device's judge held the message, so that it waits for this device's person.
-        #[serde(skip_serializing_if = "std::ops::Not::not")]
-        held_here: bool,
+        /// The recipient, while this device's judge holds the message for this device's person.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        held_for: Option<messaging_core::ids::SessionAddress>,
     }
 
     /// The result of `approval.ask`.

@@ -271,7 +271,7 @@ pub(crate) struct ScpSentCopy {
     /// A hash of the message's content, which a repeated send with the same `client_id` must match.
     pub(crate) digest: String,
     pub(crate) expires: Ms,
-    /// Whether another device may still refuse it.
+    /// Whether another device, the judge or the person may still refuse it.
     pub(crate) is_pending: bool,
 }
 

@@ -256,6 +256,13 @@ pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), Cl
                 "this shell belongs to an agent, but its session in this home cannot be found";
             Err(CliError::new(Code::Forbidden, cause).with_remedy("use the agent's messaging tools; `messaging setup HARNESS --workers` adds those for workers."))
         }
+        Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::Agent(record) if record.has_scp_rules) => {
+            Err(CliError::new(
+                Code::Forbidden,
+                "this agent has SCP rules, which this command would bypass",
+            )
+            .with_remedy("use your SCP tools."))
+        }
         Some(CommandAccess::Agent) if command == "spawn" => {
             guarded_text::refuse_if_guarded(context)
         }

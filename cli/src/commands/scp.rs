@@ -57,7 +57,7 @@ pub(crate) struct ScpServeArgs {
     /// Put the socket in this folder, not where clients look by default
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Start although SCP's policy file exists, which is not enforced
+    /// Do not read SCP's policy file
     #[arg(long)]
     ignore_policy: bool,
 }
@@ -115,11 +115,8 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
                 .collect::<Vec<_>>()
                 .join(between)
         };
-        let warning = server["blockedBy"].as_str().map_or_else(String::new, |file| {
-            format!(
-                "Every send is refused while {} exists. Remove it, or serve with --ignore-policy.\n",
-                one_line(file, 4_096)
-            )
+        let warning = server["policyError"].as_str().map_or_else(String::new, |error| {
+            format!("Every send is refused because {}.\n", one_line(error, 4_096))
         });
         format!(
             "{} (subset) at {}, pid {}\n{warning}\nServed: {}\n\nNot served: {}\n\nDifferences:\n- {}\n",

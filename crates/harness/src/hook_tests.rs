@@ -109,6 +109,7 @@ impl HookFixture {
             channels: Vec::new(),
             beside: None,
             is_worker: false,
+            has_scp_rules: false,
         };
         vec![LoadedSessionFile { record, shown: self.shown() }]
     }

@@ -79,13 +79,19 @@ pub struct SessionFileRecord {
     /// Whether the session is a worker's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_worker: bool,
+    /// Whether the session has rules that only the SCP server enforces. No other program then acts as it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_scp_rules: bool,
 }
 
 impl SessionFileRecord {
     /// Builds the registration that lets another program of the same agent act as this session.
-    /// Returns `None` if the session ticket's file is gone.
+    /// Returns `None` if the session ticket's file is gone, or the session has SCP rules.
     #[must_use]
     pub fn registration(&self, state: SessionState) -> Option<Register> {
+        if self.has_scp_rules {
+            return None;
+        }
         let ticket = match &self.ticket_file {
             Some(path) => {
                 let bytes = std::fs::read(path).ok()?;
@@ -217,6 +223,7 @@ impl SessionFile {
             channels,
             beside: None,
             is_worker: false,
+            has_scp_rules: false,
         };
 
         let candidate_paths =

@@ -1,6 +1,6 @@
 //! What all connections share: the endpoints with their presence, and the connection to the daemon.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::rc::{Rc, Weak};
 
@@ -25,6 +25,7 @@ use crate::limits::{
     CAUSAL_WINDOW_S, DEPTH_MAX, HOOK_IDLE_S, HOOK_ONLINE_S, ONLINE_WITHIN_S, RESTART_GRACE_S,
 };
 use crate::peek::{ScpPeekRates, ScpTurnTools};
+use crate::policy::{self, ScpPolicyFile};
 use crate::protocol::derived_id;
 use crate::store::{self, HUMAN, ScpDatabase, ScpParticipant};
 use crate::watch::ScpNativeWatchState;
@@ -33,6 +34,9 @@ pub(crate) struct ScpBroker {
     pub(crate) options: ScpServerOptions,
     pub(crate) about: ScpBrokerInfo,
     pub(crate) db: ScpDatabase,
+    pub(crate) policy: ScpPolicyFile,
+    /// Whether unread mail waits in the daemon for a decision by the rules.
+    pub(crate) has_deferred_mail: Cell<bool>,
     pub(crate) link: RefCell<Option<Rc<ScpDaemonLink>>>,
     endpoints: RefCell<BTreeMap<String, ScpParticipant>>,
     live: RefCell<HashMap<String, ScpEndpointLiveState>>,
@@ -97,6 +101,10 @@ pub(crate) struct ScpEndpointLiveState {
     pub(crate) received: Option<(u64, Ms)>,
     /// The presence that was last reported to watchers.
     pub(crate) told: Option<ScpPresence>,
+    /// Whether a cap of the policy limits it.
+    pub(crate) has_policy_scope: bool,
+    /// Whether it has a rule that only this server enforces.
+    pub(crate) has_server_rules: bool,
     pub(crate) session_file: Option<WorkerSessionFile>,
 }
 
@@ -147,6 +155,8 @@ impl ScpBroker {
             })
             .collect();
         Ok(Self {
+            policy: ScpPolicyFile::load(policy::watched_file(&options)),
+            has_deferred_mail: Cell::default(),
             options,
             about,
             db,
@@ -178,6 +188,16 @@ impl ScpBroker {
     /// Returns the endpoints that are not gone and pass `test`, the oldest first.
     pub(crate) fn endpoints(&self, test: impl Fn(&ScpParticipant) -> bool) -> Vec<ScpParticipant> {
         self.endpoints.borrow().values().filter(|row| !row.is_gone && test(row)).cloned().collect()
+    }
+
+    /// Whether there is a policy, an admin or a cap with lists. Otherwise the daemon decides alone.
+    pub(crate) fn has_rules(&self) -> bool {
+        self.policy.exists()
+            || self
+                .endpoints
+                .borrow()
+                .values()
+                .any(|row| !row.is_gone && (row.has_lists() || !row.admin_roles.is_empty()))
     }
 
     pub(crate) fn endpoint_by_handle(&self, handle: &SessionName) -> Option<ScpParticipant> {

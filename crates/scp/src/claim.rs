@@ -15,9 +15,13 @@ use crate::broker::{ScpBroker, ScpPresence};
 use crate::error::{ScpError, ScpResult};
 use crate::limits::HOOK_ENDED_GRACE_S;
 use crate::origin::{self, ScpClientProcess};
-use crate::params::{self, ScpLabels, ScpUnsupportedParam};
+use crate::params::{self, ScpLabels};
 use crate::protocol::hash;
-use crate::rules::{self, ScpScopeCap, ScpScopePreset, ScpSelectorList, persistent_selectors};
+use crate::reach::ScpAgentTreeNode;
+use crate::rules::{
+    self, ScpRequestedRules, ScpRuleEntry, ScpRuleParams, ScpScopeCap, ScpScopePreset,
+    ScpSelectorList, persistent_selectors,
+};
 use crate::store::{ScpEndpointGrant, ScpParticipant};
 use crate::{grants, groups, link};
 
@@ -41,8 +45,8 @@ pub(crate) struct ScpEndpointClaim {
     scope: Option<ScpScopePreset>,
     allow: ScpSelectorList,
     groups: groups::ScpGroupNames,
-    r#in: ScpUnsupportedParam,
-    out: ScpUnsupportedParam,
+    r#in: Option<ScpSelectorList>,
+    out: Option<ScpSelectorList>,
 }
 
 pub(crate) struct ScpClaimedEndpoint {
@@ -57,10 +61,18 @@ impl ScpEndpointClaim {
         Self { grant: Some(grant), lineage, cwd, ..Self::default() }
     }
 
+    fn parse_rules(&self) -> ScpResult<ScpRequestedRules> {
+        ScpRuleParams {
+            scope: self.scope,
+            allow: &self.allow,
+            r#in: self.r#in.as_ref(),
+            out: self.out.as_ref(),
+        }
+        .parse(None)
+    }
+
     /// Checks the claim, and returns the endpoint that it would create.
     fn build_endpoint(&self, is_hook: bool) -> ScpResult<ScpParticipant> {
-        self.r#in.refuse_if_set("in")?;
-        self.out.refuse_if_set("out")?;
         let harness = self.harness.as_deref().unwrap_or("cli");
         if ClientKind::parse(harness).is_err() || harness.contains(['.', '_']) || harness.len() > 32
         {
@@ -89,9 +101,7 @@ impl ScpEndpointClaim {
                 harness,
             )?
         };
-        if let Some(own_rules) = ScpScopePreset::with_allow(self.scope, &self.allow)?
-            .and_then(|preset| ScpScopeCap::of(&row.id, preset))
-        {
+        if let Some(own_rules) = self.parse_rules()?.to_cap(&row.id) {
             row.set_cap(own_rules);
         }
         Ok(row)
@@ -212,7 +222,13 @@ fn assign_parent(
         requested.handle = name.clone();
     }
     if let Some(scope) = grant.scope {
-        requested.set_cap(ScpScopeCap { by: grant.issuer.clone(), scope, preset: grant.preset });
+        requested.set_cap(ScpScopeCap {
+            by: grant.issuer.clone(),
+            scope,
+            preset: grant.preset,
+            lists: grant.lists.clone(),
+        });
+        requested.has_grant_cap = true;
     }
     requested.labels.extend(grant.labels.clone());
     params::check_labels(&requested.labels)?;
@@ -261,7 +277,12 @@ async fn create_endpoint(
     let granted_groups = grant.as_ref().map_or(&[][..], |grant| &grant.groups);
     let requested_groups: Vec<GroupName> =
         claim.groups.iter().filter(|name| !granted_groups.contains(name)).cloned().collect();
-    let allowed_selectors = requested.initial_selectors(claim.allow.parse_all()?, grant.as_ref());
+    let mut allowed_selectors =
+        requested.initial_selectors(claim.parse_rules()?.selectors, grant.as_ref());
+    // Lists need the daemon's allow list only to get past a scope.
+    if requested.caps.iter().all(|cap| cap.lists.is_some()) {
+        allowed_selectors.clear();
+    }
     if grant.is_none() {
         rules::check_exist(broker, &allowed_selectors).await?;
     }
@@ -325,13 +346,32 @@ async fn join_endpoint(
     } else {
         broker.cache_endpoint(&row);
     }
-    let is_narrower = |cap: &&ScpScopeCap| row.scope.is_none_or(|scope| cap.scope < scope);
-    if let Some(cap) = requested.caps.iter().find(|cap| cap.by == requested.id).filter(is_narrower)
-    {
-        rules::edit_caps(broker, &id, |row| {
-            row.set_cap(ScpScopeCap { by: id.clone(), ..cap.clone() })
-        })
-        .await?;
+    if let Some(cap) = narrowed_own_rules(broker, &row, requested) {
+        rules::edit_caps(broker, &id, |row| row.set_cap(cap)).await?;
     }
     Ok(ScpClaimedEndpoint { id, is_foreign: false })
+}
+
+/// Returns the rules of a claim that joins `row`, if they are narrower than its own.
+fn narrowed_own_rules(
+    broker: &ScpBroker,
+    row: &ScpParticipant,
+    requested: &ScpParticipant,
+) -> Option<ScpScopeCap> {
+    let claimed = requested.caps.iter().find(|cap| cap.by == requested.id)?;
+    let cap = ScpScopeCap { by: row.id.clone(), ..claimed.clone() };
+    if cap.lists.is_none() && !row.has_lists() {
+        return row.scope.is_none_or(|scope| cap.scope < scope).then_some(cap);
+    }
+    let Some(old) = row.caps.iter().find(|old| old.by == row.id) else { return Some(cap) };
+
+    // Every hook repeats its claim, which must not undo a widening.
+    let node = ScpAgentTreeNode::of(broker, row);
+    let old_lists = old.to_lists(row, &node);
+    let lists = cap.to_lists(row, &node).as_subset_of(&old_lists)?;
+    let drops_entry = |old: &[ScpRuleEntry], new: &[ScpRuleEntry]| {
+        old.iter().any(|entry| entry.via.is_none() && !new.contains(entry))
+    };
+    (drops_entry(&old_lists.r#in, &lists.r#in) || drops_entry(&old_lists.out, &lists.out))
+        .then(|| ScpScopeCap::with_lists(&row.id, lists))
 }

@@ -8,7 +8,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::call as ipc;
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::scalars::True;
-use messaging_ipc::shapes::{ConsentClass, InboxItem, Kinship, TaskOrMessage};
+use messaging_ipc::shapes::{ConsentClass, InboxItem, Kinship, REPLY_EXTENSION, TaskOrMessage};
 use messaging_runtime::clock::wall;
 
 use crate::address::{MAILBOX, ScpAddress};
@@ -20,6 +20,7 @@ use crate::envelope::{
 use crate::error::{ScpResult, not_found_as_none};
 use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
 use crate::protocol::{ScpTimestamp, derived_id, is_message_id, new_id};
+use crate::rules::native;
 use crate::store::{self, SYSTEM, ScpDelivery, ScpParticipant, ScpSentCopy};
 use crate::watch::{self, ScpWatchEvent};
 
@@ -62,6 +63,13 @@ pub(crate) async fn record_arrival(
     let Some(entry) = not_found_as_none(broker.call::<ipc::InboxGet>(&get_params).await)? else {
         return Ok(());
     };
+
+    let metadata = entry.message.as_ref().and_then(|message| message.members().get("metadata"));
+    let is_automatic =
+        metadata.is_some_and(|metadata| metadata[REPLY_EXTENSION]["automatic"] == true);
+    if !native::admit_arrival(broker, row, &from, item, is_automatic).await? {
+        return Ok(());
+    }
 
     let is_task = item.kind == TaskOrMessage::Task;
     let kind = if item.reply_to.is_some() {

@@ -19,10 +19,10 @@ use crate::methods::ScpCallContext;
 use crate::params::{ScpEmptyParams, one_line};
 use crate::protocol::ScpTimestamp;
 use crate::reach::ScpAgentTreeNode;
+use crate::send;
 use crate::store::ScpParticipant;
 use crate::view::{self, ScpAgentStatus, ScpEndpointKind, ScpEndpointView, ScpPeer, ScpPeerList};
 use crate::watch::{self, ScpWatchEvent};
-use crate::{policy, send};
 
 pub(crate) async fn whoami(
     call: &ScpCallContext<'_>,
@@ -73,7 +73,7 @@ pub(crate) struct ScpEndpointFilter {
 }
 
 impl ScpEndpointFilter {
-    fn matches(&self, ScpPeer { node, view }: &ScpPeer) -> bool {
+    fn matches(&self, ScpPeer { node, view, .. }: &ScpPeer) -> bool {
         let is_recent = view.presence != ScpPresence::Offline
             || view.last_seen.is_none_or(|seen| wall().since(seen.0) < DAY_S * 1_000);
         node.address.is_own()
@@ -145,9 +145,9 @@ pub(crate) async fn peers(
 ) -> ScpResult<ScpEndpointListing> {
     let peer_list = ScpPeerList::fetch(broker).await?;
     let viewer = peer_list.node(&me.handle)?;
-    let own_peers = peer_list
-        .visible_to(me)?
-        .filter(|peer| peer.node.address.is_own() && peer.view.id != me.id);
+    let own_peers = peer_list.visible_to(me)?.filter(|peer| {
+        peer.node.address.is_own() && peer.view.id != me.id && peer_list.reaches(viewer, &peer.node)
+    });
     let describe = |peer: &ScpPeer| {
         let ScpEndpointView { address, kind, presence, title, status, .. } = peer.view.clone();
         ScpPeerView {
@@ -206,17 +206,30 @@ impl ScpSenderAndRecipient {
     pub(crate) async fn resolve(
         &self,
         ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
-    ) -> ScpResult<(ScpAgentTreeNode, ScpAgentTreeNode)> {
+    ) -> ScpResult<(ScpAgentTreeNode, ScpAgentTreeNode, ScpPeerList)> {
         let peer_list = ScpPeerList::fetch(broker).await?;
-        let from = peer_list.find_visible(me, &broker.parse_address(&self.from)?)?;
-        let to = peer_list.find_visible(me, &broker.parse_address(&self.to)?)?;
-        let is_self_or_descendant = |node: &ScpAgentTreeNode| {
-            node.address.local_name() == Some(&me.handle) || node.is_below(me)
+        let viewer = peer_list.caller_node(me)?;
+        // A refusal by the policy is no secret, so it hides nobody here.
+        let find = |address| {
+            let node = peer_list.peer_at(&broker.parse_address(address)?).map(|peer| &peer.node);
+            node.filter(|node| {
+                peer_list.sees(&viewer, node)
+                    || (viewer.reaches(node) && peer_list.list_refusal(&viewer, node).is_none())
+            })
+            .ok_or_else(ScpError::not_found)
         };
-        if !from.address.is_local() || !(is_self_or_descendant(from) || is_self_or_descendant(to)) {
+        let from = find(&self.from)?;
+        let to = find(&self.to)?;
+
+        let is_under_caller = |node: &ScpAgentTreeNode| {
+            node.address.local_name() == Some(&me.handle)
+                || node.is_below(me)
+                || peer_list.is_admin_of(&viewer, node)
+        };
+        if !from.address.is_local() || !(is_under_caller(from) || is_under_caller(to)) {
             return Err(ScpError::not_found());
         }
-        Ok((from.clone(), to.clone()))
+        Ok((from.clone(), to.clone(), peer_list))
     }
 }
 
@@ -237,7 +250,7 @@ pub(crate) async fn explain_reach(
     call: &ScpCallContext<'_>,
     pair: ScpSenderAndRecipient,
 ) -> ScpResult<ScpReachExplanation> {
-    let (from, to) = pair.resolve(call).await?;
+    let (from, to, fleet) = pair.resolve(call).await?;
     let verdict = from.decide_reach(&to);
     let guard_error = match call.broker.endpoint_at(&from.address) {
         Some(sender) if send::has_no_hop_left(call.broker, &sender) => {
@@ -250,14 +263,18 @@ pub(crate) async fn explain_reach(
     let pair_pause = retry_delay
         .map(|seconds| ScpPairPause { paused_until: ScpTimestamp(wall().plus(seconds * 1_000)) });
 
-    let refusal = policy::check(&call.broker.options).err().or(guard_error);
-    let allowed = verdict.allows() && refusal.is_none();
-    let consent_note = (allowed && !to.address.is_own())
-        .then_some("the other person's consent decides on arrival");
-    let reasons = [verdict.reason()].into_iter().chain(consent_note).map(str::to_owned);
-    Ok(ScpReachExplanation {
-        allowed,
-        pair: pair_pause,
-        reasons: reasons.chain(refusal.map(|error| error.message)).collect(),
-    })
+    let list_refusal = fleet.list_refusal(&from, &to);
+    let policy_refusal = call.broker.policy.refusal(&fleet, &from, &to);
+    let allowed = verdict.allows()
+        && list_refusal.is_none()
+        && policy_refusal.is_none()
+        && guard_error.is_none();
+
+    let mut reasons = vec![list_refusal.unwrap_or_else(|| verdict.reason().to_owned())];
+    if allowed && !to.address.is_own() {
+        reasons.push("the other person's consent decides on arrival".to_owned());
+    }
+    reasons.extend(policy_refusal);
+    reasons.extend(guard_error.map(|error| error.message));
+    Ok(ScpReachExplanation { allowed, pair: pair_pause, reasons })
 }

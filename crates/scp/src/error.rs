@@ -18,6 +18,8 @@ pub(crate) enum ScpErrorKind {
     NotFound,
     /// A scope excludes the recipient. Only the audit log distinguishes this from `NotFound`.
     OutOfScope,
+    /// The person has limited the recipient to other agents.
+    NotOnAgentList,
     ScopeRefused,
     PolicyRefused,
     SecretRefused,
@@ -38,7 +40,7 @@ impl ScpErrorKind {
             Self::InvalidParams | Self::NameTaken => "invalid_params",
             Self::MethodNotFound => "method_not_found",
             Self::Unauthorized => "unauthorized",
-            Self::NotFound | Self::OutOfScope => "not_found",
+            Self::NotFound | Self::OutOfScope | Self::NotOnAgentList => "not_found",
             Self::ScopeRefused => "scope_refused",
             Self::PolicyRefused => "policy_refused",
             Self::SecretRefused => "secret_refused",
@@ -62,7 +64,7 @@ impl ScpErrorKind {
             | Self::NotFound
             | Self::Unavailable
             | Self::Internal => None,
-            Self::OutOfScope => Some(Self::ScopeRefused.code()),
+            Self::OutOfScope | Self::NotOnAgentList => Some(Self::ScopeRefused.code()),
             guard => Some(guard.code()),
         }
     }
@@ -133,7 +135,10 @@ impl ScpError {
 
     fn from_daemon_error(code: Code, reason: Option<Reason>, message: &str) -> Self {
         let kind = match (code, reason) {
-            (_, Some(Reason::OutOfScope | Reason::NotOnAgentList)) => return Self::out_of_scope(),
+            (_, Some(Reason::NotOnAgentList)) => {
+                return Self { kind: ScpErrorKind::NotOnAgentList, ..Self::not_found() };
+            }
+            (_, Some(Reason::OutOfScope)) => return Self::out_of_scope(),
             (_, Some(Reason::InboxFull)) => ScpErrorKind::InboxFull,
             (_, Some(Reason::NameTaken)) => ScpErrorKind::NameTaken,
             (

@@ -13,9 +13,11 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::hello::ScpConnectionMode;
 use crate::limits::WEEK_S;
 use crate::methods::ScpCallContext;
-use crate::params::{self, ScpLabels, ScpUnsupportedParam};
+use crate::params::{self, ScpLabels};
 use crate::protocol::{generate_secret, hash};
-use crate::rules::{ScpScopePreset, ScpSelectorList, persistent_selectors};
+use crate::rules::{
+    ScpRuleLists, ScpRuleParams, ScpScopePreset, ScpSelectorList, persistent_selectors, split_names,
+};
 use crate::store::{self, ScpEndpointGrant, ScpParticipant};
 use crate::titles::{self, TITLE_CHARS};
 use crate::{groups, origin, peek};
@@ -39,8 +41,8 @@ pub(crate) struct ScpGrantParams {
     under: Option<String>,
     scope: Option<ScpScopePreset>,
     allow: ScpSelectorList,
-    r#in: ScpUnsupportedParam,
-    out: ScpUnsupportedParam,
+    r#in: Option<ScpSelectorList>,
+    out: Option<ScpSelectorList>,
     groups: groups::ScpGroupNames,
     ttl_s: Option<u64>,
     bind_process: Option<String>,
@@ -57,8 +59,6 @@ impl ScpGrantParams {
         ScpCallContext { broker, me, mode, .. }: &ScpCallContext<'_>,
         token: &str,
     ) -> ScpResult<ScpEndpointGrant> {
-        self.r#in.refuse_if_set("in")?;
-        self.out.refuse_if_set("out")?;
         let parent_endpoint =
             self.under.map_or_else(|| Ok(me.clone()), |address| broker.find_endpoint(&address))?;
         if parent_endpoint.id != me.id && (self.spawn || !broker.controls(me, &parent_endpoint.id))
@@ -80,10 +80,22 @@ impl ScpGrantParams {
         let default_preset = self
             .spawn
             .then(|| broker.options.protocol.pick(ScpScopePreset::Parent, ScpScopePreset::Open));
-        let preset = ScpScopePreset::with_allow(self.scope, &self.allow)?.or(default_preset);
+        let default_lists = default_preset
+            .and_then(ScpScopePreset::selectors)
+            .map(|selectors| ScpRuleLists::symmetric(selectors.to_vec()));
+        let rule_params = ScpRuleParams {
+            scope: self.scope,
+            allow: &self.allow,
+            r#in: self.r#in.as_ref(),
+            out: self.out.as_ref(),
+        };
+        let mut rules = rule_params.parse(default_lists)?;
+        rules.preset = rules.preset.or(default_preset);
+
         let title =
             self.title.map(|title| params::one_line("title", &title, TITLE_CHARS)).transpose()?;
         let may_widen = *mode != ScpConnectionMode::Lineage;
+        let (allow, patterns) = split_names(if may_widen { &rules.selectors } else { &[] });
 
         Ok(ScpEndpointGrant {
             id: hash(token),
@@ -92,10 +104,11 @@ impl ScpGrantParams {
             name: self.name.as_deref().map(params::parse_handle).transpose()?,
             title: title.filter(|title| !title.is_empty()),
             labels: self.labels,
-            scope: preset.and_then(ScpScopePreset::scope),
-            preset,
-            allow: if may_widen { self.allow.names()? } else { Vec::new() },
-            patterns: if may_widen { self.allow.patterns()? } else { Vec::new() },
+            scope: rules.to_cap(&me.id).map(|cap| cap.scope),
+            preset: rules.preset,
+            lists: rules.lists,
+            allow,
+            patterns,
             groups: if may_widen { self.groups.into_vec() } else { Vec::new() },
             expires: wall().plus(ttl_s * 1_000),
             bind_process: self.bind_process,

@@ -23,10 +23,10 @@ const MAX_GROUPS: usize = 1_000;
 
 pub(crate) type ScpGroupNames = List<GroupName, 0, GROUPS_PER_AGENT>;
 
-struct ScpGroup {
+pub(crate) struct ScpGroup {
     /// An endpoint's id. The person owns a group that was made with `messaging group`.
     owner: String,
-    members: Vec<SessionName>,
+    pub(crate) members: Vec<SessionName>,
 }
 
 impl ScpGroup {
@@ -42,7 +42,7 @@ impl ScpGroup {
     }
 }
 
-async fn fetch_groups(broker: &ScpBroker) -> ScpResult<BTreeMap<GroupName, ScpGroup>> {
+pub(crate) async fn fetch_groups(broker: &ScpBroker) -> ScpResult<BTreeMap<GroupName, ScpGroup>> {
     let group_records = broker.db.groups()?.into_iter();
     let mut groups: BTreeMap<_, _> = group_records
         .map(|ScpGroupRecord { name, owner }| (name, ScpGroup { owner, members: Vec::new() }))
@@ -56,10 +56,14 @@ async fn fetch_groups(broker: &ScpBroker) -> ScpResult<BTreeMap<GroupName, ScpGr
     Ok(groups)
 }
 
-pub(crate) async fn members_by_group(
-    broker: &ScpBroker,
-) -> ScpResult<BTreeMap<GroupName, Vec<SessionName>>> {
-    Ok(fetch_groups(broker).await?.into_iter().map(|(name, group)| (name, group.members)).collect())
+/// Records a group's owner, so that nobody else can take its name when it is empty.
+pub(crate) async fn keep_name(broker: &ScpBroker, name: &GroupName) -> ScpResult<()> {
+    let group = fetch_groups(broker)
+        .await?
+        .remove(name)
+        .ok_or_else(|| ScpErrorKind::NotFound.error("no such group"))?;
+    let record = ScpGroupRecord { name: name.clone(), owner: group.owner };
+    Ok(broker.db.write(|tx| store::put_group(tx, &record))?)
 }
 
 /// Returns the groups of a session that `viewer` may see.

@@ -15,12 +15,13 @@ use serde::{Deserialize, Serialize};
 use crate::address::ScpAddress;
 use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::broker::ScpBroker;
+use crate::delivery;
 use crate::error::{ScpErrorKind, ScpResult};
 use crate::methods::ScpCallContext;
 use crate::params::ScpIdParams;
 use crate::protocol::{ScpTimestamp, derived_id};
 use crate::send::{ScpSendDelivery, ScpSendResult};
-use crate::{delivery, policy};
+use crate::view::ScpPeerList;
 
 #[derive(Serialize)]
 pub(crate) struct ScpHeldMessage {
@@ -184,8 +185,14 @@ pub(crate) async fn release(
     call @ ScpCallContext { broker, .. }: &ScpCallContext<'_>,
     params: ScpHoldReleaseParams,
 ) -> ScpResult<ScpSendResult> {
-    policy::check(&broker.options)?;
+    broker.policy.check()?;
     let (held_request, to) = find(broker, &params.id).await?;
+    let fleet = ScpPeerList::fetch(broker).await?;
+    let from = fleet.device.address(held_request.person, held_request.label, held_request.agent);
+    if [&from, &to].iter().any(|end| broker.endpoint_at(end).is_some_and(|row| !row.is_human())) {
+        // The lists are checked on arrival, when it is known whether this is a reply.
+        fleet.check_rules(&fleet.node_or_unlisted(&from), &fleet.node_or_unlisted(&to), true)?;
+    }
     answer(call, held_request.id, Answer::Once, params.redacted).await?;
 
     let mut delivery = None;
@@ -200,6 +207,10 @@ pub(crate) async fn release(
     {
         delivery::record_arrival(broker, &row, &entry.item).await?;
         delivery = broker.db.delivery_by_envelope(&row.id, &held_request.id)?;
+        if delivery.is_none() {
+            return Err(ScpErrorKind::ScopeRefused
+                .error("the recipient's rules refused the message; its sender was told"));
+        }
     }
     let seq = delivery.as_ref().map_or(0, |one| one.seq);
     let deliveries = vec![ScpSendDelivery {

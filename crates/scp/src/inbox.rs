@@ -141,6 +141,16 @@ pub(crate) async fn report_stage(
                 .and_then(|one| one.mail_id()),
         );
     }
+    report_mail_stage(broker, row, &ids, stage).await
+}
+
+/// Reports the stage of mail, by the daemon's ids.
+pub(crate) async fn report_mail_stage(
+    broker: &ScpBroker,
+    row: &ScpParticipant,
+    ids: &[Ulid],
+    stage: AckStage,
+) -> ScpResult<()> {
     for ids in ids.chunks(INBOX_PAGE) {
         broker
             .call::<ipc::InboxAck>(&inbox::Ack {

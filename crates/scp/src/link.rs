@@ -25,7 +25,7 @@ use crate::address::{MAILBOX, ScpLocalDevice};
 use crate::broker::{ScpBroker, ScpDaemonLink, ScpPresence};
 use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::limits::MONTH_S;
-use crate::rules::persistent_selectors;
+use crate::rules::{native, persistent_selectors};
 use crate::store::{HUMAN, ScpParticipant};
 use crate::{ask, delivery, watch, workers};
 
@@ -93,6 +93,7 @@ async fn establish_link(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()>
             _ => {}
         }
     }
+    native::sync_session_files(broker).await?;
     workers::resume_supervision(broker)?;
     watch::report_native_changes(broker).await
 }
@@ -176,6 +177,7 @@ pub(crate) fn create_session_file(broker: &ScpBroker, row: &ScpParticipant) {
         channels: Vec::new(),
         beside: None,
         is_worker: false,
+        has_scp_rules: broker.with_live_state(&row.id, |live| live.has_server_rules),
     };
     let session_file = WorkerSessionFile::take_for(&broker.options.place, host, &record);
     broker.with_live_state(&row.id, |live| live.session_file = session_file);
@@ -270,6 +272,15 @@ pub(crate) async fn run_periodic_work(broker: &Rc<ScpBroker>) -> Infallible {
         // Catches up with `messaging group remove`, of which the daemon sends no event.
         let claim_lock = broker.claiming.lock().await;
         let _ = persistent_selectors::prune(broker).await;
+        broker.policy.reload();
+        let _ = native::sync_session_files(broker).await;
+        if broker.policy.check().is_ok() && broker.has_deferred_mail.take() {
+            for row in broker.endpoints(|row| row.is_present) {
+                if catch_up(broker, &row).await.is_err() {
+                    broker.has_deferred_mail.set(true);
+                }
+            }
+        }
         drop(claim_lock);
         broker.offers.borrow_mut().retain(|_, hold| hold.is_live());
         if round.is_multiple_of(120) {

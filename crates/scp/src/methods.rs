@@ -114,11 +114,11 @@ methods! {
     "group" Bound groups::ScpGroupParams => groups::group;
     "rules" Bound ScpEndpointParams => rules::show;
     "rules_set" NoScripts rules::ScpSetScopeParams => rules::set;
-    "rules_widen" NoScripts rules::ScpWidenScopeParams => rules::widen;
+    "rules_widen" NoScripts rules::widening::ScpWidenScopeParams => rules::widening::widen;
     "rules_lift" NoScripts rules::ScpLiftCapParams => rules::lift_cap;
     "policy" Bound ScpEmptyParams => policy::show;
     "policy_check" Bound discovery::ScpSenderAndRecipient => policy::check_pair;
-    "admin" Bound policy::ScpAdminParams => policy::admin;
+    "admin" Bound rules::admins::ScpAdminParams => rules::admins::admin;
     "peek" NoScripts peek::ScpPeekParams => peek::peek;
     "peek_set" NoScripts peek::ScpSetPeekParams => peek::set;
     "peek_turn" Hooks peek::ScpPostTurnParams => peek::post_turn;
@@ -151,6 +151,7 @@ pub(crate) async fn run_request(
     method: &str,
     params: Value,
 ) -> ScpResult<Value> {
+    broker.policy.reload();
     let binding = connection.binding.borrow().clone();
     let result = match (&binding, method) {
         (None, "hello") => hello::hello(broker, connection, decode(params)?)
@@ -160,6 +161,10 @@ pub(crate) async fn run_request(
         (Some(_), "hello") => return Err(ScpError::invalid("hello was already called")),
         (Some(binding), _) => run_bound_request(broker, connection, binding, method, params).await,
     };
+    if method == "hello" && result.is_ok() {
+        // The periodic work tries again.
+        let _ = rules::native::sync_session_files(broker).await;
+    }
     if let Err(error) = &result {
         let caller = binding.filter(|binding| binding.mode != ScpConnectionMode::Observer);
         audit::record_refusal(

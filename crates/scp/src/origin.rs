@@ -45,9 +45,12 @@ impl<'a> ScpClientProcess<'a> {
     pub(crate) fn confining_endpoint(&self) -> Option<ScpParticipant> {
         let endpoint_of_process =
             |process| closest_to_root(self.broker, |row| row.verified_process() == Some(process));
-        self.processes()
-            .find_map(endpoint_of_process)
-            .filter(|row| row.scope.is_some() || row.keeper.is_some())
+        self.processes().find_map(endpoint_of_process).filter(|row| {
+            row.scope.is_some()
+                || !row.caps.is_empty()
+                || row.keeper.is_some()
+                || self.broker.with_live_state(&row.id, |live| live.has_policy_scope)
+        })
     }
 
     /// Checks that the client may act as a new endpoint, or as one for which it has a token.

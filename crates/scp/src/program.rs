@@ -17,6 +17,7 @@ use tokio::time::{Duration, sleep};
 
 use crate::broker::{ScpBroker, ScpBrokerInfo};
 use crate::lock::ScpServerLocks;
+use crate::policy::ScpPolicyFile;
 use crate::protocol::{ScpProtocolRevision, hash};
 use crate::status::{CONFORMANCE, ScpRunningServerFile};
 use crate::store::ScpDatabase;
@@ -32,7 +33,7 @@ pub struct ScpServerOptions {
     pub protocol: ScpProtocolRevision,
     /// The folder of its socket; `None` for the protocol's own.
     pub folder: Option<PathBuf>,
-    /// Whether it starts although SCP's policy file exists.
+    /// Whether it does not read SCP's policy file.
     pub ignores_policy: bool,
     /// Returns the registration of the person's mailbox.
     pub mailbox: Box<dyn Fn() -> Option<Register>>,
@@ -73,11 +74,11 @@ pub fn main(options: ScpServerOptions) -> Result<(), ScpStartError> {
 }
 
 async fn serve(options: ScpServerOptions) -> Result<(), ScpStartError> {
-    policy::check(&options).map_err(|error| {
+    ScpPolicyFile::load(policy::watched_file(&options)).check().map_err(|error| {
         ScpStartError(
             Code::InvalidState,
             error.message,
-            "remove it, or accept that with --ignore-policy.",
+            "correct it, or serve without it with --ignore-policy.",
         )
     })?;
 

@@ -4,7 +4,7 @@
 use messaging_core::ids::SessionName;
 use messaging_ipc::shapes::WorkerScope;
 
-use crate::address::ScpAddress;
+use crate::address::{MAILBOX, ScpAddress};
 use crate::broker::ScpBroker;
 use crate::store::ScpParticipant;
 
@@ -75,6 +75,27 @@ impl ScpAgentTreeNode {
 
     pub(crate) fn root(&self) -> &SessionName {
         self.ancestors.last().unwrap_or(self.address.name())
+    }
+
+    /// Returns the top agent of its tree. Unlike the daemon, SCP does not count the person as a root.
+    pub(crate) fn root_agent(&self) -> &SessionName {
+        self.ancestors.iter().rfind(|name| name.as_str() != MAILBOX).unwrap_or(self.address.name())
+    }
+
+    /// Whether `other` is on another device, or an agent of another tree.
+    pub(crate) fn is_outside_tree(&self, other: &Self) -> bool {
+        !other.address.is_local()
+            || (!other.address.is_human() && self.root_agent() != other.root_agent())
+    }
+
+    /// Whether this is the local session `root`, or descends from it.
+    pub(crate) fn is_in_subtree(&self, root: &SessionName) -> bool {
+        self.address.local_name() == Some(root) || self.ancestors.contains(root)
+    }
+
+    /// Whether this is the person, at a terminal of this device.
+    pub(crate) fn is_at_terminal(&self) -> bool {
+        self.address.is_local() && self.address.is_human() && !self.is_script
     }
 
     /// Whether `actor` is the person, or an ancestor of this session.

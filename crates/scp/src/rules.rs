@@ -1,27 +1,33 @@
-//! SCP's rules, as the daemon can enforce them: presets, and one list of further local agents.
+//! SCP's rules: shows, sets and lifts caps, which are the limits set on an endpoint.
 //!
-//! An endpoint's scope is the narrowest of its caps (the limits set on it). The daemon stores that
-//! scope and the allow list. This server stores who set each cap.
+//! The daemon enforces the scope of the narrowest cap, and one list of further local agents. This
+//! server stores who set each cap, and enforces the lists that the daemon cannot express.
 
+pub(crate) mod admins;
 mod caps;
+mod decision;
+mod lists;
+pub(crate) mod native;
 pub(crate) mod persistent_selectors;
 mod selectors;
 mod view;
+pub(crate) mod widening;
 
 use messaging_core::ids::SessionName;
 use messaging_ipc::call as ipc;
 use messaging_ipc::params::scope::Allow;
 use messaging_ipc::scalars::List;
-use serde::{Deserialize, Serialize};
+use messaging_ipc::shapes::WorkerScope;
+use serde::Deserialize;
 
-use crate::address::{self, ScpAddress};
+use crate::address::ScpAddress;
 use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpErrorKind, ScpResult, not_found_as_none};
 use crate::hello::ScpConnectionMode;
 use crate::link;
 use crate::methods::ScpCallContext;
-use crate::params::{ScpEndpointParams, ScpUnsupportedParam};
+use crate::params::ScpEndpointParams;
 use crate::store::ScpParticipant;
 use crate::view::ScpPeerList;
 
@@ -29,9 +35,12 @@ pub(crate) use caps::{
     ScpScopeCap, ScpScopePreset, adopt_daemon_scopes, edit_caps, inherit_parent_scope,
     scope_if_limiting,
 };
-pub(crate) use selectors::{ScpAgentSelector, ScpSelectorList};
+pub(crate) use lists::{
+    ScpRequestedRules, ScpRuleDirection, ScpRuleEntry, ScpRuleLists, ScpRuleParams,
+};
+pub(crate) use selectors::{ScpAgentSelector, ScpSelectorList, split_names};
+use view::ScpScopeView;
 pub(crate) use view::preset_name;
-use view::{ScpRuleDirection, ScpScopeView};
 
 /// Errors: `not_found` for the first `ep:` selector that names no agent.
 pub(crate) async fn check_exist(
@@ -115,20 +124,21 @@ pub(crate) async fn show(
     ScpScopeView::fetch(broker, me, call.session_or_caller(params.endpoint.as_deref())?).await
 }
 
-/// Finds the endpoint whose rules the caller changes: itself or a descendant. The caller holds `claiming`.
+/// Finds the endpoint whose rules the caller changes: itself, or one under its authority. The caller holds `claiming`.
 async fn resolve_target(
     call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
     address: Option<&str>,
 ) -> ScpResult<(ScpParticipant, ScpPeerList)> {
     let name = call.session_or_caller(address)?;
     caps::adopt_daemon_scopes(broker).await?;
-    let peer_list = ScpPeerList::fetch(broker).await?;
-    peer_list.find_visible(me, &ScpAddress::Local(name.clone()))?;
+    let peer_list = ScpPeerList::fetch_with_groups(broker).await?;
+    let node = peer_list.find_visible(me, &ScpAddress::Local(name.clone()))?;
+    let is_admin = peer_list.is_admin_of(peer_list.node(&me.handle)?, node);
     match broker.endpoint_by_handle(&name).filter(|row| !row.is_human()) {
-        Some(row) if broker.controls(me, &row.id) => Ok((row, peer_list)),
-        Some(_) => {
-            Err(scope_refused_error("only the person and an endpoint's ancestors change its rules"))
-        }
+        Some(row) if is_admin || broker.controls(me, &row.id) => Ok((row, peer_list)),
+        Some(_) => Err(scope_refused_error(
+            "only the person and an endpoint's ancestors and admins change its rules",
+        )),
         None => Err(ScpError::invalid(
             "only an agent of this server has rules; for a native worker, use `messaging workers scope`",
         )),
@@ -142,7 +152,7 @@ fn check_widener(
 ) -> ScpResult<()> {
     if row.id == me.id || *mode == ScpConnectionMode::Lineage {
         return Err(scope_refused_error(
-            "only the person, or an ancestor's own session, widens an endpoint's rules",
+            "only the person, or an ancestor's or admin's own session, widens an endpoint's rules",
         ));
     }
     Ok(())
@@ -150,8 +160,15 @@ fn check_widener(
 
 /// Whether a cap set by someone above `actor` in the tree forbids `actor` to add to the endpoint's
 /// allow list.
-fn is_capped_above(broker: &ScpBroker, actor: &ScpParticipant, row: &ScpParticipant) -> bool {
-    row.caps.iter().any(|cap| !cap.is_inherited() && !broker.controls(actor, &cap.by))
+fn is_capped_above(
+    broker: &ScpBroker,
+    fleet: &ScpPeerList,
+    actor: &ScpParticipant,
+    row: &ScpParticipant,
+) -> bool {
+    row.caps
+        .iter()
+        .any(|cap| !cap.is_inherited() && !admins::may_loosen(broker, fleet, actor, row, cap))
 }
 
 #[derive(Default, Deserialize)]
@@ -160,8 +177,8 @@ pub(crate) struct ScpSetScopeParams {
     endpoint: Option<String>,
     scope: Option<ScpScopePreset>,
     allow: ScpSelectorList,
-    r#in: ScpUnsupportedParam,
-    out: ScpUnsupportedParam,
+    r#in: Option<ScpSelectorList>,
+    out: Option<ScpSelectorList>,
 }
 
 /// Sets the caller's own rules, or its cap on a descendant.
@@ -169,19 +186,67 @@ pub(crate) async fn set(
     call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
     params: ScpSetScopeParams,
 ) -> ScpResult<ScpScopeView> {
-    params.r#in.refuse_if_set("in")?;
-    params.out.refuse_if_set("out")?;
-    let preset = ScpScopePreset::with_allow(params.scope, &params.allow)?
-        .ok_or_else(|| ScpError::invalid("give a scope, or at least one selector in allow"))?;
-    let allowed_names = params.allow.names()?;
     let _claiming = broker.claiming.lock().await;
     let (row, fleet) = resolve_target(call, params.endpoint.as_deref()).await?;
-    let cap = ScpScopeCap::of(&me.id, preset);
+    let node = fleet.node(&row.handle)?;
     let old = row.caps.iter().find(|old| old.by == me.id);
-    if old.is_some_and(|old| cap.as_ref().is_none_or(|new| new.scope > old.scope)) {
-        check_widener(call, &row)?;
+    let old_lists = old.map(|old| old.to_lists(&row, node));
+
+    let rule_params = ScpRuleParams {
+        scope: params.scope,
+        allow: &params.allow,
+        r#in: params.r#in.as_ref(),
+        out: params.out.as_ref(),
+    };
+    let requested = rule_params.parse(old_lists.clone())?;
+    let needs_lists = requested.lists.is_some()
+        || (fleet.is_under_lists(node) && (row.id == me.id || !requested.selectors.is_empty()));
+    match (requested.to_lists(), requested.preset) {
+        (Some(lists), _) if needs_lists => set_lists(call, &row, lists, old_lists.as_ref()).await?,
+        (_, Some(_)) => set_preset(call, &fleet, &row, &requested).await?,
+        _ => {
+            return Err(ScpError::invalid("give scope, in, out, or at least one selector in allow"));
+        }
     }
-    let patterns = params.allow.patterns()?;
+
+    broker.audit(&ScpAuditEntry::new("scope_set", row.address(), ScpAuditDetail::by_actor(me)))?;
+    native::sync_session_files(broker).await?;
+    ScpScopeView::fetch(broker, me, row.handle).await
+}
+
+/// Sets a cap that this server enforces. Every other cap still applies.
+async fn set_lists(
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    row: &ScpParticipant,
+    lists: ScpRuleLists,
+    old: Option<&ScpRuleLists>,
+) -> ScpResult<()> {
+    let subset = old.and_then(|old| lists.as_subset_of(old));
+    if old.is_some() && subset.is_none() {
+        check_widener(call, row)?;
+    }
+
+    let cap = ScpScopeCap::with_lists(&me.id, subset.unwrap_or(lists));
+    edit_caps(broker, &row.id, |row| row.set_cap(cap)).await
+}
+
+/// Sets or removes a cap that the daemon enforces.
+async fn set_preset(
+    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    fleet: &ScpPeerList,
+    row: &ScpParticipant,
+    requested: &ScpRequestedRules,
+) -> ScpResult<()> {
+    let cap = requested.to_cap(&me.id);
+    let old = row.caps.iter().find(|old| old.by == me.id);
+    let is_wider = |new: &ScpScopeCap, old: &ScpScopeCap| {
+        new.scope > if old.lists.is_some() { WorkerScope::None } else { old.scope }
+    };
+    if old.is_some_and(|old| cap.as_ref().is_none_or(|new| is_wider(new, old))) {
+        check_widener(call, row)?;
+    }
+
+    let (allowed_names, patterns) = split_names(&requested.selectors);
     let mut adds_patterns = row.scope.is_some() && !patterns.is_empty();
     for other in &allowed_names {
         adds_patterns |= !fleet
@@ -189,8 +254,8 @@ pub(crate) async fn set(
             .scope_includes(fleet.find_visible(me, &ScpAddress::Local(other.clone()))?);
     }
     if adds_patterns {
-        check_widener(call, &row)?;
-        if is_capped_above(broker, me, &row) {
+        check_widener(call, row)?;
+        if is_capped_above(broker, fleet, me, row) {
             return Err(scope_refused_error("a cap from further up excludes an agent in allow"));
         }
     }
@@ -205,9 +270,7 @@ pub(crate) async fn set(
     for other in &allowed_names {
         allow_named(broker, &broker.human_endpoint()?, &row.handle, other).await?;
     }
-    add_patterns(call, &row, patterns).await?;
-    broker.audit(&ScpAuditEntry::new("scope_set", row.address(), ScpAuditDetail::by_actor(me)))?;
-    ScpScopeView::fetch(broker, me, row.handle).await
+    add_patterns(call, row, patterns).await
 }
 
 async fn add_patterns(
@@ -233,11 +296,16 @@ pub(crate) async fn lift_cap(
     params: ScpLiftCapParams,
 ) -> ScpResult<ScpScopeView> {
     let _claiming = broker.claiming.lock().await;
-    let (row, _) = resolve_target(call, Some(&params.endpoint)).await?;
+    let (row, fleet) = resolve_target(call, Some(&params.endpoint)).await?;
     check_widener(call, &row)?;
+    if params.cap.starts_with("policy:") {
+        return Err(scope_refused_error("only an edit of the policy file lifts its caps"));
+    }
     let is_requested_cap = |cap: &&ScpScopeCap| {
         cap.by != row.id
-            && ScpRuleDirection::BOTH.iter().any(|direction| direction.cap_id(cap) == params.cap)
+            && ScpRuleDirection::BOTH
+                .iter()
+                .any(|direction| direction.cap_id(&cap.by) == params.cap)
     };
     let cap = row
         .caps
@@ -249,118 +317,11 @@ pub(crate) async fn lift_cap(
             "an inherited cap follows the parent's scope; widen the parent",
         ));
     }
-    if !broker.controls(me, &cap.by) {
+    if !admins::may_loosen(broker, &fleet, me, &row, cap) {
         return Err(scope_refused_error("this cap was set from further up"));
     }
     edit_caps(broker, &row.id, |row| row.remove_cap(&cap.by)).await?;
+    native::sync_session_files(broker).await?;
     broker.audit(&ScpAuditEntry::new("scope_lift", row.address(), ScpAuditDetail::by_actor(me)))?;
     ScpScopeView::fetch(broker, me, row.handle).await
-}
-
-#[derive(Deserialize)]
-pub(crate) struct ScpWidenScopeParams {
-    endpoint: String,
-    #[serde(default)]
-    r#in: ScpSelectorList,
-    #[serde(default)]
-    out: ScpSelectorList,
-}
-
-#[derive(Default, Serialize)]
-pub(crate) struct ScpWidenScopeResult {
-    added: Vec<String>,
-    clipped: Vec<String>,
-    mirrored: Vec<ScpMirroredRule>,
-    refused: Vec<ScpUnmirroredRule>,
-}
-
-#[derive(Serialize)]
-struct ScpMirroredRule {
-    endpoint: String,
-    dir: ScpRuleDirection,
-    added: [String; 1],
-}
-
-#[derive(Serialize)]
-struct ScpUnmirroredRule {
-    endpoint: String,
-    dir: ScpRuleDirection,
-    fix: String,
-}
-
-/// Adds agents to an endpoint's allow list. Also adds the endpoint to the allow list of each of
-/// those agents that the caller controls.
-pub(crate) async fn widen(
-    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
-    params: ScpWidenScopeParams,
-) -> ScpResult<ScpWidenScopeResult> {
-    let outgoing_names = params.out.names()?;
-    let mut allowed_names = [params.r#in.names()?, outgoing_names.clone()].concat();
-    allowed_names.sort();
-    allowed_names.dedup();
-
-    let _claiming = broker.claiming.lock().await;
-    let (row, fleet) = resolve_target(call, Some(&params.endpoint)).await?;
-    check_widener(call, &row)?;
-    if is_capped_above(broker, me, &row) {
-        return Err(scope_refused_error("nothing to widen: the cap was set from further up"));
-    }
-
-    let node = fleet.node(&row.handle)?;
-    let mut result = ScpWidenScopeResult::default();
-    for name in allowed_names {
-        if row.scope.is_none() || !allow_named(broker, me, &row.handle, &name).await? {
-            result.clipped.push(view::endpoint_selector(&name));
-            continue;
-        }
-        result.added.push(view::endpoint_selector(&name));
-        let is_capped = broker
-            .endpoint_by_handle(&name)
-            .is_some_and(|other| is_capped_above(broker, me, &other));
-        if fleet.node(&name)?.scope_includes(node) {
-            if fleet.node(&name)?.is_below(me) && !is_capped {
-                persistent_selectors::detach_entry(broker, &name, &row.handle)?;
-            }
-            continue;
-        }
-        let endpoint = address::format_local_address(&name);
-        let direction = if outgoing_names.contains(&name) {
-            ScpRuleDirection::In
-        } else {
-            ScpRuleDirection::Out
-        };
-        if !is_capped && allow(broker, me, &name, row.handle.clone()).await? {
-            result.mirrored.push(ScpMirroredRule {
-                endpoint,
-                dir: direction,
-                added: [view::endpoint_selector(&row.handle)],
-            });
-        } else {
-            result.refused.push(ScpUnmirroredRule {
-                endpoint,
-                dir: direction,
-                fix: format!("messaging workers allow {name} {}", row.handle),
-            });
-        }
-    }
-
-    if row.scope.is_some() {
-        let mut patterns = params.out.patterns()?;
-        let incoming_patterns = params.r#in.patterns()?;
-        patterns.retain(|pattern| !incoming_patterns.contains(pattern));
-        patterns.extend(incoming_patterns);
-        result.added.extend(patterns.iter().map(ToString::to_string));
-        add_patterns(call, &row, patterns).await?;
-    }
-    if result.added.is_empty() {
-        return Err(scope_refused_error(
-            "nothing to widen: the endpoint is open, or you reach none of these agents",
-        ));
-    }
-    broker.audit(&ScpAuditEntry::new(
-        "scope_widen",
-        row.address(),
-        ScpAuditDetail::by_actor(me),
-    ))?;
-    Ok(result)
 }

@@ -27,7 +27,7 @@ use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::ScpCallContext;
 use crate::protocol::{ScpTimestamp, hash, new_id};
 use crate::store::{self, ScpDelivery, ScpDeliveryStage, ScpParticipant, ScpSentCopy};
-use crate::{inbox, policy, watch};
+use crate::{inbox, watch};
 
 pub(crate) use draft::ScpSendParams;
 
@@ -92,7 +92,7 @@ pub(crate) async fn post(
     is_ask: bool,
 ) -> ScpResult<ScpSendResult> {
     let mut draft = ScpMessageDraft::new(me, params, is_ask)?;
-    policy::check(&broker.options)?;
+    broker.policy.check()?;
     recipients::check_list(broker, &draft.to)?;
 
     let parent = draft
@@ -196,7 +196,7 @@ pub(crate) fn loop_guard_error() -> ScpError {
         .error(format!("a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"))
 }
 
-/// Returns the refusal that a rate limit or loop guard would now give a message. Nothing is sent or counted.
+/// Returns the refusal that a rate limit, a loop guard or a list of agents would now give a message. Nothing is sent or counted.
 pub(crate) async fn predict_refusal(
     broker: &ScpBroker,
     from: &ScpParticipant,
@@ -206,6 +206,12 @@ pub(crate) async fn predict_refusal(
     let to = List::new(vec![broker.daemon_link()?.device.to_session_address(to)])?;
     let check_params = msg::Check { key: from.key.clone(), to, bytes: 0, reply_to };
     let refusal = broker.call::<ipc::MsgCheck>(&check_params).await.err();
+    if let Some(error) = refusal.as_ref().filter(|error| error.kind == ScpErrorKind::NotOnAgentList)
+    {
+        return Ok(Some(error.kind.error(
+            "the person has limited this contact to other agents; see `messaging grant list`",
+        )));
+    }
     Ok(refusal
         .filter(|error| matches!(error.kind, ScpErrorKind::LoopGuard | ScpErrorKind::RateLimited)))
 }
@@ -340,6 +346,7 @@ impl ScpOutgoingMessage<'_> {
                 address: broker.format_address(to),
                 hop: draft.extension.hop.unwrap_or(0),
                 digest: self.digest.clone(),
+                sent_at: Some(wall()),
                 expires: wall().plus(draft.extension.ttl_s.unwrap_or(WEEK_S).min(WEEK_S) * 1_000),
                 is_pending,
             });

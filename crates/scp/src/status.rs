@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::limits::NOT_APPLIED;
 use crate::methods::{NOT_SERVED, SERVED};
+use crate::policy::ScpPolicyFile;
 use crate::protocol::{CAPABILITIES, ScpProtocolRevision};
 
 pub(crate) const CONFORMANCE: &str = "subset";
@@ -45,7 +46,7 @@ const DIFFERENCES: &[&str] = &[
 pub(crate) struct ScpRunningServerFile {
     pub(crate) socket: String,
     pub(crate) process: Option<ProcessIdentity>,
-    /// The file whose presence stops every send; `None` with `--ignore-policy`.
+    /// The policy file; `None` with `--ignore-policy`.
     pub(crate) policy_file: Option<PathBuf>,
 }
 
@@ -69,6 +70,8 @@ struct ScpServerStatus {
     /// The policy file, while it stops every send.
     #[serde(skip_serializing_if = "Option::is_none")]
     blocked_by: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy_error: Option<String>,
 }
 
 /// Describes the servers that run for a home.
@@ -85,6 +88,7 @@ pub fn servers(home: &Path) -> Vec<Value> {
         );
         let differences =
             DIFFERENCES.iter().map(ToString::to_string).chain([limits_note]).collect();
+        let policy_error = ScpPolicyFile::load(policy_file.clone()).error();
         let server = ScpServerStatus {
             protocol: protocol.name(),
             socket,
@@ -94,7 +98,8 @@ pub fn servers(home: &Path) -> Vec<Value> {
             served: SERVED,
             not_served: &NOT_SERVED,
             differences,
-            blocked_by: policy_file.filter(|file| file.symlink_metadata().is_ok()),
+            blocked_by: policy_file.filter(|_| policy_error.is_some()),
+            policy_error,
         };
         serde_json::to_value(server).ok()
     };

@@ -1,6 +1,9 @@
 //! Describes endpoints and native agents, from this server's records and the daemon's.
 
-use messaging_core::ids::SessionName;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_ipc::call as ipc;
@@ -10,11 +13,13 @@ use messaging_ipc::results::scope::AgentScope;
 use messaging_ipc::shapes::{AgentStatus, DirectoryEntry, WorkState};
 use serde::{Deserialize, Serialize};
 
-use crate::address::{self, ScpAddress};
+use crate::address::{self, ScpAddress, ScpLocalDevice};
 use crate::broker::{ScpBroker, ScpPresence};
 use crate::error::{ScpError, ScpResult};
+use crate::groups::{self, ScpGroup};
 use crate::limits::DEPTH_MAX;
 use crate::params::ScpLabels;
+use crate::policy::ScpPolicy;
 use crate::protocol::ScpTimestamp;
 use crate::reach::ScpAgentTreeNode;
 use crate::rules::{self, ScpScopeCap};
@@ -36,7 +41,7 @@ pub(crate) struct ScpEndpointView {
     pub(crate) harness: Option<String>,
     model: Option<String>,
     cwd: Option<String>,
-    labels: ScpLabels,
+    pub(crate) labels: ScpLabels,
     pub(crate) title: Option<PeerText>,
     pub(crate) presence: ScpPresence,
     pub(crate) status: Option<ScpAgentStatus>,
@@ -117,6 +122,8 @@ fn kind(address: &ScpAddress) -> ScpEndpointKind {
 pub(crate) struct ScpPeer {
     pub(crate) node: ScpAgentTreeNode,
     pub(crate) view: ScpEndpointView,
+    /// `None` for a native agent.
+    endpoint: Option<ScpParticipant>,
 }
 
 /// The daemon's records of this device's sessions.
@@ -153,6 +160,7 @@ impl ScpDaemonSessions {
         ScpPeer {
             view: ScpEndpointView::of(broker, row, &node).with_agent_note(self.agent(&row.handle)),
             node,
+            endpoint: Some(row.clone()),
         }
     }
 
@@ -185,7 +193,7 @@ impl ScpDaemonSessions {
             last_seen: is_online.then(ScpTimestamp::now),
             place: ScpTreePosition::of(&node, &[]),
         };
-        Ok(ScpPeer { view: view.with_agent_note(agent), node })
+        Ok(ScpPeer { view: view.with_agent_note(agent), node, endpoint: None })
     }
 }
 
@@ -201,7 +209,15 @@ pub(crate) async fn fetch(broker: &ScpBroker, id: &str) -> ScpResult<ScpEndpoint
 }
 
 /// Every endpoint, and every other session that the daemon knows.
-pub(crate) struct ScpPeerList(pub(crate) Vec<ScpPeer>);
+pub(crate) struct ScpPeerList {
+    pub(crate) peers: Vec<ScpPeer>,
+    pub(crate) device: ScpLocalDevice,
+    /// Whether there is a policy, an admin or a cap with lists.
+    pub(crate) has_rules: bool,
+    pub(crate) policy: Rc<ScpPolicy>,
+    /// Fetched only if a rule may need them.
+    pub(crate) groups: BTreeMap<GroupName, ScpGroup>,
+}
 
 impl ScpPeerList {
     pub(crate) async fn fetch(broker: &ScpBroker) -> ScpResult<Self> {
@@ -222,11 +238,60 @@ impl ScpPeerList {
                 peers.push(sessions.native_peer(broker, address, entry)?);
             }
         }
-        Ok(Self(peers))
+
+        let has_rules = broker.has_rules();
+        let groups = if has_rules { groups::fetch_groups(broker).await? } else { BTreeMap::new() };
+        Ok(Self {
+            peers,
+            device: link.device.clone(),
+            has_rules,
+            policy: broker.policy.current(),
+            groups,
+        })
+    }
+
+    pub(crate) async fn fetch_with_groups(broker: &ScpBroker) -> ScpResult<Self> {
+        let fleet = Self::fetch(broker).await?;
+        Ok(if fleet.has_rules {
+            fleet
+        } else {
+            Self { groups: groups::fetch_groups(broker).await?, ..fleet }
+        })
+    }
+
+    pub(crate) fn is_member(&self, group: &GroupName, name: &SessionName) -> bool {
+        self.groups.get(group).is_some_and(|group| group.members.contains(name))
+    }
+
+    pub(crate) fn endpoint_of(&self, node: &ScpAgentTreeNode) -> Option<&ScpParticipant> {
+        self.peer_at(&node.address)?.endpoint.as_ref()
+    }
+
+    pub(crate) fn node_of_id(&self, id: &str) -> Option<&ScpAgentTreeNode> {
+        self.peers.iter().find(|peer| peer.view.id == id).map(|peer| &peer.node)
+    }
+
+    /// Returns a session's node, also if the daemon does not list it.
+    pub(crate) fn node_or_unlisted(&self, address: &ScpAddress) -> ScpAgentTreeNode {
+        self.peer_at(address).map_or_else(
+            || ScpAgentTreeNode::from_address(address.clone()),
+            |peer| peer.node.clone(),
+        )
+    }
+
+    /// Returns a local agent and the agents above it, the nearest first.
+    pub(crate) fn lineage<'a>(
+        &'a self,
+        node: &'a ScpAgentTreeNode,
+    ) -> impl Iterator<Item = &'a ScpAgentTreeNode> {
+        let ancestors = node.ancestors.iter().filter_map(|name| self.node(name).ok());
+        std::iter::once(node)
+            .chain(ancestors)
+            .filter(|node| node.address.is_local() && !node.address.is_human())
     }
 
     pub(crate) fn peer_at(&self, address: &ScpAddress) -> Option<&ScpPeer> {
-        self.0.iter().find(|peer| peer.node.address == *address)
+        self.peers.iter().find(|peer| peer.node.address == *address)
     }
 
     pub(crate) fn node(&self, name: &SessionName) -> ScpResult<&ScpAgentTreeNode> {
@@ -240,13 +305,13 @@ impl ScpPeerList {
         Ok(ScpAgentTreeNode { is_script: me.is_script, ..self.node(&me.handle)?.clone() })
     }
 
-    /// Returns the sessions that an endpoint may see: those that it may write to.
+    /// Returns the sessions that an endpoint may see.
     pub(crate) fn visible_to(
         &self,
         viewer: &ScpParticipant,
     ) -> ScpResult<impl Iterator<Item = &ScpPeer> + use<'_>> {
         let viewer = self.caller_node(viewer)?;
-        Ok(self.0.iter().filter(move |peer| viewer.reaches(&peer.node)))
+        Ok(self.peers.iter().filter(move |peer| self.sees(&viewer, &peer.node)))
     }
 
     /// Finds a session that an endpoint may see.
@@ -255,9 +320,10 @@ impl ScpPeerList {
         viewer: &ScpParticipant,
         address: &ScpAddress,
     ) -> ScpResult<&ScpAgentTreeNode> {
-        self.visible_to(viewer)?
+        let viewer = self.caller_node(viewer)?;
+        self.peer_at(address)
             .map(|peer| &peer.node)
-            .find(|node| node.address == *address)
+            .filter(|node| self.sees(&viewer, node))
             .ok_or_else(ScpError::not_found)
     }
 }

@@ -89,7 +89,7 @@ pub(crate) async fn notify(broker: &ScpBroker, about: &ScpParticipant, event: &S
     // The daemon no longer lists an endpoint that has ended.
     let node = peer_list.node(&about.handle).cloned();
     let node = node.unwrap_or_else(|_| ScpAgentTreeNode::of(broker, about));
-    notify_if(broker, &peer_list, event, |viewer| viewer.reaches(&node));
+    notify_if(broker, &peer_list, event, |viewer| peer_list.sees(viewer, &node));
 }
 
 /// Tells the watchers that see both ends of a message, and the ends themselves.
@@ -110,10 +110,10 @@ fn notify_message_in(
     event: &ScpWatchEvent<'_>,
 ) {
     let can_see = |viewer: &ScpAgentTreeNode, address: &ScpAddress| match fleet.peer_at(address) {
-        Some(peer) => viewer.reaches(&peer.node),
+        Some(peer) => fleet.sees(viewer, &peer.node),
         // It has just ended or started, and may have a scope.
         None if address.is_local() => viewer.address.is_human() && !viewer.is_script,
-        None => viewer.reaches(&ScpAgentTreeNode::from_address(address.clone())),
+        None => fleet.sees(viewer, &ScpAgentTreeNode::from_address(address.clone())),
     };
     notify_if(broker, fleet, event, |viewer| {
         let is_an_end = !viewer.is_script && ends.contains(&&viewer.address);

@@ -216,6 +216,7 @@ fn create_session_file(
         channels: channels.clone(),
         beside: None,
         is_worker: true,
+        has_scp_rules: false,
     };
     WorkerSessionFile::create(&daemon.place(), &record)
 }

@@ -179,17 +179,31 @@ async fn take_over(broker: &ScpBroker, id: &str, requested: ScpParticipant) -> S
         scope: old_endpoint.scope,
         caps: old_endpoint.caps,
         selectors: old_endpoint.selectors,
+        has_grant_cap: old_endpoint.has_grant_cap,
+        reset_at: if is_new_instance { Some(wall()) } else { old_endpoint.reset_at },
         ..requested.clone()
     };
     row.selectors.allowances.retain(|one| !is_new_instance && one.by != row.id);
     if !is_new_instance {
         row.budgets = old_endpoint.budgets;
         row.token = old_endpoint.token;
+        row.admin_roles = old_endpoint.admin_roles;
+    }
+    // A new holder gets none of the old one's widenings.
+    for lists in
+        row.caps.iter_mut().filter_map(|cap| cap.lists.as_mut()).filter(|_| is_new_instance)
+    {
+        lists.r#in.retain(|entry| entry.via.is_none());
+        lists.out.retain(|entry| entry.via.is_none());
     }
     broker.save(&row)?;
     link::register(broker, &row.id).await?;
     link::create_session_file(broker, &row);
-    if requested.scope != row.scope || (is_new_instance && row.scope.is_some()) {
+    if requested.scope != row.scope
+        || requested.has_lists()
+        || row.has_lists()
+        || (is_new_instance && row.scope.is_some())
+    {
         let id = &row.id;
         let reset_caps = |row: &mut ScpParticipant| {
             // Drop the rules that the endpoint set for itself, because each claim supplies them

@@ -7,9 +7,10 @@ use messaging_ipc::shapes::WorkerScope;
 use serde::{Deserialize, Serialize};
 
 use super::persistent_selectors::ScpPersistentSelectors;
-use super::{ScpAgentSelector, ScpSelectorList};
+use super::{ScpAgentSelector, ScpRuleDirection, ScpRuleEntry, ScpRuleLists};
 use crate::broker::ScpBroker;
-use crate::error::{ScpError, ScpResult, not_found_as_none};
+use crate::error::{ScpResult, not_found_as_none};
+use crate::reach::ScpAgentTreeNode;
 use crate::store::{HUMAN, ScpEndpointGrant, ScpParticipant};
 use crate::view;
 
@@ -35,22 +36,18 @@ impl ScpScopePreset {
         }
     }
 
-    /// Returns the preset to which `allow` adds: `scope`, or `none` if `allow` is given alone.
-    pub(crate) fn with_allow(
-        scope: Option<Self>,
-        allow: &ScpSelectorList,
-    ) -> ScpResult<Option<Self>> {
-        match scope {
-            _ if allow.parse_all()?.is_empty() => Ok(scope),
-            Some(Self::Open) => {
-                Err(ScpError::invalid("allow needs the scope none, parent or tree"))
-            }
-            scope => Ok(scope.or(Some(Self::None))),
+    /// Returns its list; none for `open`.
+    pub(crate) fn selectors(self) -> Option<&'static [ScpAgentSelector]> {
+        match self {
+            Self::None => Some(&[]),
+            Self::Parent => Some(&[ScpAgentSelector::Parent]),
+            Self::Tree => Some(&[ScpAgentSelector::Parent, ScpAgentSelector::Descendants(None)]),
+            Self::Open => None,
         }
     }
 }
 
-/// A limit on an endpoint, in both directions.
+/// A limit on an endpoint.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ScpScopeCap {
     /// The id of the endpoint that set the cap, or `inherited`. For the rules that an endpoint set
@@ -59,12 +56,57 @@ pub(crate) struct ScpScopeCap {
     pub(crate) scope: WorkerScope,
     /// `None` for a scope that was set in the daemon.
     pub(crate) preset: Option<ScpScopePreset>,
+    /// What this server admits within `scope`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lists: Option<ScpRuleLists>,
 }
 
 impl ScpScopeCap {
     /// Returns the cap of a preset; none for `open`.
     pub(crate) fn of(by: &str, preset: ScpScopePreset) -> Option<Self> {
-        Some(Self { by: by.to_owned(), scope: preset.scope()?, preset: Some(preset) })
+        Some(Self { by: by.to_owned(), scope: preset.scope()?, preset: Some(preset), lists: None })
+    }
+
+    pub(crate) fn with_lists(by: &str, lists: ScpRuleLists) -> Self {
+        Self { by: by.to_owned(), scope: lists.required_scope(), preset: None, lists: Some(lists) }
+    }
+
+    /// Returns the selectors of its scope.
+    pub(super) fn base_selectors(&self) -> &'static [ScpAgentSelector] {
+        use ScpAgentSelector::{Account, All, Descendants, Machine, Parent, Tree};
+        match self.scope {
+            WorkerScope::None => &[],
+            WorkerScope::Parent if self.preset == Some(ScpScopePreset::Parent) => &[Parent],
+            WorkerScope::Parent => &[Parent, Descendants(None)],
+            WorkerScope::Tree => &[Tree],
+            WorkerScope::Own => &[Tree, Machine(None)],
+            WorkerScope::Team => &[All, Account(None)],
+        }
+    }
+
+    /// Returns its lists, or those that admit what the daemon admits under it.
+    pub(crate) fn to_lists(&self, row: &ScpParticipant, node: &ScpAgentTreeNode) -> ScpRuleLists {
+        if let Some(lists) = &self.lists {
+            return lists.clone();
+        }
+        // The daemon's `parent` admits descendants too, whatever the preset.
+        let base = Self { preset: None, ..self.clone() }.base_selectors().iter().cloned();
+        let named = node.allowed.iter().filter(|name| !row.selectors.added.contains(*name));
+        let mut lists =
+            ScpRuleLists::symmetric(base.chain(named.cloned().map(ScpAgentSelector::Agent)));
+
+        for allowance in
+            row.selectors.allowances.iter().filter(|allowance| !allowance.is_membership())
+        {
+            let via = (allowance.by != row.id).then(|| allowance.by.clone());
+            for direction in ScpRuleDirection::BOTH {
+                lists.add(
+                    direction,
+                    ScpRuleEntry { selector: allowance.selector.clone(), via: via.clone() },
+                );
+            }
+        }
+        lists
     }
 
     pub(crate) fn is_inherited(&self) -> bool {
@@ -95,15 +137,28 @@ impl ScpParticipant {
         self.scope = self.narrowest_scope();
     }
 
+    /// Whether one of its caps has lists, which only this server enforces.
+    pub(crate) fn has_lists(&self) -> bool {
+        self.caps.iter().any(|cap| cap.lists.is_some())
+    }
+
     fn narrowest_scope(&self) -> Option<WorkerScope> {
+        self.narrowest_cap().and_then(scope_if_limiting)
+    }
+
+    /// Returns the scope of its narrowest cap. A cap whose lists admit other people has the scope `team`.
+    pub(super) fn narrowest_cap(&self) -> Option<WorkerScope> {
         self.caps.iter().map(|cap| cap.scope).min()
     }
 
     fn inherit_scope(&mut self, parent: Option<WorkerScope>) {
         match parent {
-            Some(scope) => {
-                self.set_cap(ScpScopeCap { by: INHERITED.to_owned(), scope, preset: None })
-            }
+            Some(scope) => self.set_cap(ScpScopeCap {
+                by: INHERITED.to_owned(),
+                scope,
+                preset: None,
+                lists: None,
+            }),
             None => self.remove_cap(INHERITED),
         }
     }
@@ -119,7 +174,9 @@ impl ScpParticipant {
         }
         self.caps.retain(|cap| enforced.is_some_and(|scope| cap.scope >= scope));
         match enforced {
-            Some(scope) => self.set_cap(ScpScopeCap { by: HUMAN.to_owned(), scope, preset: None }),
+            Some(scope) => {
+                self.set_cap(ScpScopeCap { by: HUMAN.to_owned(), scope, preset: None, lists: None })
+            }
             None => self.scope = None,
         }
         true
@@ -159,7 +216,7 @@ pub(crate) async fn inherit_parent_scope(
 ) -> ScpResult<()> {
     let Some(parent) = &requested.parent else { return Ok(()) };
     adopt_daemon_scopes(broker).await?;
-    let scope = broker.endpoint(parent)?.scope;
+    let scope = broker.endpoint(parent)?.narrowest_cap();
     requested.inherit_scope(scope);
     Ok(())
 }
@@ -180,7 +237,7 @@ pub(crate) async fn edit_caps(
     for mut row in descendants {
         let previous_caps = row.caps.clone();
         let parent = row.parent.as_ref().map(|id| broker.endpoint(id)).transpose()?;
-        row.inherit_scope(parent.and_then(|parent| parent.scope));
+        row.inherit_scope(parent.and_then(|parent| parent.narrowest_cap()));
         if row.caps != previous_caps {
             apply_scope(broker, &row).await?;
         }

@@ -1,22 +1,22 @@
 //! Keeps the daemon's allow lists, which hold only existing agents, in step with selectors: adds an
 //! agent when it joins, and removes it when it no longer matches. Every caller holds `claiming`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_ipc::params::scope::ALLOWED_AGENTS;
 use serde::{Deserialize, Serialize};
 
-use super::{ScpAgentSelector, allow, caps, disallow, is_capped_above};
+use super::admins::ScpAdminDomain;
+use super::{ScpAgentSelector, ScpRuleDirection, allow, caps, disallow, is_capped_above};
 use crate::broker::ScpBroker;
 use crate::error::{ScpErrorKind, ScpResult};
-use crate::groups;
 use crate::reach::ScpAgentTreeNode;
 use crate::store::{HUMAN, ScpParticipant};
 use crate::view::ScpPeerList;
 
 /// The most selectors of one endpoint: a full `allow`, and as many again from groups and widening.
-const MAX_SELECTORS: usize = 2 * ALLOWED_AGENTS;
+pub(super) const MAX_SELECTORS: usize = 2 * ALLOWED_AGENTS;
 
 /// An endpoint's selectors that also apply to agents that join later.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -34,18 +34,39 @@ pub(crate) struct ScpAllowedSelector {
 }
 
 impl ScpAllowedSelector {
+    pub(super) fn is_membership(&self) -> bool {
+        matches!(self.selector, ScpAgentSelector::Membership(_))
+    }
+
     /// Returns who adds its matches in the daemon; nobody if its giver has ended or a cap overrules them.
     fn granting_endpoint(
         &self,
-        broker: &ScpBroker,
+        ScpSelectorMatcher { broker, fleet }: &ScpSelectorMatcher<'_>,
         row: &ScpParticipant,
+        other: &ScpAgentTreeNode,
     ) -> Option<ScpParticipant> {
         if self.by == row.id {
             // The daemon does not let an endpoint change its own allow list.
             let has_only_own_caps = row.caps.iter().all(|cap| cap.by == row.id);
             return if has_only_own_caps { broker.human_endpoint().ok() } else { None };
         }
-        broker.endpoint(&self.by).ok().filter(|by| !by.is_gone && !is_capped_above(broker, by, row))
+
+        let by = broker
+            .endpoint(&self.by)
+            .ok()
+            .filter(|by| !by.is_gone && !is_capped_above(broker, fleet, by, row))?;
+        let may_pass_on = || {
+            ScpRuleDirection::BOTH
+                .into_iter()
+                .any(|direction| fleet.may_pass_on(&by.id, direction, other))
+        };
+        if fleet.has_rules && !may_pass_on() {
+            return None;
+        }
+
+        // The daemon knows no admins.
+        let is_admin = fleet.is_admin_of(fleet.node_of_id(&by.id)?, fleet.node_of_id(&row.id)?);
+        if is_admin { broker.human_endpoint().ok() } else { Some(by) }
     }
 }
 
@@ -53,21 +74,12 @@ impl ScpAllowedSelector {
 struct ScpSelectorMatcher<'a> {
     broker: &'a ScpBroker,
     fleet: ScpPeerList,
-    groups: BTreeMap<GroupName, Vec<SessionName>>,
 }
 
 impl<'a> ScpSelectorMatcher<'a> {
     async fn fetch(broker: &'a ScpBroker) -> ScpResult<Self> {
         caps::adopt_daemon_scopes(broker).await?;
-        Ok(Self {
-            broker,
-            fleet: ScpPeerList::fetch(broker).await?,
-            groups: groups::members_by_group(broker).await?,
-        })
-    }
-
-    fn is_member(&self, group: &GroupName, name: &SessionName) -> bool {
-        self.groups.get(group).is_some_and(|members| members.contains(name))
+        Ok(Self { broker, fleet: ScpPeerList::fetch_with_groups(broker).await? })
     }
 
     fn matches(
@@ -78,7 +90,6 @@ impl<'a> ScpSelectorMatcher<'a> {
     ) -> bool {
         let Ok(other_node) = self.fleet.node(name) else { return false };
         match &allowance.selector {
-            ScpAgentSelector::Agent(named) => named == name,
             // Subagents are left out, because their number would fill the list.
             ScpAgentSelector::Siblings => {
                 !own.ancestors.is_empty()
@@ -86,9 +97,10 @@ impl<'a> ScpSelectorMatcher<'a> {
                     && !self.broker.endpoint_by_handle(name).is_some_and(|row| row.is_subagent())
             }
             ScpAgentSelector::Group(group) | ScpAgentSelector::Membership(group) => {
-                self.is_member(group, name)
+                self.fleet.is_member(group, name)
                     && (allowance.by == HUMAN || own.root() == other_node.root())
             }
+            selector => selector.admits(&self.fleet, own, other_node, false),
         }
     }
 
@@ -97,7 +109,9 @@ impl<'a> ScpSelectorMatcher<'a> {
         let own_node = self.fleet.node(&row.handle)?;
         let matching_selectors =
             row.selectors.allowances.iter().filter(|one| self.matches(one, own_node, name));
-        for actor in matching_selectors.filter_map(|one| one.granting_endpoint(self.broker, row)) {
+        for actor in matching_selectors
+            .filter_map(|one| one.granting_endpoint(self, row, self.fleet.node(name).ok()?))
+        {
             // Record it first, so that a crash leaves no entry that would never be removed.
             self.broker
                 .update_endpoint(&row.id, |row| row.selectors.added.extend([name.clone()]))?;
@@ -120,7 +134,7 @@ impl<'a> ScpSelectorMatcher<'a> {
         let own_node = self.fleet.node(&row.handle)?;
         let ScpPersistentSelectors { mut allowances, mut added } = row.selectors.clone();
         allowances.retain(|one| match &one.selector {
-            ScpAgentSelector::Membership(group) => self.is_member(group, &row.handle),
+            ScpAgentSelector::Membership(group) => self.fleet.is_member(group, &row.handle),
             _ => true,
         });
         added.retain(|name| allowances.iter().any(|one| self.matches(one, own_node, name)));
@@ -157,7 +171,7 @@ pub(crate) fn add_selectors(
     selectors: Vec<ScpAgentSelector>,
 ) -> ScpResult<()> {
     let mut row = broker.endpoint(id)?;
-    if selectors.is_empty() || row.scope.is_none() {
+    if selectors.is_empty() || row.caps.is_empty() {
         return Ok(());
     }
 
@@ -193,12 +207,18 @@ pub(crate) fn add_group_selectors(
     )
 }
 
-/// Removes the selectors of a dropped group, so that they do not match a new group of its name.
+/// Removes the selectors and admins of a dropped group, so that they do not match a new group of its name.
 pub(crate) async fn forget_group(broker: &ScpBroker, name: &GroupName) -> ScpResult<()> {
     let selector = ScpAgentSelector::Group(name.clone());
-    for row in endpoints_with_selectors(broker) {
+    let domain = ScpAdminDomain::Group(name.clone());
+    for row in broker.endpoints(|row| !row.caps.is_empty() || !row.admin_roles.is_empty()) {
         broker.update_endpoint(&row.id, |row| {
-            row.selectors.allowances.retain(|one| one.selector != selector)
+            row.selectors.allowances.retain(|one| one.selector != selector);
+            row.admin_roles.retain(|role| role.domain != domain);
+            for lists in row.caps.iter_mut().filter_map(|cap| cap.lists.as_mut()) {
+                lists.r#in.retain(|entry| entry.selector != selector);
+                lists.out.retain(|entry| entry.selector != selector);
+            }
         })?;
     }
     prune(broker).await
@@ -223,7 +243,7 @@ pub(crate) async fn fill_allow_lists(broker: &ScpBroker, agent: &SessionName) ->
     for row in endpoints_with_selectors(broker) {
         let own_node = matcher.fleet.node(&row.handle)?;
         let excluded_peers =
-            matcher.fleet.0.iter().filter(|peer| !own_node.scope_includes(&peer.node));
+            matcher.fleet.peers.iter().filter(|peer| !own_node.scope_includes(&peer.node));
         for name in excluded_peers.filter_map(|peer| peer.node.address.local_name()) {
             if (row.handle == *agent) != (name == agent) {
                 matcher.allow_if_selected(&row, name).await?;

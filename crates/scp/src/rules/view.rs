@@ -5,7 +5,7 @@ use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::WorkerScope;
 use serde::Serialize;
 
-use super::{ScpScopeCap, ScpScopePreset};
+use super::{ScpRuleDirection, ScpRuleEntry, ScpScopeCap, ScpScopePreset};
 use crate::address::{self, ScpAddress};
 use crate::broker::ScpBroker;
 use crate::error::ScpResult;
@@ -13,24 +13,6 @@ use crate::groups;
 use crate::reach::ScpAgentTreeNode;
 use crate::store::{HUMAN, ScpParticipant};
 use crate::view::ScpPeerList;
-
-#[derive(Clone, Copy, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum ScpRuleDirection {
-    In,
-    Out,
-}
-
-impl ScpRuleDirection {
-    pub(super) const BOTH: [Self; 2] = [Self::In, Self::Out];
-
-    pub(super) fn cap_id(self, cap: &ScpScopeCap) -> String {
-        match self {
-            Self::In => format!("{}:in", cap.by),
-            Self::Out => format!("{}:out", cap.by),
-        }
-    }
-}
 
 #[derive(Serialize)]
 pub(crate) struct ScpScopeView {
@@ -65,22 +47,12 @@ struct ScpScopeRuleEntry {
     sel: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     base: Option<True>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    via: Option<String>,
 }
 
 pub(super) fn endpoint_selector(name: &SessionName) -> String {
     format!("ep:{name}")
-}
-
-/// Returns the selectors of a cap's scope.
-fn selectors(cap: &ScpScopeCap) -> &'static [&'static str] {
-    match cap.scope {
-        WorkerScope::None => &[],
-        WorkerScope::Parent if cap.preset == Some(ScpScopePreset::Parent) => &["tree:parent"],
-        WorkerScope::Parent => &["tree:parent", "tree:descendants"],
-        WorkerScope::Tree => &["tree:self"],
-        WorkerScope::Own => &["tree:self", "machine:*"],
-        WorkerScope::Team => &["*"],
-    }
 }
 
 /// Returns the name of the preset that a session's scope amounts to, or `custom`.
@@ -88,6 +60,9 @@ pub(crate) fn preset_name(node: &ScpAgentTreeNode, caps: &[ScpScopeCap]) -> &'st
     let presets =
         caps.iter().filter(|cap| Some(cap.scope) == node.scope).filter_map(|cap| cap.preset);
     match (node.scope, presets.min()) {
+        _ if caps.iter().any(|cap| cap.lists.is_some() || cap.scope == WorkerScope::Team) => {
+            "custom"
+        }
         (None | Some(WorkerScope::Team), _) => "open",
         _ if !node.allowed.is_empty() => "custom",
         (Some(WorkerScope::None), _) => "none",
@@ -119,7 +94,12 @@ impl ScpScopeView {
             None => (
                 String::new(),
                 node.scope
-                    .map(|scope| ScpScopeCap { by: HUMAN.to_owned(), scope, preset: None })
+                    .map(|scope| ScpScopeCap {
+                        by: HUMAN.to_owned(),
+                        scope,
+                        preset: None,
+                        lists: None,
+                    })
                     .into_iter()
                     .collect::<Vec<_>>(),
             ),
@@ -127,48 +107,78 @@ impl ScpScopeView {
 
         let persistent =
             broker.endpoint_by_handle(&name).map(|row| row.selectors).unwrap_or_default();
-        let rule_entries_of = |cap: &ScpScopeCap| {
-            let base_entries = selectors(cap)
-                .iter()
-                .map(|sel| ScpScopeRuleEntry { sel: (*sel).to_owned(), base: Some(True) });
-            let allowed = node.allowed.iter().filter(|name| visible_address(name).is_some());
-            let patterns = persistent.allowances.iter().filter(|one| one.selector.name().is_none());
-            let extra_selectors =
-                patterns.map(|one| one.selector.to_string()).chain(allowed.map(endpoint_selector));
-            base_entries
-                .chain(extra_selectors.map(|sel| ScpScopeRuleEntry { sel, base: None }))
-                .collect::<Vec<_>>()
-        };
-        let cap_author = |cap: &ScpScopeCap| match broker.endpoint(&cap.by) {
-            _ if cap.is_inherited() => cap.by.clone(),
+        let name_author = |id: &str| match broker.endpoint(id) {
             Ok(row) if row.is_human() => "human".to_owned(),
             found => found
                 .ok()
                 .and_then(|row| visible_address(&row.handle))
                 .unwrap_or_else(|| "an ancestor or admin".to_owned()),
         };
+        let show_entry = |entry: &ScpRuleEntry| ScpScopeRuleEntry {
+            sel: entry.selector.to_string(),
+            base: True::when(entry.via.is_none()),
+            via: entry.via.as_deref().map(name_author),
+        };
+        let rule_entries_of = |cap: &ScpScopeCap, dir| {
+            if let Some(lists) = &cap.lists {
+                return lists.of(dir).iter().map(show_entry).collect();
+            }
+            let base_entries =
+                cap.base_selectors().iter().map(|selector| show_entry(&selector.clone().into()));
+            let allowed = node.allowed.iter().filter(|name| visible_address(name).is_some());
+            let patterns = persistent.allowances.iter().filter(|one| one.selector.name().is_none());
+            let extra_selectors =
+                patterns.map(|one| one.selector.to_string()).chain(allowed.map(endpoint_selector));
+            base_entries
+                .chain(extra_selectors.map(|sel| ScpScopeRuleEntry { sel, base: None, via: None }))
+                .collect::<Vec<_>>()
+        };
 
         let own_cap = caps.iter().find(|cap| cap.by == id);
-        let own_selectors: Option<Vec<String>> =
-            own_cap.map(|cap| rule_entries_of(cap).into_iter().map(|entry| entry.sel).collect());
+        let own_selectors = |dir| {
+            own_cap
+                .map(|cap| rule_entries_of(cap, dir).into_iter().map(|entry| entry.sel).collect())
+        };
         let cap_views = |cap: &ScpScopeCap| {
             ScpRuleDirection::BOTH.map(|dir| ScpScopeCapView {
-                id: dir.cap_id(cap),
+                id: dir.cap_id(&cap.by),
                 dir,
-                by: cap_author(cap),
-                sels: rule_entries_of(cap),
+                by: if cap.is_inherited() { cap.by.clone() } else { name_author(&cap.by) },
+                sels: rule_entries_of(cap, dir),
             })
         };
+
+        let policy_caps =
+            peer_list.policy.caps_of(&peer_list, node).into_iter().map(|cap| ScpScopeCapView {
+                id: cap.direction.cap_id(&format!("policy:{}", cap.place)),
+                dir: cap.direction,
+                by: "policy".to_owned(),
+                sels: cap
+                    .selectors
+                    .iter()
+                    .map(|selector| show_entry(&selector.clone().into()))
+                    .collect(),
+            });
+        let is_custom =
+            peer_list.is_under_lists(node) || peer_list.policy.is_scoped(&peer_list, node);
 
         Ok(Self {
             address: address::format_local_address(&name),
             tree: visible_address(node.root()),
             parent: node.ancestors.first().and_then(visible_address),
             depth: node.ancestors.len(),
-            rules: ScpScopeRules { r#in: own_selectors.clone(), out: own_selectors },
-            caps: caps.iter().filter(|cap| cap.by != id).flat_map(cap_views).collect(),
+            rules: ScpScopeRules {
+                r#in: own_selectors(ScpRuleDirection::In),
+                out: own_selectors(ScpRuleDirection::Out),
+            },
+            caps: caps
+                .iter()
+                .filter(|cap| cap.by != id)
+                .flat_map(cap_views)
+                .chain(policy_caps)
+                .collect(),
             groups: groups::visible_groups_of(broker, viewer, &name).await?,
-            preset: preset_name(node, &caps),
+            preset: if is_custom { "custom" } else { preset_name(node, &caps) },
         })
     }
 }

@@ -45,6 +45,7 @@ pub(super) async fn resolve(
     // The common case needs no list from the daemon, which checks the scopes itself.
     if let [only] = to
         && !me.is_script
+        && !broker.has_rules()
         && let Ok(row) = broker.find_endpoint(only)
     {
         let node = ScpAgentTreeNode::of(broker, &row);
@@ -63,11 +64,16 @@ pub(super) async fn resolve(
         let node =
             peer.map(|peer| peer.node.clone()).or(unlisted_node).ok_or_else(ScpError::not_found)?;
         let display_address = broker.format_address(&address);
-        if !sender.reaches(&node)
-            && parent.is_none_or(|parent| parent.head.from.address != display_address)
-        {
+        let answered = parent.filter(|parent| parent.head.from.address == display_address);
+        if !sender.reaches(&node) && answered.is_none() {
             return Err(ScpError::out_of_scope().with_recipient(display_address));
         }
+
+        let is_reply =
+            answered.is_some_and(|answered| has_same_holders(broker, me, &address, answered));
+        peer_list
+            .check_rules(&sender, &node, is_reply)
+            .map_err(|error| error.with_recipient(display_address))?;
         Ok(ScpRecipient::new(address, peer.map(|peer| &peer.view)))
     };
 
@@ -76,8 +82,10 @@ pub(super) async fn resolve(
         let names = if let Some(group) = to.strip_prefix("group:") {
             groups::recipients(broker, me, group).await?
         } else if to == "tree:children" {
-            let children =
-                peer_list.0.iter().filter(|peer| peer.node.ancestors.first() == Some(&me.handle));
+            let children = peer_list
+                .peers
+                .iter()
+                .filter(|peer| peer.node.ancestors.first() == Some(&me.handle));
             // A finished subagent reads no more mail.
             let is_finished = |address: &ScpAddress| {
                 broker.endpoint_at(address).is_some_and(|row| row.is_subagent() && !row.is_present)
@@ -93,8 +101,11 @@ pub(super) async fn resolve(
         };
         let members: Vec<ScpRecipient> = names
             .into_iter()
-            .filter_map(|name| resolve_reachable(ScpAddress::Local(name)).ok())
-            .collect();
+            .map(|name| resolve_reachable(ScpAddress::Local(name)))
+            .filter(|member| {
+                member.as_ref().err().is_none_or(|error| error.kind == ScpErrorKind::PolicyRefused)
+            })
+            .collect::<ScpResult<_>>()?;
         match members.len() {
             0 => return Err(ScpError::not_found()),
             1..=FAN_OUT_MAX => recipients.extend(members),
@@ -112,4 +123,19 @@ pub(super) async fn resolve(
             .error(format!("a message reaches at most {FAN_OUT_TOTAL} endpoints")));
     }
     Ok(recipients)
+}
+
+/// Whether neither name has gone to another agent since a delivery, so that a reply to it passes the lists.
+fn has_same_holders(
+    broker: &ScpBroker,
+    me: &ScpParticipant,
+    to: &ScpAddress,
+    answered: &ScpDelivery,
+) -> bool {
+    let held_name_then =
+        |row: &ScpParticipant| row.reset_at.is_none_or(|at| at <= answered.head.created_at.0);
+    held_name_then(me)
+        && broker
+            .endpoint_at(to)
+            .is_none_or(|row| row.id == answered.head.from.endpoint && held_name_then(&row))
 }

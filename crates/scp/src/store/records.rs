@@ -14,8 +14,9 @@ use crate::envelope::{ScpEnvelope, ScpSender, ScpSenderClaims};
 use crate::error::{ScpError, ScpResult};
 use crate::params::ScpLabels;
 use crate::protocol::new_id;
+use crate::rules::admins::ScpAdminRole;
 use crate::rules::persistent_selectors::ScpPersistentSelectors;
-use crate::rules::{ScpAgentSelector, ScpScopeCap, ScpScopePreset};
+use crate::rules::{ScpAgentSelector, ScpRuleLists, ScpScopeCap, ScpScopePreset};
 
 /// The id of the person's endpoint.
 pub(crate) const HUMAN: &str = "ep_0000000000000000000000001";
@@ -51,6 +52,13 @@ pub(crate) struct ScpParticipant {
     pub(crate) caps: Vec<ScpScopeCap>,
     #[serde(default, rename = "standing")]
     pub(crate) selectors: ScpPersistentSelectors,
+    /// Whether its grant limited it, in place of the policy's default for children.
+    #[serde(default)]
+    pub(crate) has_grant_cap: bool,
+    #[serde(default)]
+    pub(crate) admin_roles: Vec<ScpAdminRole>,
+    /// When its name last went to a new holder.
+    pub(crate) reset_at: Option<Ms>,
     /// The hash of its resume token.
     pub(crate) token: Option<String>,
     /// The hash of the grant that it spent.
@@ -91,6 +99,9 @@ impl ScpParticipant {
             scope: None,
             caps: Vec::new(),
             selectors: ScpPersistentSelectors::default(),
+            has_grant_cap: false,
+            admin_roles: Vec::new(),
+            reset_at: None,
             token: None,
             grant: None,
             keeper: None,
@@ -174,6 +185,7 @@ pub(crate) struct ScpEndpointGrant {
     pub(crate) scope: Option<WorkerScope>,
     /// The preset that `scope` stands for.
     pub(crate) preset: Option<ScpScopePreset>,
+    pub(crate) lists: Option<ScpRuleLists>,
     pub(crate) allow: Vec<SessionName>,
     /// The selectors of `allow` other than `ep:`.
     pub(crate) patterns: Vec<ScpAgentSelector>,
@@ -270,6 +282,8 @@ pub(crate) struct ScpSentCopy {
     pub(crate) hop: u64,
     /// A hash of the message's content, which a repeated send with the same `client_id` must match.
     pub(crate) digest: String,
+    /// `None` in the records of older versions.
+    pub(crate) sent_at: Option<Ms>,
     pub(crate) expires: Ms,
     /// Whether another device, the judge or the person may still refuse it.
     pub(crate) is_pending: bool,

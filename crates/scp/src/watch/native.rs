@@ -40,7 +40,7 @@ pub(crate) async fn report_native_changes(broker: &ScpBroker) -> ScpResult<()> {
     broker.call::<ipc::ChangesWatch>(&Nothing {}).await?;
 
     let peer_list = ScpPeerList::fetch(broker).await?;
-    let present = peer_list.0.iter().filter(|peer| {
+    let present = peer_list.peers.iter().filter(|peer| {
         let address = &peer.node.address;
         let is_native =
             address.is_own() && !address.is_human() && broker.endpoint_at(address).is_none();
@@ -62,7 +62,7 @@ pub(crate) async fn report_native_changes(broker: &ScpBroker) -> ScpResult<()> {
             for (address, node) in now.iter().filter(|(address, _)| !other.contains_key(*address)) {
                 let event =
                     ScpWatchEvent::Presence { endpoint: broker.format_address(address), presence };
-                notify_if(broker, &peer_list, &event, |viewer| viewer.reaches(node));
+                notify_if(broker, &peer_list, &event, |viewer| peer_list.sees(viewer, node));
             }
         };
     report_presence(&present_nodes, &state.present, ScpPresence::Online);

@@ -87,15 +87,9 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
             .unwrap_or_else(|fault| print_outcome(&context, Err(fault)).into());
     }
 
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+    let runtime = match build_runtime() {
         Ok(runtime) => runtime,
-        Err(error) => {
-            let fault = CliError::local_failure(
-                format!("cannot start the event loop: {error}"),
-                "try again later.",
-            );
-            return print_outcome(&context, Err(fault)).into();
-        }
+        Err(fault) => return print_outcome(&context, Err(fault)).into(),
     };
     let outcome = runtime.block_on(async {
         tokio::select! {
@@ -210,6 +204,12 @@ fn print(context: &CliContext, report: &CliOutput) -> io::Result<()> {
         writeln!(stdout, "{}", context.format_json(&report.json, context.screen.tty))?;
     }
     stdout.flush()
+}
+
+pub(crate) fn build_runtime() -> Result<tokio::runtime::Runtime, CliError> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| {
+        CliError::local_failure(format!("cannot start the event loop: {error}"), "try again later.")
+    })
 }
 
 #[cfg(test)]

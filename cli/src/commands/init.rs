@@ -14,7 +14,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::DaemonStatus;
+use messaging_ipc::shapes::{DaemonStatus, RealmKind};
 use serde_json::json;
 
 use super::config::ConfigFile;
@@ -192,6 +192,26 @@ impl InitArgs {
             ..CliOutput::new(document, text).with_note(next_steps(&status, &harness_plan))
         })
     }
+}
+
+/// Starts the daemon, and gives a new home a personal team, without a question. A host's daemon is left alone.
+pub(super) async fn prepare_home(context: &CliContext) -> Result<(), CliError> {
+    // The plan fails for a daemon that is not this command's to start.
+    let Ok(startup_plan) = DaemonStartupPlan::plan(context, false).await else { return Ok(()) };
+    if !startup_plan.is_running {
+        startup_plan.start(context).await?;
+        context.print_note("Started the daemon.");
+    }
+
+    let status = membership::fetch_daemon_status(&context.connect().await?).await?;
+    if status.realm.kind == RealmKind::None && status.relay.url.is_none() {
+        InitTeamPlan::plan(context, InitTeamOptions::default())
+            .await?
+            .apply(context, &startup_plan)
+            .await?;
+        context.print_note("Created a personal team. `messaging init` sets up the rest.");
+    }
+    Ok(())
 }
 
 /// Whether to offer desktop notifications: this is a desktop, the setting is unset, and the daemon

@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use messaging_core::peer_text::one_line;
 use messaging_runtime::exit_with_parent;
@@ -41,6 +42,7 @@ pub(crate) enum ScpCommand {
 
 /// Serve SCP's socket in the foreground
 ///
+/// It starts the daemon, and creates a personal team in a new home. It changes no harness and installs no service.
 /// To let the daemon run it, set `scp.serve` with `messaging config set`.
 ///
 /// Examples:
@@ -60,12 +62,19 @@ pub(crate) struct ScpServeArgs {
     /// Do not read SCP's policy file
     #[arg(long)]
     ignore_policy: bool,
+    /// Exit after this long without a connection or a present endpoint, such as 30m
+    #[arg(long, value_name = "DURATION", value_parser = messaging_core::input::seconds(1, 604_800))]
+    idle_exit: Option<u64>,
 }
 
 impl ScpServeArgs {
     pub(crate) fn run(&self, context: &CliContext) -> Result<ExitCode, CliError> {
         let home = context.home()?;
         let is_daemon_child = exit_with_parent::parent_if_asked();
+        if !is_daemon_child {
+            crate::program::build_runtime()?.block_on(super::init::prepare_home(context))?;
+        }
+
         let log = is_daemon_child
             .then(|| JsonLogger::file(LogSeverity::Info, &home.join("logs/scp.log")).ok())
             .flatten()
@@ -84,6 +93,7 @@ impl ScpServeArgs {
             protocol,
             folder,
             ignores_policy: self.ignore_policy,
+            idle_exit: self.idle_exit.map(Duration::from_secs),
             mailbox: mailbox_registration,
             log: log.clone(),
         };

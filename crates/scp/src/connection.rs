@@ -190,7 +190,8 @@ mod tests {
             place: Place::home(home.path()),
             protocol: ScpProtocolRevision::Scp,
             folder: None,
-            ignores_policy: false,
+            ignores_policy: true,
+            idle_exit: None,
             mailbox: Box::new(|| None),
             log: JsonLogger::to(LogSeverity::Error, std::io::sink()),
         };

@@ -12,7 +12,7 @@ use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{access, fatal, files, local};
-use tokio::task::{LocalSet, spawn_local};
+use tokio::task::{JoinSet, LocalSet};
 use tokio::time::{Duration, sleep};
 
 use crate::broker::{ScpBroker, ScpBrokerInfo};
@@ -35,6 +35,8 @@ pub struct ScpServerOptions {
     pub folder: Option<PathBuf>,
     /// Whether it does not read SCP's policy file.
     pub ignores_policy: bool,
+    /// How long it runs without a connection or a present endpoint. `None` for no limit.
+    pub idle_exit: Option<Duration>,
     /// Returns the registration of the person's mailbox.
     pub mailbox: Box<dyn Fn() -> Option<Register>>,
     /// Where log lines go.
@@ -55,7 +57,7 @@ fn unusable_path_error(path: &Path) -> impl Fn(io::Error) -> ScpStartError {
     }
 }
 
-/// Serves until SIGTERM or SIGINT.
+/// Serves until SIGTERM or SIGINT, or until it has been idle for `idle_exit`.
 pub fn main(options: ScpServerOptions) -> Result<(), ScpStartError> {
     if local::KIND != access::FileEntryKind::Socket {
         let cause = "SCP defines only a Unix socket, so it cannot be served on Windows".to_owned();
@@ -184,10 +186,29 @@ async fn listen(broker: &Rc<ScpBroker>, socket: &Path, record: &Path) -> Result<
         ("protocol", broker.options.protocol.name().into()),
     ];
     broker.options.log.write(LogSeverity::Info, "scp.listening", &fields);
+
+    let mut connections = JoinSet::new();
     loop {
-        match listener.accept().await {
-            Ok(stream) => drop(spawn_local(connection::serve(Rc::clone(broker), stream))),
-            Err(_) => sleep(Duration::from_millis(100)).await,
+        tokio::select! {
+            // A client that is connecting wins over the exit.
+            biased;
+            accepted = listener.accept() => match accepted {
+                Ok(stream) => drop(connections.spawn_local(connection::serve(Rc::clone(broker), stream))),
+                Err(_) => sleep(Duration::from_millis(100)).await,
+            },
+            Some(_) = connections.join_next() => {}
+            () = wait_until_idle(broker), if connections.is_empty() => return Ok(()),
+        }
+    }
+}
+
+/// Waits for `idle_exit`, and longer while an agent is present: its worker's task and its shell depend on this server.
+async fn wait_until_idle(broker: &ScpBroker) {
+    let Some(period) = broker.options.idle_exit else { return std::future::pending().await };
+    loop {
+        sleep(period).await;
+        if broker.endpoints(|row| row.is_present && !row.is_human()).is_empty() {
+            return;
         }
     }
 }

@@ -24,6 +24,7 @@ use crate::input::PastedInput;
 use crate::{control, render};
 
 /// The team options from the command line.
+#[derive(Default)]
 pub(super) struct InitTeamOptions {
     pub(super) person: Option<RosterPerson>,
     pub(super) label: Option<Label>,

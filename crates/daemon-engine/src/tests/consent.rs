@@ -2,6 +2,7 @@
 //! sync between their devices.
 //! Spec: §6.9
 
+mod agent_lists;
 mod answers;
 mod asks;
 mod cards;

@@ -1,6 +1,8 @@
 //! The pre-filter's flags and the judge: verdicts, order, failures and restarts.
 //! Spec: §11 "Pre-filter and judge"
 
+mod options;
+
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 

@@ -1,0 +1,55 @@
+//! The agents that a person is limited to.
+//! Spec: §6.9 "Enforcement"
+
+use serde_json::{Value, json};
+
+use super::super::fixture::CONN;
+use super::ConsentFixture;
+
+impl ConsentFixture {
+    fn limit_alice(&mut self, mut list: Value) {
+        list["person"] = json!("alice");
+        self.bench.call(1, CONN, "grant.agents.set", list).unwrap();
+    }
+}
+
+#[test]
+fn unlisted_agent_gets_nothing_through_trust_an_approval_a_reply_or_a_restart() {
+    let mut town = ConsentFixture::new();
+    let waiting = town.writes("before");
+    let question = town.bench.send(&town.bob, "alice/api", "well?");
+    town.bench.advance(1_000);
+    town.bench.call(0, CONN, "request.answer", json!({"id": question, "answer": "once"})).unwrap();
+    town.limit_alice(json!({"agents": ["shop"]}));
+    town.answer(&waiting, "once").unwrap();
+    town.says("alice", json!({"ask": "open", "trust": true}));
+    town.restart(1);
+
+    let reply = json!({"to": "bob/web", "replyTo": question, "parts": [{"text": "reply"}]});
+    town.bench.ask(&town.alice, "msg.send", reply.clone()).unwrap();
+    for id in [waiting, town.writes("mail"), town.asks("task").0] {
+        assert_eq!(town.stage(&id), "rejected refused");
+    }
+    assert!(town.texts().is_empty());
+    for to in ["alice/api", "alice"] {
+        assert_eq!(
+            town.bench
+                .ask(&town.bob, "msg.send", json!({"to": to, "parts": [{"text": "x"}]}))
+                .unwrap_err(),
+            "forbidden"
+        );
+    }
+
+    town.limit_alice(json!({"direction": "out"}));
+    town.bench.ask(&town.alice, "msg.send", reply).unwrap();
+    town.writes("mail");
+    assert_eq!(town.texts(), ["reply"]);
+}
+
+#[test]
+fn listed_agent_still_needs_consent() {
+    let mut town = ConsentFixture::new();
+    town.limit_alice(json!({"agents": ["web"]}));
+    let id = town.writes("may I?");
+    assert_eq!(town.stage(&id), "held");
+}

@@ -16,6 +16,7 @@ const SCRIPT: &str = r#"read -r line; printf '%s\n' "$line" >> "$0/asked"
 case $line in
   *forbidden*) echo '{"verdict": "refuse", "reason": "a private reason"}' ;;
   *doubtful*) echo '{"verdict": "hold", "reason": "a private \u001b[2J reason"}' ;;
+  *salary*) echo '{"verdict": "hold", "redactions": ["90k"]}' ;;
   *flood*) yes ;;
   *hang*) tail -f /dev/null & echo $! > "$0/pid"; wait ;;
   *) echo '{"verdict": "pass"}' ;;
@@ -52,6 +53,8 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
         api.reaches(&id, stage);
     }
     assert_eq!(web.texts(), ["fine"]);
+
+    assert!(bob.ok(&["status"]).contains("failing: no verdict on 2 messages"));
 
     let pid = hanging(house.path());
     wait("the end of the judge's child", || {
@@ -91,4 +94,15 @@ fn outgoing_mail_is_refused_in_the_result_of_its_send() {
     }
     alice.ok(&["send", "bob/web", "fine"]);
     assert_eq!(web.holds(1), ["fine"]);
+}
+
+#[test]
+fn short_timeout_does_not_report_a_busy_daemon_as_missing() {
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut alice, house.path(), 2);
+    let _web = bob.agent_known_to(&alice, "bob/web@desk");
+    for command in ["send", "ask"] {
+        let ran = alice.run(&[command, "bob/web", "hang", "--timeout", "1", "--json"]);
+        assert!(ran.stdout.contains("refused"), "{}{}", ran.stdout, ran.stderr);
+    }
 }

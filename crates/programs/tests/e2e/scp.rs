@@ -2,11 +2,15 @@
 
 mod callers;
 pub(crate) mod client;
+mod contacts;
 mod guards;
+mod holds;
 mod introductions;
 mod lineage;
 mod messages;
+mod policy;
 mod rules;
+mod selectors;
 mod shapes;
 mod socket;
 

@@ -19,14 +19,14 @@ pub(crate) struct ScpTestServer {
 
 impl ScpTestServer {
     pub(crate) fn start(machine: &E2eDevice, protocol: &'static str) -> Self {
-        Self::at(machine.home(), protocol)
+        Self::at(machine.home(), protocol, &[])
     }
 
-    fn at(home: &Path, protocol: &'static str) -> Self {
+    pub(super) fn at(home: &Path, protocol: &'static str, flags: &[&str]) -> Self {
         let arguments = ["--home", home.to_str().unwrap(), "scp", "serve", "--protocol", protocol];
         let variables = [("HOME", home), ("XDG_STATE_HOME", &home.join("state"))]
             .map(|(name, path)| (name, path.display().to_string()));
-        let arguments = arguments.map(AsRef::as_ref);
+        let arguments: Vec<_> = arguments.iter().chain(flags).map(AsRef::as_ref).collect();
         let process =
             TestChildProcess::start_in(executable(), "messaging", &arguments, 0, &variables)
                 .unwrap();
@@ -38,7 +38,7 @@ impl ScpTestServer {
 
     pub(super) fn kill_and_start(&mut self) {
         self.process.kill().unwrap();
-        *self = Self::at(&self.home, self.protocol);
+        *self = Self::at(&self.home, self.protocol, &[]);
     }
 
     pub(super) fn connect(&self) -> ScpTestClient {
@@ -75,7 +75,7 @@ impl ScpTestServer {
     }
 
     /// Returns a shell script that becomes a client process. It sends each list of requests on a
-    /// connection of its own, and prints the responses. `pid:OWN` gets its process id.
+    /// connection of its own, and prints the responses. `pid:OWN` gets its process id, and `pid:SHELL` its parent's.
     pub(crate) fn probe(&self, connections: &Value) -> String {
         let file = self.socket.with_file_name("probe.json");
         std::fs::write(&file, json!([self.socket, connections]).to_string()).unwrap();
@@ -91,6 +91,8 @@ impl ScpTestServer {
 fn probe() {
     let orders = std::fs::read_to_string(std::env::var("PROBE").unwrap()).unwrap();
     let orders = orders.replace("pid:OWN", &format!("pid:{}", std::process::id()));
+    let orders =
+        orders.replace("pid:SHELL", &format!("pid:{}", std::os::unix::process::parent_id()));
     let (socket, connections): (PathBuf, Vec<Vec<Value>>) = serde_json::from_str(&orders).unwrap();
     let converse = |requests: Vec<Value>| {
         let mut stream = BufReader::new(UnixStream::connect(&socket).unwrap());
@@ -188,6 +190,24 @@ impl ScpTestClient {
         let message = self.call("inbox", json!({"wait_s": 30}))["messages"][0].take();
         assert_eq!(self.call("ack", json!({"seqs": [message["seq"]]}))["acked"], 1);
         message
+    }
+
+    /// Returns those of the space-separated addresses that accept a message. `why` must predict each.
+    #[track_caller]
+    pub(super) fn reached(&mut self, addresses: &str) -> String {
+        let accepts = |to: &&str| {
+            let why = self.try_call("why", json!({"from": self.address(), "to": to}));
+            let sent = self.try_call("send", json!({"to": to, "body": "x"}));
+            assert_eq!(why.is_ok_and(|why| why["allowed"] == true), sent.is_ok(), "{to}: {sent:?}");
+            assert!(
+                sent.as_ref()
+                    .err()
+                    .is_none_or(|code| code == "not_found" || code.ends_with("_refused")),
+                "{to}: {sent:?}"
+            );
+            sent.is_ok()
+        };
+        addresses.split(' ').filter(accepts).collect::<Vec<_>>().join(" ")
     }
 
     pub(super) fn address(&self) -> &str {

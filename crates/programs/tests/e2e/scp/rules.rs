@@ -1,6 +1,4 @@
-//! SCP's rules, policy and titles.
-
-use std::fs;
+//! SCP's rules and titles.
 
 use serde_json::{Value, json};
 
@@ -33,7 +31,7 @@ fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
     assert_eq!([refusal(&mut a, "b"), refusal(&mut b, "a")], [None, None]);
     assert!(column(&a.call("peers", json!({}))["peers"], "/address").contains(&"me/b"));
     assert_eq!(
-        lead.refusal("rules_widen", json!({"endpoint": "a", "out": ["*"]})),
+        lead.refusal("rules_widen", json!({"endpoint": "a", "out": ["parent"]})),
         "invalid_params"
     );
 
@@ -93,31 +91,6 @@ fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
         [refusal(&mut lead, "web").unwrap(), refusal(&mut child, "web").unwrap()],
         ["not_found"; 2]
     );
-}
-
-#[test]
-fn policy_and_admin_are_unsupported_and_a_policy_file_blocks_every_send() {
-    let (_house, alice, _server, mut lead) = with_lead();
-    let pair = json!({"from": "lead", "to": "me/"});
-    assert_eq!(lead.call("admin", json!({"action": "ls"})), json!([]));
-    assert_eq!(
-        lead.refusal("admin", json!({"action": "grant", "subject": "lead"})),
-        "scope_refused"
-    );
-    let file = alice.home().join(".config/kyora/relay/policy.json");
-    fs::create_dir_all(file.parent().unwrap()).unwrap();
-    fs::write(&file, "{}").unwrap();
-    assert_eq!(lead.call("policy", json!({}))["state"], "error");
-    assert!(alice.run(&["scp", "status"]).stdout.contains("Every send is refused"));
-    assert_eq!(lead.call("policy_check", pair.clone())["allowed"], false);
-    for method in ["send", "ask"] {
-        assert_eq!(lead.refusal(method, json!({"to": "me/", "body": "x"})), "policy_refused");
-    }
-    fs::remove_file(&file).unwrap();
-    assert_eq!(lead.call("policy", json!({}))["state"], "open");
-    assert!(!alice.run(&["scp", "status"]).stdout.contains("Every send is refused"));
-    assert_eq!(lead.call("policy_check", pair)["allowed"], true);
-    assert_eq!(refusal(&mut lead, "me/"), None);
 }
 
 #[test]

@@ -79,7 +79,7 @@ fn shape(method: &str) -> Value {
     );
     let activity = json!({"id": 0, "at": "", "endpoint": "", "kind": "", "tool~": "", "summary~": "", "agent~": ""});
     let sent = json!({
-        "id": "", "thread": "", "hop": 0, "duplicate?": true, "warnings?": [""],
+        "id": "", "thread": "", "hop": 0, "duplicate?": true, "warnings?": [""], "held?": {"hold_id": "", "side": ""},
         "deliveries": [{"endpoint": "", "address": "", "seq": 0, "offline": true, "last_seen~": ""}],
     });
     let outcome = json!({
@@ -164,7 +164,7 @@ fn shape(method: &str) -> Value {
         }),
         "policy" => json!({"file?~": "", "state": "", "error?": "", "policy~": {}}),
         "policy_check" => json!({"allowed": true, "reason~": "", "file?~": ""}),
-        "admin" => json!([{"subject": "", "granted_at": ""}]),
+        "admin" => json!([{"subject": "", "tree?": "", "group?": "", "granted_at": ""}]),
         "title_infer" | "subagent_title" | "wake" => json!({"changed": true}),
         _ => panic!("{method} has no shape"),
     }

@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use messaging_runtime::ancestry::ProcessAncestry;
 use serde_json::json;
 
-use super::alone;
-use crate::harness::{E2eDevice, E2eFixture, wait};
+use super::{ScpTestServer, alone};
+use crate::harness::{E2eDevice, E2eFixture, command, run, short_folder, wait};
 
 #[test]
 fn the_socket_is_private_and_has_one_server() {
@@ -35,7 +35,7 @@ fn the_socket_is_private_and_has_one_server() {
     fs::write(folder.join("broker.lock"), format!("{}:{now}", std::process::id())).unwrap();
     assert_eq!(alice.fails(&serve).1, "invalid_state");
     fs::create_dir_all(alice.home().join(".config/scp")).unwrap();
-    fs::write(alice.home().join(".config/scp/policy.json"), "{}").unwrap();
+    fs::write(alice.home().join(".config/scp/policy.json"), "{").unwrap();
     assert!(alice.run(&serve).stderr.contains("--ignore-policy"));
 }
 
@@ -52,7 +52,7 @@ fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
     ] {
         server.process.kill().unwrap();
         files.iter().for_each(|file| fs::write(file, &line).unwrap());
-        server = super::ScpTestServer::start(&alice, "kyora-relay/1");
+        server = ScpTestServer::start(&alice, "kyora-relay/1");
         server.hello(json!({"human": true}));
     }
 }
@@ -116,4 +116,30 @@ fn the_daemon_runs_the_server_that_its_settings_name() {
             .is_none_or(|family| !family.me.is_running())
             .then_some(())
     });
+}
+
+#[test]
+fn server_sets_up_a_new_home_and_exits_only_when_it_is_idle() {
+    let folder = short_folder();
+    let home = folder.path().join("home");
+    let messaging = |args: &[&str]| run(command(&home, args), b"");
+    let first = messaging(&["scp", "serve", "--idle-exit", "1s"]);
+    assert!(
+        first.status == 0 && first.stderr.contains("Created a personal team"),
+        "{}",
+        first.stderr
+    );
+
+    let server = ScpTestServer::at(&home, "scp/1", &["--idle-exit", "2s"]);
+    let mut api = server.claim("api");
+
+    // A waiting call outlasts the idle time.
+    assert_eq!(api.call("inbox", json!({"wait_s": 2.5}))["messages"], json!([]));
+    api.send("me/", "No set-up.");
+    drop(api);
+    wait("the exit", || (!server.socket.exists()).then_some(()));
+
+    let inbox = messaging(&["inbox"]).stdout;
+    assert_eq!(messaging(&["daemon", "stop", "--yes"]).status, 0);
+    assert!(inbox.contains("No set-up."), "{inbox}");
 }

@@ -16,7 +16,7 @@ pub(crate) const CONFORMANCE: &str = "subset";
 
 /// What differs from the specification, by its sections.
 const DIFFERENCES: &[&str] = &[
-    "5.1: The server never exits when idle. At SIGTERM it does not wait for pending requests.",
+    "5.1: The server exits when idle only with --idle-exit, and not while an endpoint is present. At SIGTERM it does not wait for pending requests.",
     "6.4: A claim that joins its session keeps that endpoint's handle. At most 150 endpoints are present; the oldest subagent then goes offline. An absent endpoint's inbox and allow list are kept for a day.",
     "6.5: Process keys are checked with the kernel where they can be. A process below a scoped endpoint cannot act outside that endpoint's tree, and a worker of `messaging spawn` cannot bind an endpoint.",
     "6.6: A human must pass the daemon's test for the person, and has a terminal unless tty is false. Without one it changes no rules and does not peek, but native agents and the daemon's guards still see the mailbox cli. join and live are refused.",
@@ -29,15 +29,15 @@ const DIFFERENCES: &[&str] = &[
     "9.1: A grant places a new or offline endpoint, and a spawn only directly below its issuer. In scp/1, a spawn grant without a scope is open. Spawns nest at most 4 deep, and count against workers.max. An endpoint has at most 256 unspent grants.",
     "9.3: A worker's endpoint ends with spawn_exit, which reads only grant, code, output and stderr. A hand-back counts as late every message that the worker has not acknowledged. spawn_steers gives no transcript.",
     "9.4: An offline agent keeps its status.",
-    "10.2, 10.3: Rules are presets and the selectors ep:, group: and tree:siblings, which admit at most 64 agents of this device. Only a grant's ep: may name an agent that has not joined. Selectors are matched when either endpoint joins or is added to a group, so they miss a native agent or subagent that starts later; tree:siblings admits no subagent. Rules apply in both directions, so in and out are refused except in rules_widen. The preset parent also admits descendants. A child inherits its parent's preset, relative to itself, and not its selectors.",
+    "10.2, 10.3: The daemon enforces presets with ep:, group: and tree:siblings, in both directions and for at most 64 agents of this device. In those rules, only a grant's ep: may name an agent that has not joined, a native agent or subagent that starts later is missed, and parent also admits descendants. This server enforces all other rules; a native sender learns of a refusal from an automatic reply. A child also inherits its parent's own rules, and its preset relative to itself.",
     "10.4: A reply passes scope whatever its kind.",
     "10.5: Groups have no rules or pins, and are not dropped when idle. A native agent, or an endpoint with rules of its own, gets no member allowance. A claim or a grant creates a group that does not exist.",
-    "10.6: There are no admins. rules_widen also adds to an endpoint's own rules, and is clipped when it is called, not at each send. Narrowing an endpoint removes the selectors of its whole tree. rules_lift lifts both directions, and no inherited cap.",
-    "10.9: The policy file is not read. While it exists, the server does not start and refuses every send, unless --ignore-policy is given.",
+    "10.6: Admins change rules, but not groups or grants. rules_widen also adds to an endpoint's own rules. In rules that the daemon enforces, it is clipped only when it is called, and narrowing an endpoint removes the selectors of its whole tree. rules_lift lifts both directions, and no inherited cap.",
+    "10.9: The policy only narrows: its groups and symmetric_presets apply only within the file, and children always inherit. A judge section that is not off is an error. The method policy shows the rules only to the person.",
     "10.10, 11: why checks guards only for a sender that is a present endpoint, and its pair has only paused_until. Views have no peekable, and whoami has no peeks. watch tells of a message once for each recipient, if the viewer sees both ends. Of native agents it tells presence and mail, with hop 0, and no status or activity.",
     "13: Only its ancestors and the person can peek at a native agent. An ancestor also sees an endpoint's status while peek is off. A turn lists at most 10 tools.",
-    "14: No hub method is served. Other devices and people are reached through the messaging relay, end-to-end encrypted; seq is 0 for them and for native agents.",
-    "15: The judge is the daemon's, and sees only mail to and from other people. Holds are requests that wait for this device's person; none is kept once answered, and hold_refuse sends no reason.",
+    "14: No hub method is served. Other devices and people are reached through the messaging relay, end-to-end encrypted; seq is 0 for them and for native agents. A contact's allowlist is `messaging grant set --agents`, and an answer passes its direction.",
+    "15: The judge is the daemon's, with judge.own, judge.holdOutgoing and judge.cache in place of boundaries and budgets. Holds are requests that wait for this device's person; none is kept once answered, and hold_refuse sends no reason.",
     "16: log has the events of this server, at most 200,000. Activity is lost at a restart.",
 ];
 

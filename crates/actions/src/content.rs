@@ -8,10 +8,12 @@ use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
+use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::{ChatLine, ChatPage, ConvPage, CopySource, call};
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::params::conv::{PageCursor, Read, Search};
+use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::params::people::{OneMessage, ReadAgent};
 use messaging_ipc::params::task::GetAny;
 use messaging_ipc::results::people::AgentRead;
@@ -279,6 +281,8 @@ pub async fn load_agent_mail(
             break;
         }
     }
+    show_approved_as_delivered(client, &mut listed_entries).await;
+
     let mut cached_bodies = std::mem::take(bodies);
     let mut entries = Vec::new();
     for entry in listed_entries {
@@ -363,4 +367,18 @@ pub async fn search(
     }));
     hits.sort_by_key(|hit| std::cmp::Reverse(hit.at));
     Ok(hits)
+}
+
+/// Corrects the stage of approved mail for display. It stays `held` in the daemon until its agent gets it.
+pub async fn show_approved_as_delivered(client: &Client, entries: &mut [ConvEntry]) {
+    for entry in entries {
+        if let ConvEntry::Mail { id, stage: stage @ Stage::Held, .. } = entry
+            && client
+                .call::<call::OutboxStatus>(&OneSent { id: *id })
+                .await
+                .is_ok_and(|state| state.approved)
+        {
+            *stage = Stage::Delivered;
+        }
+    }
 }

@@ -4,7 +4,10 @@
 mod follow;
 mod transcript;
 
+use std::borrow::Borrow as _;
+
 use clap_complete::ArgValueCompleter;
+use messaging_actions::content::show_approved_as_delivered;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::latest::call;
@@ -87,7 +90,13 @@ impl AgentsReadArgs {
             return follow::report_latest_entries(context, &link, &params).await;
         }
 
-        let entry_page = link.call::<call::AgentsRead>(&params).await?;
+        let mut entry_page = link.call::<call::AgentsRead>(&params).await?;
+        if let AgentRead::Entries { entries, .. } = &mut entry_page
+            && context.screen.tty
+            && !context.globals.json
+        {
+            show_approved_as_delivered(link.borrow(), entries).await;
+        }
         let names = link.fetch_display_names(&entry_page).await;
         let report =
             |table: &OutputTable| CliOutput::of(&entry_page, table.render(&context.screen));

@@ -110,6 +110,8 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
     terminal.wait_for_text("The recipient approved").unwrap();
     let mut sent = PtyProcess::start(command(alice.home(), &["sent"]), 200, 24).unwrap();
     sent.wait_for_text("approved").unwrap();
+    let mut ui = PtyProcess::start(command(alice.home(), &["ui"]), 200, 24).unwrap();
+    crate::ui::play(&mut ui, &[("", "Needs you"), ("3", "delivered")]);
 
     alice.welcome("bob");
     let metadata = json!({"urn:messaging:ext:reply:v1": {"required": false}});

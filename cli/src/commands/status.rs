@@ -11,6 +11,7 @@ use messaging_actions::chat_text::repair_advice;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::AttentionItemSummary;
 pub(in crate::commands) use messaging_actions::wording::count_with_noun;
+use messaging_actions::wording::describe_judge_failure;
 use messaging_actions::worker_rows::WorkerRow;
 use messaging_core::code::Code;
 use messaging_core::jcs;
@@ -313,24 +314,14 @@ impl StatusCommandData {
         CliOutput::new(document, facts.render(screen))
     }
 
-    fn describe_judge_failure(&self) -> Option<String> {
-        let failure = self.status.judge_failure.as_ref()?;
-        let effect = if failure.stops_messages { "are held or refused" } else { "pass unjudged" };
-        Some(format!(
-            "failing: no verdict on {} ({}), so messages {effect} (`messaging config get judge`)",
-            count_with_noun(failure.count, "message"),
-            failure.outcome
-        ))
-    }
-
     fn status_rows(&self, screen: &OutputSettings) -> KeyValueList {
         let status = &self.status;
         let mut facts = KeyValueList::default();
         for alarm in self.alarms() {
             facts.add_styled("Alarm", alarm, TextStyle::Bad);
         }
-        if let Some(failure) = self.describe_judge_failure() {
-            facts.add_styled("Judge", failure, TextStyle::Bad);
+        if let Some(failure) = &self.status.judge_failure {
+            facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
         }
         for advice in &self.channel_advice {
             facts.add_styled("Channel", advice, TextStyle::Warn);

@@ -6,7 +6,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::error::TWIN;
-use messaging_ipc::latest::{Approval, ListRequests};
+use messaging_ipc::latest::{Approval, JudgeFailure, ListRequests};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::results::request::AnswerPreview;
 use messaging_ipc::shapes::{
@@ -184,4 +184,14 @@ pub const fn presence_label(entry: &DirectoryEntry) -> &'static str {
         SessionState::Busy => "busy",
         SessionState::Idle => "idle",
     }
+}
+
+/// Says that the judge's command fails, and what happens to messages meanwhile.
+pub fn describe_judge_failure(failure: &JudgeFailure) -> String {
+    let effect = if failure.stops_messages { "are held or refused" } else { "pass unjudged" };
+    format!(
+        "failing: no verdict on {} ({}), so messages {effect} (`messaging config get judge`)",
+        count_with_noun(failure.count, "message"),
+        failure.outcome
+    )
 }

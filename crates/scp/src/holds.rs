@@ -156,8 +156,12 @@ pub(crate) async fn list(
     query: ScpHoldQuery,
 ) -> ScpResult<ScpHeldMessageList> {
     let includes_held = matches!(query.state.as_deref(), None | Some("held" | "all"));
+    if !includes_held {
+        return Ok(ScpHeldMessageList { holds: Vec::new() });
+    }
+
     let mut holds = Vec::new();
-    for held in fetch_held_requests(broker).await?.filter(|_| includes_held) {
+    for held in fetch_held_requests(broker).await? {
         let to = fetch_recipient(broker, &held).await;
         holds.push(ScpHeldMessage::of(broker, held, &to)?);
     }

@@ -134,7 +134,7 @@ pub(crate) async fn show(
     _: ScpEmptyParams,
 ) -> ScpResult<ScpPolicyStatus> {
     let ScpPolicyState { text, error, .. } = &*broker.policy.state.borrow();
-    let shown_text = text.as_deref().filter(|_| error.is_none() && me.is_at_terminal());
+    let shown_text = if error.is_none() && me.is_at_terminal() { text.as_deref() } else { None };
     Ok(ScpPolicyStatus {
         file: policy_path_text(&broker.options),
         state: match (error, text) {

@@ -370,8 +370,8 @@ impl ScpOutgoingMessage<'_> {
             };
             delivery::build_delivery(broker, &row, &mail, &draft.extension)
         };
-        let delivery =
-            broker.endpoint_at(to).filter(|_| !is_pending).map(delivery_for).transpose()?;
+        let receiver = if is_pending { None } else { broker.endpoint_at(to) };
+        let delivery = receiver.map(delivery_for).transpose()?;
 
         let detail = ScpAuditDetail {
             to: Some(sent_copy.address.clone()),

@@ -98,7 +98,7 @@ pub fn servers(home: &Path) -> Vec<Value> {
             served: SERVED,
             not_served: &NOT_SERVED,
             differences,
-            blocked_by: policy_file.filter(|_| policy_error.is_some()),
+            blocked_by: policy_error.as_ref().and(policy_file),
             policy_error,
         };
         serde_json::to_value(server).ok()

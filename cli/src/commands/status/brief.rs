@@ -3,6 +3,7 @@
 
 use messaging_actions::needs::AttentionItemSummary;
 use messaging_actions::text::{truncate_to_width, width, wrap_with_prefix};
+use messaging_actions::wording::describe_judge_failure;
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
 
 use super::{StatusCommandData, count_with_noun, relay_remedy};
@@ -46,8 +47,8 @@ impl StatusCommandData {
         for alarm in self.alarms() {
             facts.add_styled("Alarm", alarm, TextStyle::Bad);
         }
-        if let Some(failure) = self.describe_judge_failure() {
-            facts.add_styled("Judge", failure, TextStyle::Bad);
+        if let Some(failure) = &self.status.judge_failure {
+            facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
         }
         for advice in &self.channel_advice {
             facts.add_styled("Channel", advice, TextStyle::Warn);

@@ -188,13 +188,12 @@ async fn take_over(broker: &ScpBroker, id: &str, requested: ScpParticipant) -> S
         row.budgets = old_endpoint.budgets;
         row.token = old_endpoint.token;
         row.admin_roles = old_endpoint.admin_roles;
-    }
-    // A new holder gets none of the old one's widenings.
-    for lists in
-        row.caps.iter_mut().filter_map(|cap| cap.lists.as_mut()).filter(|_| is_new_instance)
-    {
-        lists.r#in.retain(|entry| entry.via.is_none());
-        lists.out.retain(|entry| entry.via.is_none());
+    } else {
+        // A new holder gets none of the old one's widenings.
+        for lists in row.caps.iter_mut().filter_map(|cap| cap.lists.as_mut()) {
+            lists.r#in.retain(|entry| entry.via.is_none());
+            lists.out.retain(|entry| entry.via.is_none());
+        }
     }
     broker.save(&row)?;
     link::register(broker, &row.id).await?;

@@ -103,9 +103,9 @@ impl ScpPolicy {
             for direction in ScpRuleDirection::BOTH {
                 let explicit =
                     group.and_then(|group| direction.pick(&group.r#in, &group.out).0.as_deref());
-                let implied = both.filter(|_| {
-                    self.defaults.symmetric_presets || direction == ScpRuleDirection::Out
-                });
+                let has_direction =
+                    self.defaults.symmetric_presets || direction == ScpRuleDirection::Out;
+                let implied = if has_direction { both } else { None };
                 caps.extend(explicit.or(implied).map(|selectors| ScpPolicyCap {
                     place: place.clone(),
                     direction,

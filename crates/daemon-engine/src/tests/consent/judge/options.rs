@@ -39,7 +39,7 @@ fn outgoing_hold_leaves_only_on_approval_even_without_the_judge_and_delays_no_ot
 }
 
 #[test]
-fn held_task_can_be_canceled_or_released_whoever_it_is_for() {
+fn held_task_for_a_local_or_remote_agent_can_be_canceled_or_released() {
     let mut town = ConsentFixture::judged(
         ALICE,
         json!({"mode": "enforce", "holdOutgoing": true, "own": true}),

@@ -142,7 +142,7 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
     Ok(CliOutput::new(
         json!({"servers": servers}),
         text.unwrap_or_else(|| {
-            "No SCP server is running. Start one with `messaging scp serve`.\n".to_owned()
+            "No SCP server is running. Start one with `messaging scp serve`, which says why if it cannot start.\n".to_owned()
         }),
     ))
 }

@@ -278,8 +278,13 @@ impl WorkersArgs {
             WorkersCommand::Scope { name, scope } => {
                 let name = worker_client.resolve_running_name(name).await?;
                 let text = format!("{name} now has the scope {}\n", scope.as_str());
-                let scope_result =
-                    worker_client.link.call::<call::WorkerScope>(&SetScope { name, scope }).await?;
+                let scope_result = worker_client
+                    .link
+                    .call::<call::WorkerScope>(&SetScope { name: name.clone(), scope })
+                    .await?;
+                if let Ok(home) = context.home() {
+                    messaging_scp::note_persons_scope(&home, &name)?;
+                }
                 return Ok(CliOutput::of(&scope_result, text));
             }
             WorkersCommand::Allow { name, other, remove } => {

@@ -197,7 +197,7 @@ impl ScpBroker {
                 .endpoints
                 .borrow()
                 .values()
-                .any(|row| !row.is_gone && (row.has_lists() || !row.admin_roles.is_empty()))
+                .any(|row| row.has_lists() || !row.admin_roles.is_empty())
     }
 
     pub(crate) fn endpoint_by_handle(&self, handle: &SessionName) -> Option<ScpParticipant> {
@@ -276,6 +276,10 @@ impl ScpBroker {
             .endpoints()?
             .iter()
             .filter(|row| !row.is_present && row.last_seen < time)
+            // Its children still inherit its rules.
+            .filter(|row| {
+                self.endpoints(|below| self.ancestors(below).contains(&row.id)).is_empty()
+            })
             .try_for_each(|row| self.delete_endpoint(&row.id))
     }
 

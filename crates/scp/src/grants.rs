@@ -147,6 +147,7 @@ pub(crate) async fn grant(
     let prompt = params.prompt.take();
     let grant = params.build_grant(call, &token)?;
     groups::check_invite(broker, me, &grant.groups).await?;
+    groups::reserve_for_person(broker, me, grant.lists.iter().flat_map(ScpRuleLists::selectors))?;
     let unspent_count = broker
         .db
         .open_grants()?

@@ -16,7 +16,7 @@ use crate::error::{ScpError, ScpErrorKind, ScpResult};
 use crate::hello::ScpConnectionMode;
 use crate::methods::ScpCallContext;
 use crate::params::ScpUnsupportedParam;
-use crate::rules::persistent_selectors;
+use crate::rules::{ScpAgentSelector, persistent_selectors};
 use crate::store::{self, HUMAN, ScpGroupRecord, ScpParticipant};
 
 const MAX_GROUPS: usize = 1_000;
@@ -64,6 +64,25 @@ pub(crate) async fn keep_name(broker: &ScpBroker, name: &GroupName) -> ScpResult
         .ok_or_else(|| ScpErrorKind::NotFound.error("no such group"))?;
     let record = ScpGroupRecord { name: name.clone(), owner: group.owner };
     Ok(broker.db.write(|tx| store::put_group(tx, &record))?)
+}
+
+/// Gives the person each unowned group that their lists name, so that no agent admits itself by creating it.
+pub(crate) fn reserve_for_person<'a>(
+    broker: &ScpBroker,
+    actor: &ScpParticipant,
+    selectors: impl Iterator<Item = &'a ScpAgentSelector>,
+) -> ScpResult<()> {
+    for selector in selectors {
+        if let ScpAgentSelector::Group(name) = selector
+            && actor.is_human()
+        {
+            let records = broker.db.groups()?;
+            if records.iter().all(|record| record.name != *name) {
+                create(broker, records.len(), name, HUMAN)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns the groups of a session that `viewer` may see.

@@ -49,4 +49,5 @@ mod workers;
 pub use frame::check_line;
 pub use program::{ScpServerOptions, ScpStartError, main};
 pub use protocol::ScpProtocolRevision;
+pub use rules::note_persons_scope;
 pub use status::servers;

@@ -25,15 +25,16 @@ use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::broker::ScpBroker;
 use crate::error::{ScpError, ScpErrorKind, ScpResult, not_found_as_none};
 use crate::hello::ScpConnectionMode;
-use crate::link;
 use crate::methods::ScpCallContext;
 use crate::params::ScpEndpointParams;
 use crate::store::ScpParticipant;
 use crate::view::ScpPeerList;
+use crate::{groups, link};
 
+pub use caps::note_persons_scope;
 pub(crate) use caps::{
-    ScpScopeCap, ScpScopePreset, adopt_daemon_scopes, edit_caps, inherit_parent_scope,
-    scope_if_limiting,
+    ScpScopeCap, ScpScopePreset, adopt_daemon_scopes, edit_caps, forget_scope_note,
+    inherit_parent_scope, scope_if_limiting,
 };
 pub(crate) use lists::{
     ScpRequestedRules, ScpRuleDirection, ScpRuleEntry, ScpRuleLists, ScpRuleParams,
@@ -199,13 +200,17 @@ pub(crate) async fn set(
         out: params.out.as_ref(),
     };
     let requested = rule_params.parse(old_lists.clone())?;
+    // The daemon's allow list would give an admin's selectors the person's authority.
     let needs_lists = requested.lists.is_some()
+        || (!me.admin_roles.is_empty() && !requested.selectors.is_empty())
         || (fleet.is_under_lists(node) && (row.id == me.id || !requested.selectors.is_empty()));
     match (requested.to_lists(), requested.preset) {
         (Some(lists), _) if needs_lists => set_lists(call, &row, lists, old_lists.as_ref()).await?,
         (_, Some(_)) => set_preset(call, &fleet, &row, &requested).await?,
         _ => {
-            return Err(ScpError::invalid("give scope, in, out, or at least one selector in allow"));
+            return Err(ScpError::invalid(
+                "give scope, in, out, or at least one selector in allow",
+            ));
         }
     }
 
@@ -226,6 +231,7 @@ async fn set_lists(
         check_widener(call, row)?;
     }
 
+    groups::reserve_for_person(broker, me, lists.selectors())?;
     let cap = ScpScopeCap::with_lists(&me.id, subset.unwrap_or(lists));
     edit_caps(broker, &row.id, |row| row.set_cap(cap)).await
 }

@@ -124,6 +124,10 @@ pub(crate) struct ScpPeer {
     pub(crate) view: ScpEndpointView,
     /// `None` for a native agent.
     endpoint: Option<ScpParticipant>,
+    /// The ids of an endpoint's ancestors. A name may have gone to another agent.
+    ancestor_ids: Vec<String>,
+    /// The id of an ended ancestor whose rules it may have inherited. It then stays in that one's subtree.
+    confined_to: Option<String>,
 }
 
 /// The daemon's records of this device's sessions.
@@ -157,10 +161,13 @@ impl ScpDaemonSessions {
 
     fn endpoint_peer(&self, broker: &ScpBroker, row: &ScpParticipant) -> ScpPeer {
         let node = self.with_daemon_scope(ScpAgentTreeNode::of(broker, row));
+        let ancestor_ids = broker.ancestors(row);
         ScpPeer {
             view: ScpEndpointView::of(broker, row, &node).with_agent_note(self.agent(&row.handle)),
             node,
             endpoint: Some(row.clone()),
+            confined_to: find_ended_limiting_ancestor(broker, &ancestor_ids),
+            ancestor_ids,
         }
     }
 
@@ -193,8 +200,20 @@ impl ScpDaemonSessions {
             last_seen: is_online.then(ScpTimestamp::now),
             place: ScpTreePosition::of(&node, &[]),
         };
-        Ok(ScpPeer { view: view.with_agent_note(agent), node, endpoint: None })
+        Ok(ScpPeer {
+            view: view.with_agent_note(agent),
+            node,
+            endpoint: None,
+            ancestor_ids: Vec::new(),
+            confined_to: None,
+        })
     }
+}
+
+fn find_ended_limiting_ancestor(broker: &ScpBroker, ancestor_ids: &[String]) -> Option<String> {
+    let rows = || ancestor_ids.iter().filter_map(|id| broker.endpoint(id).ok());
+    let ended = rows().find(|row| row.is_gone)?;
+    (broker.policy.current().has_limits() || rows().any(|row| row.has_lists())).then_some(ended.id)
 }
 
 /// Returns the scopes that the daemon enforces.
@@ -265,6 +284,28 @@ impl ScpPeerList {
 
     pub(crate) fn endpoint_of(&self, node: &ScpAgentTreeNode) -> Option<&ScpParticipant> {
         self.peer_at(&node.address)?.endpoint.as_ref()
+    }
+
+    /// Whether `node` descends from the agent that now is `ancestor`.
+    pub(crate) fn is_descendant(
+        &self,
+        node: &ScpAgentTreeNode,
+        ancestor: &ScpAgentTreeNode,
+    ) -> bool {
+        let is_same_holder =
+            || match self.peer_at(&node.address).zip(self.peer_at(&ancestor.address)) {
+                Some((peer, above)) if peer.confined_to.is_some() => {
+                    peer.ancestor_ids.contains(&above.view.id)
+                }
+                _ => true,
+            };
+        ancestor.address.local_name().is_some_and(|name| node.ancestors.contains(name))
+            && is_same_holder()
+    }
+
+    /// Returns the id of the ended ancestor in whose subtree a session must stay.
+    pub(crate) fn confinement(&self, node: &ScpAgentTreeNode) -> Option<&String> {
+        self.peer_at(&node.address)?.confined_to.as_ref()
     }
 
     pub(crate) fn node_of_id(&self, id: &str) -> Option<&ScpAgentTreeNode> {

@@ -25,7 +25,7 @@ use crate::protocol::{derived_id, hash};
 use crate::reach::ScpAgentTreeNode;
 use crate::store::{self, ScpDelivery, ScpEndpointGrant, ScpParticipant};
 use crate::view::{ScpAgentStatus, ScpEndpointView};
-use crate::{delivery, groups, inbox, link, origin};
+use crate::{delivery, groups, inbox, link, origin, rules};
 
 /// Creates the worker of a spawn grant, and returns the spent grant. The caller holds `claiming`.
 pub(crate) async fn spawn(
@@ -70,6 +70,7 @@ pub(crate) async fn spawn(
     row.keeper = Some(keeper_key.clone());
     row.handle = worker.name;
     row.is_present = true;
+    rules::forget_scope_note(broker, &row.handle);
     grant.spender = Some(row.id.clone());
     grant.task = Some(worker.task);
     broker.db.write(|tx| store::put_endpoint(tx, &row).and(store::put_grant(tx, &grant)))?;

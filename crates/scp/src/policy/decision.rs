@@ -35,12 +35,12 @@ impl ScpPolicy {
             for (member, list, owner, other) in
                 [("send_to", &rule.send_to, from, to), ("accept_from", &rule.accept_from, to, from)]
             {
-                let lists_other = |selector: &ScpAgentSelector| match selector {
-                    ScpAgentSelector::Group(name) => self.group_admits(fleet, name, other),
-                    _ => selector.matches(fleet, owner, other),
-                };
+                // Children inherit the rule, or an agent could avoid it by starting one.
+                let is_subject =
+                    |node: &ScpAgentTreeNode| self.selects(fleet, &rule.r#match.0, node, node);
+                let lists_other = |selector| self.selects(fleet, selector, owner, other);
                 if let Some(list) = &list.0
-                    && self.applies_to(fleet, &rule.r#match.0, owner)
+                    && (is_subject(owner) || fleet.limiting_lineage(owner, other).any(is_subject))
                     && !list.iter().any(lists_other)
                 {
                     return Some(format!(
@@ -116,7 +116,7 @@ impl ScpPolicy {
         };
 
         for (index, rule) in self.rules.iter().enumerate() {
-            if rule.scope.0.is_some() && self.applies_to(fleet, &rule.r#match.0, node) {
+            if rule.scope.0.is_some() && self.selects(fleet, &rule.r#match.0, node, node) {
                 add(format!("rules[{index}]"), rule.scope.0.as_deref(), None);
             }
         }
@@ -133,36 +133,20 @@ impl ScpPolicy {
         caps
     }
 
-    fn applies_to(
+    fn selects(
         &self,
         fleet: &ScpPeerList,
-        subject: &ScpAgentSelector,
-        node: &ScpAgentTreeNode,
+        selector: &ScpAgentSelector,
+        owner: &ScpAgentTreeNode,
+        other: &ScpAgentTreeNode,
     ) -> bool {
-        let in_own_group = if let ScpAgentSelector::Group(name) = subject {
-            self.is_in_own_group(fleet, name, node)
-        } else {
-            None
-        };
-        in_own_group.unwrap_or_else(|| subject.matches(fleet, node, node))
+        match selector {
+            ScpAgentSelector::Group(name) => self.group_admits(fleet, name, other),
+            _ => selector.matches(fleet, owner, other),
+        }
     }
 
-    /// Whether a session is in a group of the policy. Any agent could create or join another group.
     fn group_admits(&self, fleet: &ScpPeerList, name: &GroupName, node: &ScpAgentTreeNode) -> bool {
-        self.is_in_own_group(fleet, name, node).unwrap_or(false)
-    }
-
-    /// Returns `None` if the policy has no such group.
-    fn is_in_own_group(
-        &self,
-        fleet: &ScpPeerList,
-        name: &GroupName,
-        node: &ScpAgentTreeNode,
-    ) -> Option<bool> {
-        self.groups
-            .iter()
-            .filter(|group| group.name == *name)
-            .map(|group| group.contains(fleet, node))
-            .max()
+        self.groups.iter().any(|group| group.name == *name && group.contains(fleet, node))
     }
 }

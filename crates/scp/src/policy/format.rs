@@ -77,13 +77,52 @@ impl ScpPolicy {
         // serde would read `[]` as a policy without rules.
         if !text.trim_start().starts_with('{') {
             let line = text.lines().position(|line| !line.trim().is_empty()).unwrap_or(0) + 1;
-            return Err(format!("expected a JSON object at line {line}"));
+            return Err(format!("expected a JSON object, without comments, at line {line}"));
         }
 
-        serde_json::from_str(text).map_err(|error| match error.to_string() {
+        let policy: Self = serde_json::from_str(text).map_err(|error| match error.to_string() {
             message if message.len() < 400 && secrets::find(&message).is_none() => message,
             _ => format!("unexpected value at line {} column {}", error.line(), error.column()),
+        })?;
+
+        // A misspelt group would limit nobody, and an agent can leave or create one of the daemon's.
+        if let Some(selector) = policy.find_undefined_group() {
+            let line =
+                text.lines().position(|line| line.contains(&format!("{selector}\""))).unwrap_or(0)
+                    + 1;
+            return Err(format!("{selector} at line {line} is not among this file's groups"));
+        }
+        Ok(policy)
+    }
+
+    fn find_undefined_group(&self) -> Option<&ScpAgentSelector> {
+        let rule_lists =
+            self.rules.iter().flat_map(|rule| [&rule.accept_from, &rule.send_to, &rule.scope]);
+        let in_groups = self
+            .group_lists()
+            .flat_map(|list| list.0.iter().flatten())
+            .filter(|selector| selector.to_string() != "group:self");
+        let mut selectors = self
+            .rules
+            .iter()
+            .map(|rule| &rule.r#match.0)
+            .chain(rule_lists.flat_map(|list| list.0.iter().flatten()))
+            .chain(in_groups);
+        selectors.find(|selector| match selector {
+            ScpAgentSelector::Group(name) => self.groups.iter().all(|group| group.name != *name),
+            _ => false,
         })
+    }
+
+    fn group_lists(&self) -> impl Iterator<Item = &ScpPolicyList> {
+        self.groups.iter().flat_map(|group| [&group.rules, &group.r#in, &group.out])
+    }
+
+    /// Whether it has a rule that a child could inherit.
+    pub(crate) fn has_limits(&self) -> bool {
+        !self.rules.is_empty()
+            || self.group_lists().any(|list| list.0.is_some())
+            || self.defaults.child_default.and_then(ScpScopePreset::selectors).is_some()
     }
 }
 
@@ -196,6 +235,7 @@ mod tests {
             r#""match": "*", "scope": ["parent"]"#,
             r#""match": "tree:root""#,
             r#""match": "ep:API""#,
+            r#""match": "group:misspelt""#,
             "// nobody",
             &too_many,
         ] {

@@ -35,13 +35,14 @@ pub(crate) struct ScpAdminRole {
 impl ScpPeerList {
     /// Whether `actor` is the person at a terminal, or an ancestor or admin of another session.
     pub(crate) fn has_authority(&self, actor: &ScpAgentTreeNode, node: &ScpAgentTreeNode) -> bool {
-        let is_ancestor = !actor.is_script
-            && actor.address.local_name().is_some_and(|name| node.ancestors.contains(name));
+        let is_ancestor = !actor.is_script && self.is_descendant(node, actor);
         actor.is_at_terminal() || is_ancestor || self.is_admin_of(actor, node)
     }
 
+    /// An admin's role leaves out itself and its ancestors, whose caps it inherits.
     pub(crate) fn is_admin_of(&self, actor: &ScpAgentTreeNode, node: &ScpAgentTreeNode) -> bool {
-        if !self.has_rules || actor.address == node.address || !node.address.is_local() {
+        if !self.has_rules || node.address.local_name().is_none_or(|name| actor.is_in_subtree(name))
+        {
             return false;
         }
         let mut roles = self.endpoint_of(actor).into_iter().flat_map(|row| &row.admin_roles);

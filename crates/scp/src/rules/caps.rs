@@ -1,13 +1,19 @@
 //! Caps, which record who has limited an endpoint to which scope. This module keeps the endpoint's
 //! scope in the daemon equal to its narrowest cap.
 
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use messaging_core::ids::SessionName;
 use messaging_ipc::call as ipc;
 use messaging_ipc::params::scope::SetAgentScope;
 use messaging_ipc::shapes::WorkerScope;
+use messaging_runtime::files::{self, IoResultExt as _, PathError};
 use serde::{Deserialize, Serialize};
 
 use super::persistent_selectors::ScpPersistentSelectors;
 use super::{ScpAgentSelector, ScpRuleDirection, ScpRuleEntry, ScpRuleLists};
+use crate::ScpProtocolRevision;
 use crate::broker::ScpBroker;
 use crate::error::{ScpResult, not_found_as_none};
 use crate::reach::ScpAgentTreeNode;
@@ -169,17 +175,22 @@ impl ScpParticipant {
         if enforced == self.narrowest_scope() {
             return false;
         }
+        self.record_persons_scope(enforced);
+        true
+    }
+
+    fn record_persons_scope(&mut self, enforced: Option<WorkerScope>) {
         if !is_widened(self.scope, enforced) {
             self.selectors = ScpPersistentSelectors::default();
         }
         self.caps.retain(|cap| enforced.is_some_and(|scope| cap.scope >= scope));
+        let lists = self.caps.iter().find(|cap| cap.by == HUMAN).and_then(|cap| cap.lists.clone());
         match enforced {
             Some(scope) => {
-                self.set_cap(ScpScopeCap { by: HUMAN.to_owned(), scope, preset: None, lists: None })
+                self.set_cap(ScpScopeCap { by: HUMAN.to_owned(), scope, preset: None, lists })
             }
             None => self.scope = None,
         }
-        true
     }
 
     /// Returns the selectors of a new endpoint: those that both its own rules and the caps from above admit.
@@ -199,14 +210,49 @@ impl ScpParticipant {
 
 /// Records the scopes that the person has changed with `messaging workers scope`. The caller holds `claiming`.
 pub(crate) async fn adopt_daemon_scopes(broker: &ScpBroker) -> ScpResult<()> {
+    // The notes are read first, so that the scopes are at least as new.
+    let note_of = |row: &ScpParticipant| {
+        scope_note_path(&broker.options.home, broker.options.protocol, &row.handle)
+    };
+    let noted = broker.endpoints(|row| row.keeper.is_some() && note_of(row).exists());
     let scopes = view::scopes(broker).await?;
+
     for mut row in broker.endpoints(|_| true) {
         let found = scopes.iter().find(|found| found.agent == row.handle);
-        if row.adopt_daemon_scope(found.map_or(row.scope, |found| scope_if_limiting(found.scope))) {
+        let enforced = found.map_or(row.scope, |found| scope_if_limiting(found.scope));
+        if noted.iter().any(|noted| noted.id == row.id) {
+            // A note can only add a cap, so an agent gains nothing by writing one.
+            if !row.adopt_daemon_scope(enforced) && enforced.is_some() {
+                row.record_persons_scope(enforced);
+            }
+            broker.save(&row)?;
+            let _ = fs::remove_file(note_of(&row));
+        } else if row.adopt_daemon_scope(enforced) {
             broker.save(&row)?;
         }
     }
     Ok(())
+}
+
+/// Tells the home's servers that the person has set a worker's scope. The daemon's list does not show
+/// that if the scope stayed the same, and the worker's parent could then lift it.
+pub fn note_persons_scope(home: &Path, worker: &SessionName) -> Result<(), PathError> {
+    for protocol in ScpProtocolRevision::ALL {
+        if home.join(format!("scp/{}.db", protocol.slug())).exists() {
+            let path = scope_note_path(home, protocol, worker);
+            files::replace(&path, b"").with_path("write", &path)?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes a note about an earlier holder of a name.
+pub(crate) fn forget_scope_note(broker: &ScpBroker, name: &SessionName) {
+    let _ = fs::remove_file(scope_note_path(&broker.options.home, broker.options.protocol, name));
+}
+
+fn scope_note_path(home: &Path, protocol: ScpProtocolRevision, worker: &SessionName) -> PathBuf {
+    home.join(format!("scp/{}.{worker}.scope", protocol.slug()))
 }
 
 /// Limits a new endpoint to its parent's scope. The caller holds `claiming`.

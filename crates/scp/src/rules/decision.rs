@@ -49,9 +49,8 @@ impl ScpPeerList {
     ) -> Option<String> {
         let is_with_person =
             from.is_at_terminal() || (to.address.is_local() && to.address.is_human());
-        let is_downwards = from.address.is_local()
-            && !from.address.is_human()
-            && to.is_in_subtree(from.address.name());
+        let is_downwards = from.address == to.address
+            || (!from.address.is_human() && self.is_descendant(to, from));
         if !self.has_rules || is_downwards || (is_with_person && self.policy.defaults.human_always)
         {
             return None;
@@ -79,6 +78,26 @@ impl ScpPeerList {
         ScpListCheck { fleet: self, direction, other, known: BTreeMap::new() }.limiting_list(owner)
     }
 
+    /// Whether a cap that the person set on an ancestor excludes `other`. No agent's widening overrides that.
+    pub(super) fn inherits_persons_limit(
+        &self,
+        owner: &ScpAgentTreeNode,
+        direction: ScpRuleDirection,
+        other: &ScpAgentTreeNode,
+    ) -> bool {
+        self.limiting_lineage(owner, other).skip(1).any(|node| {
+            let cap =
+                self.endpoint_of(node).and_then(|row| row.caps.iter().find(|cap| cap.by == HUMAN));
+            cap.is_some_and(|cap| match &cap.lists {
+                Some(lists) => !lists
+                    .of(direction)
+                    .iter()
+                    .any(|entry| entry.selector.admits(self, node, other, true)),
+                None => !node.scope_includes(other),
+            })
+        })
+    }
+
     /// Whether the endpoint `id` may give others access to `other`.
     pub(super) fn may_pass_on(
         &self,
@@ -102,7 +121,10 @@ impl ScpPeerList {
 
     /// Whether a session or one of its ancestors has a cap with lists.
     pub(crate) fn is_under_lists(&self, node: &ScpAgentTreeNode) -> bool {
-        self.lineage(node).any(|node| self.endpoint_of(node).is_some_and(ScpParticipant::has_lists))
+        self.confinement(node).is_some()
+            || self
+                .lineage(node)
+                .any(|node| self.endpoint_of(node).is_some_and(ScpParticipant::has_lists))
     }
 }
 
@@ -124,6 +146,13 @@ impl ScpListCheck<'_> {
             ));
         }
 
+        if fleet.confinement(owner).is_some_and(|id| fleet.confinement(other) != Some(id)) {
+            return Some(
+                "the rules of an ancestor that has ended; only a new endpoint is free of them"
+                    .to_owned(),
+            );
+        }
+
         for node in fleet.limiting_lineage(owner, other) {
             let Some(row) = fleet.endpoint_of(node) else { continue };
             if let Some(cap) = row.caps.iter().find(|cap| !self.cap_admits(cap, row, node)) {
@@ -141,9 +170,11 @@ impl ScpListCheck<'_> {
             // A widening from above overrides what the endpoint inherits.
             let mut allowances =
                 row.selectors.allowances.iter().filter(|allowance| allowance.by != row.id);
-            if allowances
-                .any(|allowance| self.widening_admits(&allowance.selector, &allowance.by, node))
-            {
+            if allowances.any(|allowance| {
+                self.widening_admits(&allowance.selector, &allowance.by, node)
+                    && (allowance.by == HUMAN
+                        || !fleet.inherits_persons_limit(node, direction, other))
+            }) {
                 break;
             }
         }

@@ -66,7 +66,7 @@ impl ScpRuleLists {
         }
     }
 
-    fn selectors(&self) -> impl Iterator<Item = &ScpAgentSelector> {
+    pub(crate) fn selectors(&self) -> impl Iterator<Item = &ScpAgentSelector> {
         self.r#in.iter().chain(&self.out).map(|entry| &entry.selector)
     }
 

@@ -55,17 +55,23 @@ impl ScpAllowedSelector {
             .endpoint(&self.by)
             .ok()
             .filter(|by| !by.is_gone && !is_capped_above(broker, fleet, by, row))?;
-        let may_pass_on = || {
-            ScpRuleDirection::BOTH
-                .into_iter()
-                .any(|direction| fleet.may_pass_on(&by.id, direction, other))
-        };
-        if fleet.has_rules && !may_pass_on() {
+        let author = fleet.node_of_id(&by.id)?;
+        let node = fleet.node_of_id(&row.id)?;
+        let is_admin = fleet.is_admin_of(author, node);
+        if !is_admin && !fleet.is_under_lists(author) {
+            return Some(by);
+        }
+
+        // The daemon's entry works in both directions, unless lists narrow it.
+        let permits = ScpRuleDirection::BOTH.map(|direction| {
+            fleet.may_pass_on(&by.id, direction, other)
+                && !fleet.inherits_persons_limit(node, direction, other)
+        });
+        if permits == [false; 2] || (permits != [true; 2] && !row.has_lists()) {
             return None;
         }
 
         // The daemon knows no admins.
-        let is_admin = fleet.is_admin_of(fleet.node_of_id(&by.id)?, fleet.node_of_id(&row.id)?);
         if is_admin { broker.human_endpoint().ok() } else { Some(by) }
     }
 }

@@ -9,12 +9,12 @@ use super::{
     allow, allow_named, check_widener, edit_caps, is_capped_above, native, resolve_target,
     scope_refused_error, split_names, view,
 };
-use crate::address;
 use crate::audit::{ScpAuditDetail, ScpAuditEntry};
 use crate::error::{ScpErrorKind, ScpResult};
 use crate::methods::ScpCallContext;
 use crate::store::ScpParticipant;
 use crate::view::ScpPeerList;
+use crate::{address, groups};
 
 #[derive(Deserialize)]
 pub(crate) struct ScpWidenScopeParams {
@@ -211,9 +211,10 @@ fn is_clipped(
             || inherited.is_none_or(|cap| cap.scope >= selector.required_scope()))
             && selector.admits(fleet, node, other, me.is_human())
             && fleet.may_pass_on(&me.id, direction, other)
+            && (me.is_human() || !fleet.inherits_persons_limit(node, direction, other))
             && fleet.policy.limiting_cap(fleet, node, direction, other).is_none()
     });
-    Ok(row.caps.is_empty() || !(may_match_later || adds_one))
+    Ok(row.caps.is_empty() || fleet.confinement(node).is_some() || !(may_match_later || adds_one))
 }
 
 /// Adds selectors to each cap of an endpoint. The caller has checked that it may loosen them.
@@ -227,6 +228,7 @@ async fn add_entries(
         return Ok(());
     }
     let row = broker.endpoint(id)?;
+    groups::reserve_for_person(broker, me, additions.iter().map(|(_, selector)| selector))?;
     let mut widened = row.clone();
     for cap in row.caps.iter().filter(|cap| !cap.is_inherited()) {
         let mut lists = cap.to_lists(&row, fleet.node(&row.handle)?);

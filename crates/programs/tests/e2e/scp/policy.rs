@@ -29,6 +29,7 @@ fn policy_refuses_pairs_without_exemptions_and_why_names_the_rule() {
         [lead.reached("db web"), person.reached("db web"), web.reached("lead me/")],
         ["db web", "web", ""]
     );
+    assert_eq!(child(&server, &mut web, json!({"name": "below"})).reached("lead"), "");
     let question = web.receive();
     assert_eq!(
         web.refusal("send", json!({"to": "lead", "body": "x", "reply_to": question["id"]})),

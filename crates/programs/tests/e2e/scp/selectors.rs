@@ -168,3 +168,44 @@ fn shell_of_an_endpoint_with_lists_cannot_send_around_them() {
     assert!(text.contains("this agent has SCP rules"), "{text}");
     assert!(native.texts().is_empty());
 }
+
+#[test]
+fn persons_cap_outlasts_its_endpoint_an_admin_a_new_group_and_an_equal_scope() {
+    let (_house, alice, server, mut lead) = with_lead();
+    let [mut ops, mut web] = ["ops", "web"].map(|name| server.claim(name));
+    let mut person = server.hello(json!({"human": true}));
+    let (grant, mut worker) = spawn(&server, &mut lead, "w");
+    lead.call("rules_set", json!({"endpoint": "w", "scope": "open"}));
+    person.call("rules_set", json!({"endpoint": "w", "in": ["group:later"], "out": ["ops"]}));
+    let mut below = child(&server, &mut worker, json!({"name": "below"}));
+    person.call("admin", json!({"action": "grant", "subject": "ops", "tree": "lead"}));
+
+    assert_eq!(
+        web.refusal("group", json!({"action": "create", "name": "later"})),
+        "invalid_params"
+    );
+    for widener in [&mut lead, &mut ops] {
+        assert_eq!(
+            widener.refusal("rules_widen", json!({"endpoint": "below", "out": ["web"]})),
+            "scope_refused"
+        );
+    }
+    lead.call("spawn_exit", json!({"grant": grant["token"], "code": 0}));
+    assert_eq!(below.reached("web"), "");
+
+    person.call("rules_set", json!({"endpoint": "ops", "scope": "none"}));
+    let mut helper = child(&server, &mut ops, json!({"name": "helper"}));
+    ops.call("rules_set", json!({"endpoint": "helper", "allow": ["lead"]}));
+    assert_eq!(helper.reached("lead"), "");
+
+    let (_, mut second) = spawn(&server, &mut lead, "second");
+    alice.ok(&["workers", "scope", "second", "parent", "--yes"]);
+    lead.call("rules_set", json!({"endpoint": "second", "scope": "open"}));
+    assert_eq!(second.reached("web lead"), "lead");
+
+    person.call("admin", json!({"action": "grant", "subject": "second", "tree": "lead"}));
+    assert_eq!(
+        second.refusal("rules_set", json!({"endpoint": "lead", "scope": "open"})),
+        "scope_refused"
+    );
+}

@@ -16,12 +16,14 @@ use std::collections::BTreeSet;
 use messaging_core::ids::{MachineId, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
+use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
 use messaging_ipc::latest::JudgeFailure;
 use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::agents::tasks::requester;
 use crate::clients::views;
 use crate::config::{DaemonConfig, MailJudgeConfig};
 use crate::engine::DaemonEngine;
@@ -362,7 +364,13 @@ fn apply_outgoing_verdict(
     let follows_held_task = earlier.iter().flatten().any(|row| row.kind == ItemKind::Task);
     let holds_outgoing = engine.config.judge.as_ref().is_some_and(|judge| judge.holds_outgoing);
 
+    let record = task.map(|task| requester::load_task(cx, &task)).transpose()?.flatten();
+    let follows_unsent_task = record
+        .and_then(|record| record.delivery)
+        .is_some_and(|delivery| delivery.stage == Stage::Rejected);
+
     let is_kept = match verdict {
+        _ if holds_outgoing && follows_unsent_task => false,
         MailJudgeDecision::Pass if follows_held_task => {
             outgoing::hold(engine, cx, id, FOLLOWS_HELD_TASK.to_owned())?
         }

@@ -148,7 +148,7 @@ pub(super) fn send(
     if session.is_guest && !engine.is_this_device(&to.device) {
         return Err(CallError::refused(Code::UnknownSession, LOCAL_ONLY));
     }
-    check_scope(engine, cx, session, &to, answered.as_ref(), kind)?;
+    check_scope(engine, cx, session, &to, answered.as_ref(), &relation)?;
     let reply_context = answered.map(|answered| answered.context);
     let links = causal_links(&params, &relation);
     let place = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
@@ -307,15 +307,15 @@ fn check_scope(
     from: &SessionRow,
     to: &EnvelopeRecipient,
     answered: Option<&RepliedToMessage>,
-    kind: TaskOrMessage,
+    relation: &MessageTaskRelation,
 ) -> CallResult<()> {
     let received_at = answered.and_then(|answered| answered.received_time_if_from(to));
-    lineage::check_agent_list(
-        cx.tx,
-        from,
-        &to.person,
-        received_at.is_some() && kind == TaskOrMessage::Message,
-    )?;
+    let is_answer = match relation {
+        MessageTaskRelation::Nothing => received_at.is_some(),
+        MessageTaskRelation::Task(_) => true,
+        MessageTaskRelation::NewTask { .. } => false,
+    };
+    lineage::check_agent_list(cx.tx, from, &to.person, is_answer)?;
 
     let name = if engine.is_this_device(&to.device) { to.agent.as_ref() } else { None };
     let recipient = name.map(|name| sessions::by_name(cx.tx, name)).transpose()?;

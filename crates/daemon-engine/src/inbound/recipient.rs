@@ -67,7 +67,9 @@ fn is_on_agent_lists(
     let is_answer = match session {
         Some(session) if session.is_cli() => return Ok(true),
         Some(session) if incoming.payload.kind == MessageKind::Message => {
-            answered_message(view, incoming, session)?.is_some()
+            // A follow-up may answer the question of a task that has begun.
+            incoming.payload.message.task_id.is_some()
+                || answered_message(view, incoming, session)?.is_some()
         }
         _ => false,
     };

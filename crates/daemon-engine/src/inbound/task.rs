@@ -139,9 +139,11 @@ pub(super) fn on_follow_up(
     id: &Ulid,
 ) -> Result<StorePayloadResult, StoreError> {
     let device = &incoming.envelope.from.device;
-    // A follow-up that arrives before the verdict on its request waits behind the request.
+    // A follow-up waits behind a request that the judge reads or has held.
     if executor::load_task(cx, id)?.is_none_or(|row| row.peer_device != *device)
-        && judged::request_of(cx.tx, device, id)?.is_none_or(|row| row.judged_in.is_none())
+        && judged::request_of(cx.tx, device, id)?.is_none_or(|row| {
+            row.judged_in.is_none() && row.shown.is_none_or(|shown| shown.reason.is_none())
+        })
     {
         return Ok(Err(Code::NotFound));
     }

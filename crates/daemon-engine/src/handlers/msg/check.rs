@@ -7,7 +7,6 @@ use messaging_core::ids::Address;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::msg::Check;
 use messaging_ipc::results::Done;
-use messaging_ipc::shapes::TaskOrMessage;
 
 use super::reply_target::RepliedToMessage;
 use super::{MessageTaskRelation, check_scope, prepare_own, resolve_recipient};
@@ -36,7 +35,14 @@ pub(in crate::handlers) fn check(
         prepare_own(engine, cx, &address, false)?;
         let (to, _) =
             resolve_recipient(engine, cx, (&address, None), &MessageTaskRelation::Nothing, false)?;
-        check_scope(engine, cx, session, &to, reply_target.as_ref(), TaskOrMessage::Message)?;
+        check_scope(
+            engine,
+            cx,
+            session,
+            &to,
+            reply_target.as_ref(),
+            &MessageTaskRelation::Nothing,
+        )?;
 
         let chain_position =
             causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;

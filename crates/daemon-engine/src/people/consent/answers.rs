@@ -31,7 +31,7 @@ use crate::inbound::{self, ApprovedRequest};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
 use crate::store::held::{self, HeldRequestRow};
-use crate::store::inbox::{self, InboxRow};
+use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::suggestions::{self, SuggestionRow};
 use crate::store::{guard, sessions, stalled, stopped_calls};
 use crate::transport::receipts;
@@ -273,6 +273,11 @@ fn answer_one(
     };
     held::delete(cx.tx, row)?;
     notices::ack_request_notice(cx, &row.id)?;
+    if let (None, ItemKind::Task, Some(task)) = (&contents, row.kind, &row.task) {
+        for follow_up in held::of_task(cx.tx, &row.device, task)? {
+            answer_one(engine, cx, &follow_up, answer, approved, None)?;
+        }
+    }
 
     let sender = engine.realm.device(&row.device);
     if sender.is_none_or(|device| device.person != row.person) {
@@ -287,8 +292,7 @@ fn answer_one(
                     .err()
                     .map(|refusal| refusal.as_code())
             }
-            // `declined` would say that the recipient did it.
-            None => Some(Code::Forbidden),
+            None => Some(Code::Declined),
         };
         if refusal.is_some() {
             stages::advance(engine, cx, &row.id, Stage::Rejected, refusal)?;

@@ -32,7 +32,7 @@ fn outgoing_hold_leaves_only_on_approval_even_without_the_judge_and_delays_no_ot
     town.alice_answers(&allowed, "once").unwrap();
     town.alice_answers(&denied, "decline").unwrap();
     assert_eq!(town.texts(), ["harmless", HOSTILE]);
-    assert_eq!([town.stage(&denied), town.stage(&forgotten)], ["rejected forbidden", "accepted"]);
+    assert_eq!([town.stage(&denied), town.stage(&forgotten)], ["rejected declined", "accepted"]);
 
     town.bench.advance(7 * 86_400_000);
     assert_eq!(town.stage(&forgotten), "expired");
@@ -93,4 +93,28 @@ fn cache_keeps_passes_and_refusals_for_their_time_and_never_holds_or_failures() 
         failure(&mut town),
         json!({"count": 1, "outcome": "malformed", "stopsMessages": false})
     );
+}
+
+#[test]
+fn follow_up_waits_behind_a_held_task_and_ends_with_it() {
+    let mut town = ConsentFixture::judged(
+        ALICE,
+        json!({"mode": "enforce", "holdOutgoing": true, "own": true}),
+    );
+    town.bench.session(ALICE, "local", json!({}));
+    for to in ["bob/web", "alice/local"] {
+        let request = json!({"to": to, "kind": "task", "parts": [{"text": HOSTILE}]});
+        let task = town.bench.ask(&town.alice, "msg.send", request).unwrap()["results"][0].take();
+        town.bench
+            .ask(
+                &town.alice,
+                "msg.send",
+                json!({"to": to, "taskId": task["taskId"], "parts": [{"text": "more"}]}),
+            )
+            .unwrap();
+        assert_eq!(town.requests(ALICE).len(), 2);
+
+        town.alice_answers(task["envelopeId"].as_str().unwrap(), "decline").unwrap();
+        assert!(town.requests(ALICE).is_empty());
+    }
 }

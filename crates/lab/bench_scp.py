@@ -46,7 +46,7 @@ with Lab() as lab:
     person, reader = connect(path), connect(path)
     person("hello", protocol="scp/1", human=True)
     reader("hello", protocol="scp/1", claim={"handle": "reader"})
-    daemon, keys = connect(next(lab.alice.home.rglob("agent.sock"))), ("w" * 32, "r" * 32)
+    daemon, keys = connect(next(lab.alice.home.rglob("admin.sock"))), ("w" * 32, "r" * 32)
     daemon("session.register", key=keys[0], agent="cli", name="writer")
     daemon("session.register", key=keys[1], agent="codex", name="native")
     compare("empty inject", lambda: reader("inject"), lambda: daemon("inbox.list", key=keys[1], unreadOnly=True))

@@ -95,6 +95,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 insert_if_some(&mut shown, "key", key.as_ref().map(Printable::as_str));
                 look.nobody.unwrap_or(notes::UNANSWERED).to_owned()
             }
+            Outcome::Ended if sent.stage == Stage::Rejected => notes::send_note(sent),
             Outcome::Ended if look.stage == Stage::Rejected => {
                 notes::stage_note(look.stage, look.code)
             }

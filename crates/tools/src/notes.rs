@@ -52,6 +52,11 @@ pub(crate) const REPEAT_CANCEL: &str =
     "call messaging_task_cancel again, which is safe. If the daemon stays down, tell your person.";
 pub(crate) const SEND_ANEW: &str = "send a new message, with to and without replyTo.";
 pub(crate) const NOT_A_RECIPIENT: &str = "this agent cannot chat with that person (its `--person` option allows it); write to one of their agents, as person/agent";
+pub(crate) const CANCELED: &str = "The task is canceled.";
+pub(crate) const HELD_HERE: &str = "Not sent yet: your own person's message filter holds it. Tell them to run `messaging allow`, and do not send it again.";
+pub(crate) const TASK_HELD: &str =
+    "It was held for their person's approval, and no agent has confirmed it yet.";
+const REFUSED_HERE: &str = "It was not sent: this device refused it, by your own person's settings. Next: do not send it again; tell your person.";
 const CONSENT: &str = "Their person must approve the request first.";
 
 /// Says what the person allowed when they approved a request.
@@ -76,6 +81,8 @@ pub(crate) fn wait_failed(code: messaging_core::code::Code) -> String {
 /// Returns a note on when the recipient will see a sent message.
 pub(crate) fn send_note(result: &SendResult) -> String {
     match (result.stage, result.expect) {
+        // Another device's refusal arrives later, as a receipt.
+        (Stage::Rejected, _) if result.code == Some(Code::Refused) => REFUSED_HERE.to_owned(),
         (Stage::Rejected | Stage::Expired, _) => stage_note(result.stage, result.code),
         (Stage::Held, _) => CONSENT.to_owned(),
         // The message was delivered on this same device, so being offline does not matter.

@@ -5,6 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::{FenceKind, neutral};
 use messaging_core::random::Random;
+use messaging_core::stage::Stage;
 use messaging_ipc::call::{InboxGet, ItemRead, TaskGet};
 use messaging_ipc::latest::call::OutboxStatus;
 use messaging_ipc::params::inbox::{GetItem, OneSent, ReadItem};
@@ -183,12 +184,19 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 insert_if_some(&mut shown, "code", code.map(Code::as_str));
                 shown.insert("history".into(), history.into());
                 insert_if_some(&mut shown, "waiting", waiting.map(|waiting| json!(waiting)));
-                let note = if waiting.is_some() {
-                    notes::deferred_by_relay(
-                        self.call_daemon::<OutboxStatus>(&OneSent { id: envelope_id }).await?.delay,
-                    )
+                let may_wait = waiting.is_some() || matches!(stage, Stage::Accepted | Stage::Held);
+                let state = if may_wait {
+                    self.call_daemon::<OutboxStatus>(&OneSent { id: envelope_id }).await.ok()
                 } else {
-                    notes::stage_note(stage, code)
+                    None
+                };
+                let note = match state {
+                    state if waiting.is_some() => {
+                        notes::deferred_by_relay(state.and_then(|state| state.delay))
+                    }
+                    Some(state) if state.held_for.is_some() => notes::HELD_HERE.to_owned(),
+                    Some(state) if state.approved => notes::stage_note(Stage::Delivered, None),
+                    _ => notes::stage_note(stage, code),
                 };
                 shown.insert("note".into(), note.into());
                 let text = message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());

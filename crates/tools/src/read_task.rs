@@ -64,7 +64,11 @@ pub(crate) fn describe_delivery_stage(
     delivery: Option<&TaskDelivery>,
 ) -> Option<String> {
     let delivery = delivery?;
-    (state == TaskState::Submitted).then(|| notes::stage_note(delivery.stage, delivery.code))
+    (state == TaskState::Submitted).then(|| match delivery.stage {
+        // The stage is the same before and after the approval.
+        Stage::Held => notes::TASK_HELD.to_owned(),
+        stage => notes::stage_note(stage, delivery.code),
+    })
 }
 
 /// Counts the unread follow-ups.

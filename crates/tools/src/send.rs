@@ -256,10 +256,16 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let note = with_recipient_advice(note, contacts, &result);
             shown.insert("note".into(), note.into());
         }
-        if let Some(state) = self.relay_delay(session, &result).await {
-            shown.insert("waiting".into(), json!(state.waiting));
-            shown.insert("note".into(), notes::deferred_by_relay(state.delay).into());
-            if until.is_some() && state.delay.is_some_and(Delay::stops_all) {
+        if let Some(state) = self.fetch_delay(session, &result).await {
+            let is_held_here = state.held_for.is_some();
+            if is_held_here {
+                shown.insert("expect".into(), "on_consent".into());
+                shown.insert("note".into(), notes::HELD_HERE.into());
+            } else {
+                shown.insert("waiting".into(), json!(state.waiting));
+                shown.insert("note".into(), notes::deferred_by_relay(state.delay).into());
+            }
+            if until.is_some() && (is_held_here || state.delay.is_some_and(Delay::stops_all)) {
                 // No answer can come until a person acts.
                 shown.insert("outcome".into(), Outcome::Pending.as_str().into());
                 insert_if_some(
@@ -288,10 +294,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }))
     }
 
-    /// Returns why the relay is delaying the message just sent, if it is. In a team, it waits for the
+    /// Returns why the relay or the judge is delaying the message just sent, if it is. In a team, it waits for the
     /// relay's answer only if a refusal is likely. Spec: §15.10
-    async fn relay_delay(&self, session: &ToolSession, sent: &SendResult) -> Option<OutboxState> {
-        if sent.stage != Stage::Accepted {
+    async fn fetch_delay(&self, session: &ToolSession, sent: &SendResult) -> Option<OutboxState> {
+        if !matches!(sent.stage, Stage::Accepted | Stage::Held) {
             return None;
         }
         let is_paced = session.person()?.is_hosted();
@@ -302,7 +308,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let now = self.link.now();
             let is_pending = state.pending && (is_paced || state.delay.is_some());
             if state.waiting.is_some() || !is_pending || now >= deadline {
-                return state.waiting.and(Some(state));
+                return (state.waiting.is_some() || state.held_for.is_some()).then_some(state);
             }
             self.link.quiet(now.saturating_add(POLL_MS)).await;
         }

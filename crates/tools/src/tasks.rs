@@ -7,6 +7,7 @@ use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionAddress};
 use messaging_core::random::Random;
+use messaging_core::task::TaskState;
 use messaging_ipc::call::{ContactsList, TaskCancel as Cancel, TaskList, TaskUpdate as Update};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::task::{
@@ -254,6 +255,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             || cancel_result.task.status.is_cancel_pending(cancel_result.task.role)
         {
             notes::CANCEL_SENT
+        } else if cancel_result.task.status.state == TaskState::Canceled {
+            notes::CANCELED
         } else {
             notes::CANCEL_NOT
         };

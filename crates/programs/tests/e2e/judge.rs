@@ -9,6 +9,7 @@ use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::process::is_zombie;
 use serde_json::{Value, json};
 
+use crate::agents::TestMcpAgent;
 use crate::harness::{E2eDevice, E2eFixture, wait};
 
 /// The judge script. `$0` is the folder in which it logs its input.
@@ -104,5 +105,26 @@ fn short_timeout_does_not_report_a_busy_daemon_as_missing() {
     for command in ["send", "ask"] {
         let ran = alice.run(&[command, "bob/web", "hang", "--timeout", "1", "--json"]);
         assert!(ran.stdout.contains("refused"), "{}{}", ran.stdout, ran.stderr);
+    }
+}
+
+#[test]
+fn agent_is_told_that_its_own_persons_judge_held_or_refused_a_message() {
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut alice, house.path(), 12);
+    alice.stop();
+    alice.ok(&["config", "set", "judge.holdOutgoing", "true"]);
+    alice.start_connected();
+    let _web = bob.agent_known_to(&alice, "bob/web@desk");
+    let mut agent = TestMcpAgent::start(&house, &alice, "api");
+
+    for text in ["doubtful", "forbidden"] {
+        for params in [
+            json!({"to": "bob/web", "text": text}),
+            json!({"to": "bob/web", "text": text, "ask": true, "wait": 30}),
+        ] {
+            let result = agent.call("send", params);
+            assert!(result["note"].as_str().unwrap().contains("your own person's"), "{result}");
+        }
     }
 }

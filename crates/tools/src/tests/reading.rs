@@ -114,7 +114,7 @@ fn record(role: &'static str) -> ToolsUnderTest {
 #[test]
 fn a_repeated_cancel_says_whether_the_task_may_still_run() {
     let pending = messaging_ipc::shapes::TaskStatus::CANCEL_PENDING;
-    for (text, words) in [(pending, "may run"), ("stop", "already ended")] {
+    for (text, words) in [(pending, "may run"), ("stop", "is canceled")] {
         let tools = tools(move |method, _| match method {
             "task.list" => Ok(json!({"tasks": [], "total": 0})),
             "task.cancel" => {
@@ -236,7 +236,7 @@ fn requester_sees_the_tasks_outcome_before_its_own_files() {
     let answer = tools.ok("read", json!({"id": ID}));
     assert_eq!(answer["artifacts"][0]["parts"].as_array().unwrap().len(), 2);
     assert_eq!(answer["truncated"], true);
-    assert_eq!(answer["note"], "Their person must approve the request first.");
+    assert_eq!(answer["note"], crate::notes::TASK_HELD);
     let file = |mut answer: Value| loop {
         match answer.get("cursor") {
             Some(next) => answer = tools.ok("read", json!({"id": ID, "cursor": next})),

@@ -26,10 +26,12 @@ impl AgentNamesArg {
         }
         let usage = || {
             format!(
-                "give 1 to {LISTED_AGENTS} names of agents on this device, such as shop,docs, or `default` for all"
+                "1 to {LISTED_AGENTS} names of agents on this device, such as shop,docs, or `default` for all"
             )
         };
-        let names = input::list(text).map(|name| parse_own_agent(name).ok());
+        let is_keyword = |name: &SessionName| ["all", "none", "default"].contains(&name.as_str());
+        let names = input::list(text)
+            .map(|name| parse_own_agent(name).ok().filter(|name| !is_keyword(name)));
         let mut names: Vec<_> = names.collect::<Option<_>>().ok_or_else(usage)?;
 
         names.sort();
@@ -115,7 +117,7 @@ pub(super) fn describe(list: &AgentList, who: &str) -> String {
     let agents = match &list.agents {
         Some(agents) => {
             let names: Vec<_> = agents.iter().map(SessionName::as_str).collect();
-            format!("can exchange messages with {} and with no other agent", names.join(", "))
+            format!("can exchange messages only with the agents named {}", names.join(", "))
         }
         None => "is not limited to particular agents".to_owned(),
     };

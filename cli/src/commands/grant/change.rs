@@ -63,6 +63,10 @@ pub(super) async fn confirm_and_set(
     let mut sentences = Vec::new();
     if let Some(grant) = &grant {
         sentences.push(link.call::<call::GrantSetPreview>(grant).await?.sentence);
+        if list.is_none() && !agents::fetch_lists(link, Some(&grant.subject)).await?.is_empty() {
+            sentences
+                .push("Their list of agents still applies, but only on this device.".to_owned());
+        }
     }
     if let Some(list) = &list {
         let who = link.fetch_display_names(list).await.typeable_name(&list.person);

@@ -278,12 +278,7 @@ impl RequestSelectionArgs {
         if !context.confirm(&question).await? {
             return Ok(CliOutput::declined());
         }
-        let other_request_ids =
-            if self.all { Vec::new() } else { other_requests_from_sender(&link, &params.id).await };
-        let accepted = match answer {
-            Answer::Accept => PendingRequestRef::from(id).find_request(&link).await.ok(),
-            _ => None,
-        };
+        let request = PendingRequestRef::from(id).find_request(&link).await.ok();
         let mut params = latest::AnswerRequest::from(params);
         params.act = extra.act;
         params.redacted = extra.is_redacted;
@@ -294,8 +289,9 @@ impl RequestSelectionArgs {
             },
         )?;
 
-        if let Some(RequestView::Contact { person, .. }) = accepted
-            && let Err(fault) = super::contact::offer_asking(context, &link, &person).await
+        if let Some(RequestView::Contact { person, .. }) = &request
+            && answer == Answer::Accept
+            && let Err(fault) = super::contact::offer_asking(context, &link, person).await
         {
             context.print_note(&format!(
                 "Their access to your agents is unchanged: {}.",
@@ -313,12 +309,17 @@ impl RequestSelectionArgs {
         let failures: String = reasons.collect();
         let text = match answer_result.answered.len() - answer_result.undelivered.len() {
             0 => String::new(),
+            1 if extra.is_redacted => format!("{done} 1 request, without the judge's passages\n"),
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),
         };
         let exit = if text.is_empty() { CliExitCode::Failed } else { CliExitCode::Done };
         let report = CliOutput { exit, ..CliOutput::of(&answer_result, text + &failures) };
         // The answered id is no longer valid, so suggest one that is still waiting.
+        let other_request_ids = match request.as_ref().and_then(request_sender) {
+            Some(sender) if !self.all => waiting_requests_from(&link, sender).await,
+            _ => Vec::new(),
+        };
         let Some(next_request_id) = other_request_ids.first() else { return Ok(report) };
         let more_waiting_note = match other_request_ids.len() {
             1 => "1 more request from the same person is waiting".to_owned(),
@@ -330,24 +331,17 @@ impl RequestSelectionArgs {
     }
 }
 
-/// Returns the other waiting messages and tasks from the same sender, oldest first.
-async fn other_requests_from_sender(link: &DaemonLink<'_>, id: &Ulid) -> Vec<Ulid> {
+/// Returns a sender's waiting messages and tasks, oldest first.
+async fn waiting_requests_from(link: &DaemonLink<'_>, sender: &PersonId) -> Vec<Ulid> {
     // The result is used only for a hint, so a failure must not block the answer.
     let Ok(waiting_requests) = link.call::<call::RequestList>(&ListRequests::WAITING).await else {
         return Vec::new();
     };
-    let iter_held_requests = || {
-        waiting_requests.requests.iter().filter_map(|request| match request {
-            RequestView::Message(held) | RequestView::Task(held) => Some(held),
-            RequestView::Contact { .. } | RequestView::Suggestion { .. } => None,
-        })
-    };
-    let Some(current_request) = iter_held_requests().find(|held| held.id == *id) else {
-        return Vec::new();
-    };
-    let other_requests =
-        iter_held_requests().filter(|held| held.person == current_request.person && held.id != *id);
-    other_requests.map(|held| held.id).collect()
+    let requests = waiting_requests.requests.iter();
+    requests
+        .filter(|request| request_sender(request) == Some(sender))
+        .map(RequestView::id)
+        .collect()
 }
 
 /// Returns an answer's subcommand, and the words that report it.

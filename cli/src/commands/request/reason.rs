@@ -2,6 +2,7 @@
 //! Spec: §11
 
 use messaging_ipc::latest::call;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::scalars::{Room, Str};
 use messaging_ipc::shapes::RequestView;
@@ -23,6 +24,15 @@ pub(super) async fn offer_to_send(
         context.print_to_stderr(&format!("{NOT_SENT}\n"));
         return Ok(());
     };
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+    if status.identity.as_ref().is_some_and(|own| own.person == held.person) {
+        context.print_to_stderr(&format!(
+            "{NOT_SENT} Tell it with `messaging send me/{} TEXT`.\n",
+            held.agent
+        ));
+        return Ok(());
+    }
+
     let person = link.fetch_display_names(request).await.typeable_name(&held.person);
     let advice = format!("Tell them with `messaging send {person} TEXT`.");
 

@@ -83,7 +83,7 @@ pub(crate) async fn widen(
     native::sync_session_files(broker).await?;
     if result.added.is_empty() {
         return Err(scope_refused_error(
-            "nothing to widen: the endpoint is open, you reach none of these agents, or the policy excludes them",
+            "nothing to widen: the endpoint is open, you reach none of these agents, or a cap that you cannot widen excludes them",
         ));
     }
     broker.audit(&ScpAuditEntry::new(

@@ -29,7 +29,7 @@ fn contact_exchanges_messages_only_with_listed_agents_in_the_allowed_direction()
     shop.call("send", json!({"to": "bob/desk/api", "body": "Yes.", "reply_to": question["id"]}));
     assert_eq!(api.holds(2), ["x", "Yes."]);
 
-    for names in ["", ",", "*", "shop@laptop"] {
+    for names in ["", ",", "*", "all", "default,shop", "shop@laptop"] {
         assert_eq!(alice.run(&["grant", "set", "bob", "--agents", names, "--yes"]).status, 2);
     }
     alice.ok(&["grant", "clear", "bob", "--yes"]);

@@ -248,6 +248,14 @@ def _chat(answer, body):
     }
 
 
+def _join_chat_chunks(chunks: list[dict]) -> dict:
+    """Builds the answer to a request that does not stream, as the oldest supported Copilot CLI makes them."""
+    choices = [choice for chunk in chunks for choice in chunk["choices"]]
+    message = {key: value for choice in choices for key, value in choice["delta"].items()}
+    whole = {"index": 0, "message": message, "finish_reason": choices[-1]["finish_reason"]}
+    return chunks[-1] | {"object": "chat.completion", "choices": [whole]}
+
+
 def _gemini(answer, body):
     if isinstance(answer, str):
         parts = [{"text": answer}]
@@ -302,6 +310,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if events is _anthropic and not body.get("stream"):
             message = next(events(answer, body))["message"] | {"content": [{"type": "text", "text": answer}]}
             return self._send(200, "application/json", json.dumps(message | {"stop_reason": "end_turn"}))
+        if events is _chat and body.get("tools") and not body.get("stream"):
+            return self._send(200, "application/json", json.dumps(_join_chat_chunks(list(events(answer, body)))))
         if path.endswith(":generateContent"):
             return self._send(200, "application/json", json.dumps(next(events(answer, body))))
         lines = [

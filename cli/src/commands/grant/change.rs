@@ -63,7 +63,12 @@ pub(super) async fn confirm_and_set(
     let mut sentences = Vec::new();
     if let Some(grant) = &grant {
         sentences.push(link.call::<call::GrantSetPreview>(grant).await?.sentence);
-        if list.is_none() && !agents::fetch_lists(link, Some(&grant.subject)).await?.is_empty() {
+        // This is only a hint, so its failure must not stop a block.
+        if list.is_none()
+            && agents::fetch_lists(link, Some(&grant.subject))
+                .await
+                .is_ok_and(|lists| !lists.is_empty())
+        {
             sentences
                 .push("Their list of agents still applies, but only on this device.".to_owned());
         }

@@ -316,10 +316,11 @@ impl RequestSelectionArgs {
         let exit = if text.is_empty() { CliExitCode::Failed } else { CliExitCode::Done };
         let report = CliOutput { exit, ..CliOutput::of(&answer_result, text + &failures) };
         // The answered id is no longer valid, so suggest one that is still waiting.
-        let other_request_ids = match request.as_ref().and_then(request_sender) {
+        let mut other_request_ids = match request.as_ref().and_then(request_sender) {
             Some(sender) if !self.all => waiting_requests_from(&link, sender).await,
             _ => Vec::new(),
         };
+        other_request_ids.retain(|other| *other != id);
         let Some(next_request_id) = other_request_ids.first() else { return Ok(report) };
         let more_waiting_note = match other_request_ids.len() {
             1 => "1 more request from the same person is waiting".to_owned(),

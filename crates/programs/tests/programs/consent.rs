@@ -21,6 +21,7 @@ fn daemon() -> FakeDaemon {
     };
     FakeDaemon::start(move |method, params| match method {
         "daemon.status" => Step::Result(status(true)),
+        "grant.agents.list" => Step::Result(json!({"lists": []})),
         "grant.list" => {
             let review = json!([{"subject": {"channel": ULID}, "ask": "open", "lapsedAt": 1_767_225_600_000_u64},
                 {"subject": {"person": "alice"}, "discoverable": true, "lapsedAt": 1_767_225_600_000_u64}]);

@@ -106,6 +106,7 @@ fn daemon(text: &'static str) -> FakeDaemon {
             "sentence": format!("Deliver this request from {text} to api once, guarded.")}))
         }
         "request.answer" => Step::Result(json!({"answered": [ULID]})),
+        "grant.agents.list" => Step::Result(json!({"lists": []})),
         "grant.list" => Step::Result(json!({"grants": [], "review": []})),
         "grant.set.preview" => {
             Step::Result(json!({"sentence": format!("For {text}: lines blocked.")}))

@@ -157,6 +157,10 @@ pub(crate) fn failure_note(code: Code) -> String {
                     and say that it may be a repeat."
                 .to_owned();
         }
+        // A late verdict of this device's judge has the same code as the recipient's refusal.
+        Code::Refused => {
+            "do not send it again; tell your person that the recipient or a message filter refused it."
+        }
         Code::RateLimited => RETRY_REJECTED,
         Code::BadSignature => RETRY_UNDECRYPTED,
         _ => remedy(code),
@@ -237,6 +241,11 @@ pub(crate) fn late_result(state: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn late_refusal_does_not_blame_only_the_recipient() {
+        assert!(stage_note(Stage::Rejected, Some(Code::Refused)).contains("or a message filter"));
+    }
 
     #[test]
     fn channels_are_named_in_the_instructions_only_when_there_are_some() {

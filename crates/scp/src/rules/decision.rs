@@ -162,7 +162,7 @@ impl ScpListCheck<'_> {
                     }
                     HUMAN => "the person's cap; the person",
                     by if by == row.id => "its own rules; an ancestor, an admin or the person",
-                    _ => "the cap of an ancestor or admin; whoever set it",
+                    _ => "the cap of an ancestor or admin; its author",
                 };
                 return Some(format!("{list} can widen it with rules_widen"));
             }

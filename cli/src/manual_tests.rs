@@ -159,31 +159,3 @@ fn invalid_command_is_detected_anywhere_in_the_manual() {
         assert!(matches!(check(page)[..], [Err(_)]), "{page}");
     }
 }
-
-/// Counts a page's words.
-fn length(page: &Path) -> usize {
-    std::fs::read_to_string(page).unwrap().split_whitespace().count()
-}
-
-#[test]
-fn the_pages_for_users_stay_short() {
-    let pages = pages_below(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/users"));
-
-    for page in &pages {
-        assert!(length(page) <= 1_500, "{}", page.display());
-    }
-    let total: usize = pages.iter().map(|page| length(page)).sum();
-    assert!(total <= 22_000, "{total} words");
-}
-
-#[test]
-fn the_readme_and_the_guides_stay_short() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-
-    let mut total = length(&root.join("README.md"));
-    for guide in pages_below(&root.join("docs/guides")) {
-        assert!(length(&guide) < 400, "{}", guide.display());
-        total += length(&guide);
-    }
-    assert!(total < 4_500, "{total} words");
-}

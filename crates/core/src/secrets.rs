@@ -8,6 +8,7 @@
 
 mod detect;
 mod kinds;
+mod prefixed;
 mod redact;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

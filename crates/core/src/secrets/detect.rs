@@ -7,10 +7,11 @@
 //! few times, for any input.
 
 use super::kinds::Kind;
+use super::prefixed;
 use super::text::{
     count_char_classes, is_alphanumeric, is_alphanumeric_or_hyphen, is_base64, is_blank,
-    is_identifier, is_lower, is_uppercase_or_digit, is_word, run, run_of, run_of_at_least,
-    skip_blanks, skip_quote, strip_line_break, strip_line_breaks, strip_literal,
+    is_identifier, is_lower, is_uppercase_or_digit, is_word, is_word_or_dot, run, run_of,
+    run_of_at_least, skip_blanks, skip_quote, strip_line_break, strip_line_breaks, strip_literal,
     strip_literal_ignore_case, strip_optional_literal,
 };
 
@@ -21,9 +22,9 @@ pub(super) fn find(text: &[u8]) -> Option<Kind> {
     let mut previous_byte = None;
     let mut remaining_bytes = text;
     while let Some((byte, more)) = remaining_bytes.split_first() {
-        for detector in detectors_for_byte(*byte) {
+        for detector in detectors_at(remaining_bytes) {
             if found_kind.is_some_and(|kind| kind <= detector.kind) {
-                break;
+                continue;
             }
             if detector.matches_at_start(previous_byte, remaining_bytes) {
                 found_kind = Some(detector.kind);
@@ -38,7 +39,7 @@ pub(super) fn find(text: &[u8]) -> Option<Kind> {
 /// Returns the kind of the credential at the start of `text`, if any. `before` is the byte that
 /// precedes `text`.
 pub(super) fn credential_at_start(before: Option<u8>, text: &[u8]) -> Option<Kind> {
-    let mut detectors = detectors_for_byte(*text.first()?).iter();
+    let mut detectors = detectors_at(text);
     detectors.find(|detector| detector.matches_at_start(before, text)).map(|detector| detector.kind)
 }
 
@@ -47,7 +48,7 @@ pub(super) fn credential_at_start(before: Option<u8>, text: &[u8]) -> Option<Kin
 pub(super) fn holds(kind: Kind, text: &[u8]) -> bool {
     (0..text.len()).any(|at| {
         let previous_byte = at.checked_sub(1).map(|at| text[at]);
-        let mut detectors = detectors_for_byte(text[at]).iter();
+        let mut detectors = detectors_at(&text[at..]);
         detectors.any(|detector| {
             detector.kind == kind && detector.matches_at_start(previous_byte, &text[at..])
         })
@@ -71,15 +72,26 @@ impl Detector {
     }
 }
 
+/// The detectors that may match at the start of `text`.
+fn detectors_at(text: &[u8]) -> impl Iterator<Item = &'static Detector> {
+    let by_prefix = text.first().map(|byte| detectors_for_byte(*byte)).unwrap_or_default();
+    // An Azure key has no prefix, but a fixed mark after 52 random characters.
+    let has_azure_mark = matches!(text.get(52..57), Some(b"JQQJ9"));
+    by_prefix.iter().chain(has_azure_mark.then_some(&AZURE_KEY))
+}
+
 /// The detectors whose prefix begins with this byte, in the order of their kinds.
 fn detectors_for_byte(byte: u8) -> &'static [Detector] {
     match byte {
         b'-' => &[PRIVATE_KEY],
-        b's' => &[ANTHROPIC_KEY, OPENAI_KEY, AWS_SECRET_KEY, STRIPE_KEY],
+        b's' => &[ANTHROPIC_KEY, OPENAI_KEY, AWS_SECRET_KEY, STRIPE_KEY, PREFIXED_TOKEN],
         b'S' => &[AWS_SECRET_KEY],
-        b'a' => &[AWS_SECRET_KEY, BEARER_TOKEN],
-        b'A' => &[AWS_KEY_ID, AWS_SECRET_KEY, GOOGLE_KEY, BEARER_TOKEN],
-        b'g' => &[GITHUB_TOKEN],
+        b'a' => &[AWS_SECRET_KEY, BEARER_TOKEN, PREFIXED_TOKEN],
+        b'A' => {
+            &[AWS_KEY_ID, AWS_SECRET_KEY, GOOGLE_KEY, GOOGLE_AUTH_KEY, BEARER_TOKEN, PREFIXED_TOKEN]
+        }
+        b'g' => &[GITHUB_TOKEN, GITHUB_APP_TOKEN, PREFIXED_TOKEN],
+        b'b' | b'y' | b'G' => &[PREFIXED_TOKEN],
         b'x' => &[SLACK_TOKEN],
         b'h' => &[SLACK_WEBHOOK],
         b'r' => &[STRIPE_KEY],
@@ -98,6 +110,8 @@ const OPENAI_KEY: Detector =
     Detector { kind: Kind::OpenaiKey, glued: is_word, tail: match_openai_key, mix: 3 };
 const GITHUB_TOKEN: Detector =
     Detector { kind: Kind::GithubToken, glued: is_word, tail: match_github_token, mix: 3 };
+const GITHUB_APP_TOKEN: Detector =
+    Detector { kind: Kind::GithubToken, glued: is_word, tail: match_github_app_token, mix: 2 };
 const AWS_KEY_ID: Detector =
     Detector { kind: Kind::AwsKeyId, glued: is_alphanumeric, tail: match_aws_key_id, mix: 2 };
 const AWS_SECRET_KEY: Detector = Detector {
@@ -108,6 +122,8 @@ const AWS_SECRET_KEY: Detector = Detector {
 };
 const GOOGLE_KEY: Detector =
     Detector { kind: Kind::GoogleKey, glued: is_word, tail: match_google_key, mix: 3 };
+const GOOGLE_AUTH_KEY: Detector =
+    Detector { kind: Kind::GoogleKey, glued: is_word_or_dot, tail: match_google_auth_key, mix: 3 };
 const SLACK_TOKEN: Detector =
     Detector { kind: Kind::SlackToken, glued: is_word, tail: match_slack_token, mix: 2 };
 const SLACK_WEBHOOK: Detector = Detector {
@@ -123,15 +139,20 @@ const NPM_TOKEN: Detector =
 const JWT: Detector = Detector { kind: Kind::Jwt, glued: is_word, tail: match_jwt, mix: 2 };
 const BEARER_TOKEN: Detector =
     Detector { kind: Kind::BearerToken, glued: matches_no_byte, tail: match_bearer_token, mix: 2 };
+// A hyphen may precede the prefix, because a GitLab server can put its own name there.
+const PREFIXED_TOKEN: Detector = Detector {
+    kind: Kind::BearerToken,
+    glued: is_alphanumeric,
+    tail: prefixed::match_token,
+    mix: 2,
+};
+const AZURE_KEY: Detector =
+    Detector { kind: Kind::BearerToken, glued: is_alphanumeric, tail: match_azure_key, mix: 3 };
 const INVITE_TICKET: Detector =
     Detector { kind: Kind::InviteTicket, glued: is_word_or_dot, tail: match_invite_ticket, mix: 0 };
 
 fn matches_no_byte(_: u8) -> bool {
     false
-}
-
-fn is_word_or_dot(byte: u8) -> bool {
-    is_word(byte) || byte == b'.'
 }
 
 /// A PEM header, up to eight lines of `Name: value`, then forty characters of key material over any number of lines.
@@ -219,6 +240,16 @@ fn match_github_token(text: &[u8]) -> Option<&[u8]> {
     run_of_at_least(strip_literal(rest, "_")?, is_alphanumeric, 36)
 }
 
+/// An installation token of the form `ghs_APPID_JWT`.
+fn match_github_app_token(text: &[u8]) -> Option<&[u8]> {
+    let (_app_id, rest) = run(strip_literal(text, "ghs_")?, is_alphanumeric);
+    match_jwt(strip_literal(rest, "_")?)
+}
+
+fn match_azure_key(text: &[u8]) -> Option<&[u8]> {
+    run_of_at_least(text, is_alphanumeric, 84)
+}
+
 fn match_aws_key_id(text: &[u8]) -> Option<&[u8]> {
     let after_prefix = strip_literal(text, "AKIA").or_else(|| strip_literal(text, "ASIA"))?;
     run_of(after_prefix, is_uppercase_or_digit, 16, is_alphanumeric)
@@ -244,6 +275,10 @@ fn match_aws_secret_key(text: &[u8]) -> Option<&[u8]> {
 
 fn match_google_key(text: &[u8]) -> Option<&[u8]> {
     run_of(strip_literal(text, "AIza")?, is_word, 35, matches_no_byte)
+}
+
+fn match_google_auth_key(text: &[u8]) -> Option<&[u8]> {
+    run_of_at_least(strip_literal(text, "AQ.")?, is_word, 40)
 }
 
 fn match_slack_token(text: &[u8]) -> Option<&[u8]> {

@@ -146,3 +146,29 @@ pub fn table() -> Vec<(Kind, [String; 2], [String; 2])> {
     ]
     .into()
 }
+
+/// Returns a token in each format of a forge or a model provider that [`table`] has no example of.
+#[must_use]
+pub fn provider_tokens() -> Vec<(Kind, String)> {
+    let jwt = format!("eyJ{}.eyJ{}.{}-{}", mixed(33), mixed(380), mixed(40), mixed(45));
+    let mut tokens = Vec::from([
+        (Kind::GithubToken, format!("ghs_{}_{jwt}", digits(6))),
+        (Kind::GoogleKey, format!("AQ.{}", mixed(50))),
+    ]);
+
+    let bearer_tokens = [
+        ("glpat- gldt- glrt- glrtr- glft- glsoat- glffct- glcbt-64_", mixed(20)),
+        ("glpat- glagent- glwt-", format!("{}.01.{}", mixed(36), hex(9))),
+        ("gloas- glptt- glimt- gto_ sk-sp- sk-or-v1-", hex(64)),
+        ("ABSK AEAAQWVh", format!("{}+/=", mixed(121))),
+        ("bedrock-api-key- aws-external-anthropic-api-key-", mixed(900)),
+        ("ya29. ya29.c. GOCSPX- sk-kimi-", mixed(64)),
+        ("", format!("{}JQQJ9{}", mixed(52), mixed(27))),
+    ];
+    for (prefixes, tail) in bearer_tokens {
+        tokens.extend(
+            prefixes.split(' ').map(|prefix| (Kind::BearerToken, [prefix, &tail].concat())),
+        );
+    }
+    tokens
+}

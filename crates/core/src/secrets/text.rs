@@ -111,6 +111,10 @@ pub(super) fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-'
 }
 
+pub(super) fn is_word_or_dot(byte: u8) -> bool {
+    is_word(byte) || byte == b'.'
+}
+
 pub(super) fn is_identifier(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_'
 }

@@ -5,8 +5,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::secrets::testing::{capitals, mixed, table};
-use crate::secrets::{Kind, find};
+use crate::secrets::testing::{capitals, mixed, provider_tokens, table};
+use crate::secrets::{Kind, find, redact};
 
 #[test]
 fn every_kind_is_found_and_its_placeholders_are_not() {
@@ -31,6 +31,22 @@ fn every_kind_is_found_and_its_placeholders_are_not() {
         for text in negatives {
             assert_eq!(find(text), None, "{}", kind.as_str());
         }
+    }
+}
+
+#[test]
+fn provider_tokens_are_found_and_redacted_whole() {
+    for (kind, token) in provider_tokens() {
+        for (before, after) in [("", ""), ("KEY=\"", "\"\n"), ("https://ci:", "@forge.example")] {
+            let text = format!("{before}{token}{after}");
+            assert_eq!(find(&text), Some(kind), "{token}");
+            assert_eq!(redact(&text), format!("{before}[redacted {}]{after}", kind.as_str()));
+        }
+        assert_eq!(find(&format!("{}…", &token[..20])), None, "{token}");
+    }
+    assert_eq!(find(&format!("acme-glpat-{}", mixed(20))), Some(Kind::BearerToken));
+    for placeholder in ["glpat-xxxxxxxxxxxxxxxxxxxx", "ghs_APPID_JWT", "sk-kimi-<your key>"] {
+        assert_eq!(find(placeholder), None);
     }
 }
 

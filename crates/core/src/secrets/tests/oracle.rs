@@ -8,7 +8,7 @@ use std::vec::Vec;
 use proptest::prelude::*;
 use regex::bytes::{Regex, RegexBuilder};
 
-use crate::secrets::testing::{mixed, table};
+use crate::secrets::testing::{mixed, provider_tokens, table};
 use crate::secrets::{Kind, detect, find, text::count_char_classes};
 
 struct Rule {
@@ -38,12 +38,13 @@ impl Rule {
     }
 }
 
-/// The specification's regular expressions, with their macros `L` (left boundary) and `BR` (line
-/// break) expanded.
+/// The specification's regular expressions, with their macros `L` and `A` (left boundaries) and `BR`
+/// (line break) expanded.
 static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
     let rule = |kind, pattern: &str, mix, example| {
         let pattern = pattern
             .replace("BR", r"(?:\r\n|\n|\r|\\{1,4}r\\{1,4}n|\\{1,4}n|\\{1,4}r)")
+            .replace("<A>", "(?:^|[^A-Za-z0-9])")
             .replace("<L>", "(?:^|[^A-Za-z0-9_-])");
         let mut builder = RegexBuilder::new(&pattern);
         Rule { kind, regex: builder.unicode(false).build().unwrap(), mix, example }
@@ -101,6 +102,15 @@ static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
             2,
             "",
         ),
+        rule(Kind::GithubToken, r"<L>ghs_[A-Za-z0-9]*_eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.([\w-]{32,})", 2, ""),
+        rule(Kind::GoogleKey, r"(?:^|[^\w.-])AQ\.([\w-]{40,})", 3, ""),
+        rule(Kind::BearerToken, r"<A>gl(?:pat|oas|dt|rtr?|cbt|ptt|ft|imt|agent|wt|soat|ffct)-([\w-]{20,64})", 2, ""),
+        rule(Kind::BearerToken, "<A>gto_([A-Za-z0-9]{52,64})", 2, ""),
+        rule(Kind::BearerToken, "<A>(?:ABSK|AEAAQWVh)([A-Za-z0-9+/]{64})", 2, ""),
+        rule(Kind::BearerToken, "<A>(?:bedrock|aws-external-anthropic)-api-key-([A-Za-z0-9+/]{64})", 2, ""),
+        rule(Kind::BearerToken, r"<A>(?:ya29\.(?:c\.)?|GOCSPX-)([\w-]{28,64})", 2, ""),
+        rule(Kind::BearerToken, r"<A>sk-(?:kimi|sp|or-v1)-([\w.-]{32,64})", 2, ""),
+        rule(Kind::BearerToken, "<A>([A-Za-z0-9]{52}JQQJ9[A-Za-z0-9]{27,})", 3, ""),
         rule(
             Kind::InviteTicket,
             r"(?:^|[^A-Za-z0-9_.-])messaging1\.(eyJ[A-Za-z0-9_-]{40,})",
@@ -217,8 +227,9 @@ fn piece() -> impl Strategy<Value = String> {
 /// Generates an example from the table: either a credential or a placeholder that resembles one.
 fn example() -> impl Strategy<Value = String> {
     let rows = table().into_iter();
+    let tokens = provider_tokens().into_iter().map(|(_, token)| token);
     prop::sample::select(
-        rows.flat_map(|(_, yes, no)| yes.into_iter().chain(no)).collect::<Vec<_>>(),
+        rows.flat_map(|(_, yes, no)| yes.into_iter().chain(no)).chain(tokens).collect::<Vec<_>>(),
     )
 }
 

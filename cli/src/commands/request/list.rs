@@ -18,6 +18,9 @@ use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, wrap_wi
 /// Messages and tasks for your agents come first, oldest on top. Message requests follow, then your agents' contact
 /// suggestions and their permission prompts.
 ///
+/// A terminal also shows delivered mail that wakes its agent only if you allow it. Piped output leaves that mail out,
+/// and --json has it under `delivered`.
+///
 /// Examples:
 ///   messaging request list
 ///   messaging request list --json
@@ -30,7 +33,20 @@ pub(crate) struct RequestListArgs {}
 impl RequestListArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let waiting_requests = link.call::<call::RequestList>(&ListRequests::WAITING).await?;
+        let mut waiting_requests = link.call::<call::RequestList>(&ListRequests::WAITING).await?;
+        let held_requests = link.call::<call::RequestList>(&ListRequests::default()).await?;
+
+        // A script may decline every row, which would fail the tasks that a permission has delivered.
+        let held_ids: BTreeSet<_> = held_requests.requests.iter().map(RequestView::id).collect();
+        let (requests, delivered): (Vec<_>, Vec<_>) = waiting_requests
+            .requests
+            .iter()
+            .cloned()
+            .partition(|request| held_ids.contains(&request.id()) || is_stopped(request));
+        if !context.screen.tty {
+            waiting_requests.requests.clone_from(&requests);
+        }
+
         let mut table = OutputTable::new(
             &["ID", "KIND", "FROM", "FOR", "AGE", "TEXT"],
             "No requests are waiting for your approval.",
@@ -65,17 +81,24 @@ impl RequestListArgs {
             }
         }
         let mut report = CliOutput::of(&waiting_requests, text);
+        report.json["requests"] = serde_json::json!(requests);
         report.json["approvals"] = serde_json::json!(approvals);
+        if !delivered.is_empty() {
+            report.json["delivered"] = serde_json::json!(delivered);
+        }
         if !context.screen.tty {
             return Ok(report);
         }
-        let is_stopped = |request: &RequestView| matches!(request, RequestView::Message(held) | RequestView::Task(held) if held.is_stopped());
         let mut hints = answer_hints(!waiting_requests.requests.iter().all(is_stopped), &approvals);
         if waiting_requests.requests.iter().any(is_stopped) {
             hints.push("To decide on a whole request for which the guard stopped a call, see `messaging request show ID`, and answer with `messaging allow ID --act` or `messaging deny ID`.".to_owned());
         }
         Ok(if hints.is_empty() { report } else { report.with_note(hints.join("\n")) })
     }
+}
+
+fn is_stopped(request: &RequestView) -> bool {
+    matches!(request, RequestView::Message(held) | RequestView::Task(held) if held.is_stopped())
 }
 
 const ALL_ANSWERS: &str = "`messaging allow ID [--always]` or `messaging deny ID`";

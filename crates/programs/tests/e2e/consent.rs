@@ -4,9 +4,10 @@
 
 use std::thread;
 
+use messaging_testkit::programs::PtyProcess;
 use serde_json::{Value, json};
 
-use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, failure, wait};
+use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, command, failure, wait};
 
 /// Returns Alice's and Bob's devices, with no grants set, and Bob's agent, which Alice's device
 /// knows.
@@ -74,6 +75,32 @@ fn a_first_message_waits_until_it_is_allowed_once() {
 
     let second = web.send("bob/api@desk", "And now?");
     assert_eq!(fate(&mut web, &second), "held");
+}
+
+#[test]
+fn request_list_keeps_delivered_mail_apart_except_in_a_terminal() {
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let carol = house.stranger(&alice, "carol", "desk");
+    let _api = bob.registered(json!({"name": "api", "agent": "claude-code", "hooks": true}));
+    alice.knows("bob/api@desk");
+    carol.knows("bob/api@desk");
+    alice.ok(&["send", "bob/api", "delivered-message", "--wait=delivered"]);
+    alice.ok(&["send", "bob/api", "delivered-task", "--task", "--wait=delivered"]);
+    let held = carol.agent("web").send_until("bob/api@desk", "held-message", "held");
+
+    assert_eq!(requests(&bob, 1), [held.as_str()]);
+    let piped = bob.ok(&["request", "list"]);
+    assert!(piped.contains("held-message") && !piped.contains("delivered-"), "{piped}");
+
+    bob.ok(&["request", "decline", &held, "--yes"]);
+    let listed = bob.json(&["request", "list"]);
+    assert_eq!(listed["requests"], json!([]));
+    let mut terminal =
+        PtyProcess::start(command(bob.home(), &["request", "list"]), 200, 24).unwrap();
+    for (row, text) in ["delivered-message", "delivered-task"].into_iter().enumerate() {
+        assert_eq!(listed["delivered"][row]["preview"], text);
+        terminal.wait_for_text(text).unwrap();
+    }
 }
 
 #[test]

@@ -270,9 +270,15 @@ impl PullRequestOutcome {
             .collect()
     }
 
-    /// Says that the request conflicts, if it does.
+    /// Returns the warnings that the person was not `shown` before the push.
     #[must_use]
-    pub fn conflict_warning(&self) -> Option<String> {
+    pub fn new_warnings(&self, shown: &[String]) -> Vec<String> {
+        let warnings = self.warnings.iter().filter(|warning| !shown.contains(warning));
+        warnings.cloned().chain(self.conflict_warning()).collect()
+    }
+
+    /// Says that the request conflicts, if it does.
+    fn conflict_warning(&self) -> Option<String> {
         let conflicting_files = abbreviate_list(&self.conflicts);
         let sentence =
             format!("The request conflicts with {} in {conflicting_files}.", self.branch.base);

@@ -414,6 +414,7 @@ impl WorkerReviewer<'_> {
                 Some(_) => {}
             }
 
+            let shown_risks = request.push.risk_warnings();
             let request = request.commit()?;
             require_terminal(request.needs_terminal())?;
             let findings_text: String =
@@ -427,10 +428,9 @@ impl WorkerReviewer<'_> {
             }
 
             let outcome = request.run(observer)?;
-            let warning = outcome.conflict_warning().map(|warning| format!(" {warning}"));
-            Ok(WorkerReviewOutcome::Done(
-                outcome.summary_lines().join(": ") + &warning.unwrap_or_default(),
-            ))
+            let mut sentences = vec![outcome.summary_lines().join(": ")];
+            sentences.extend(outcome.new_warnings(&shown_risks));
+            Ok(WorkerReviewOutcome::Done(sentences.join(" ")))
         });
         Ok(outcome.await?)
     }

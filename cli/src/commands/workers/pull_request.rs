@@ -132,12 +132,7 @@ impl PullRequestArgs {
                 Err(_) if must_fix_check() => return hand_back().await,
                 outcome => outcome?,
             };
-        let warnings =
-            outcome.warnings.iter().filter(|warning| !shown_risks.contains(warning)).cloned();
-        work.print_warnings(
-            context,
-            &warnings.chain(outcome.conflict_warning()).collect::<Vec<_>>(),
-        );
+        work.print_warnings(context, &outcome.new_warnings(&shown_risks));
         let text =
             fence_worker_text(context, work.name.as_str(), &outcome.summary_lines().join("\n"));
         Ok(CliOutput::of(&outcome, text + "\n").with_note(next_step(&work, &outcome)))

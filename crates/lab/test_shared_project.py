@@ -57,7 +57,6 @@ def test_each_harness_answers_a_question_as_itself(lab, agent):
     assert agent.name in lab.bob.agent().values(), lab.bob.agent()
 
 
-@pytest.mark.long
 def test_each_harness_runs_a_tool_without_messaging(lab, agent):
     set_up_project(lab.bob)
     agent.env["PATH"] = agent.env["PATH"].replace(f"{BIN}:", "")
@@ -86,7 +85,9 @@ def test_claude_codes_hooks_take_no_mail_in_another_harness(lab, kind):
     lab.bob.cli("setup", "claude-code", "--project", "--yes", "--wake")
     window, turn = open_window(agent)
     sent = lab.bob.mail("me/mcp", "unseen")
-    turn.call(*agent.read(lab.bob.work / ".mcp.json")).say("All-finished.")
+    turn = turn.call(*agent.read(lab.bob.work / ".mcp.json"))
+    assert "mcpServers" in turn.new
+    turn.say("All-finished.")
     assert window.shows("All-finished.")
 
     window.type("Again.")

@@ -43,7 +43,9 @@ impl HookShell {
     ///
     /// A program without a folder is a project's, whose files other systems read too. Its line works
     /// in both `sh` and PowerShell, as does one for Git Bash, which may not be installed.
-    pub(crate) fn line_if_installed(self, words: &[String]) -> String {
+    ///
+    /// With `must_succeed`, `sh` turns any other failure into status 2, which stops a call in every harness.
+    pub(crate) fn line_if_installed(self, words: &[String], must_succeed: bool) -> String {
         let program = words.get(..1).unwrap_or_default();
         let is_on_path = !program.concat().contains(['/', '\\']);
         let posix_shell = if self == Self::Posix { self } else { Self::GitBash };
@@ -51,7 +53,12 @@ impl HookShell {
             true => format!("command -v {} >/dev/null", posix_shell.command_line(program)),
             false => format!("[ -x {} ]", posix_shell.command_line(program)),
         };
-        let posix_line = format!("{existence_check}{SH_GUARD}{}", posix_shell.command_line(words));
+        let mut posix_line =
+            format!("{existence_check}{SH_GUARD}{}", posix_shell.command_line(words));
+        if must_succeed {
+            // The subshell keeps the words by which released versions recognise our hooks.
+            posix_line = format!("( {posix_line} ) || {{ echo '{HOOK_FAILED}' >&2; exit 2; }}");
+        }
         let powershell = format!("{POWERSHELL_GUARD}{}", Self::PowerShell.command_line(words));
 
         let fits_comment = !posix_line.contains("#>") && !posix_line.contains('\n');
@@ -83,6 +90,9 @@ impl HookShell {
 
 /// What follows the test for the program in `sh`. `exec` keeps the harness as the hook's parent.
 const SH_GUARD: &str = " || exit 0; exec ";
+/// What the model and the person read when the hook was killed or could not start.
+pub(crate) const HOOK_FAILED: &str =
+    "The messaging hook failed. If it fails again, ask your person to run messaging doctor.";
 /// Ends PowerShell silently when it cannot find the program.
 const POWERSHELL_GUARD: &str = "trap { exit 0 }; ";
 /// The characters that PowerShell treats as a single quote.
@@ -117,7 +127,7 @@ mod tests {
                 );
                 assert_eq!(HookShell::parse_program(start), path.replace('\\', "/"));
 
-                let guarded = shell.line_if_installed(&[path.to_owned(), "hook".to_owned()]);
+                let guarded = shell.line_if_installed(&[path.to_owned(), "hook".to_owned()], true);
                 let (guarded_start, _) = guarded.split_once(" hook").unwrap();
                 assert_eq!(
                     HookShell::parse_program(guarded_start),

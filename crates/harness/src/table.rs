@@ -120,6 +120,11 @@ impl Harness {
         self.row().hooks.events.iter().any(|event| event.kind == HookEventTag::BeforeTool)
     }
 
+    /// Whether it may answer a call before the hook sees it, so that the guard must check each finished batch.
+    pub(crate) fn validates_calls_first(self) -> bool {
+        self.row().hooks.events.iter().any(|event| event.kind == HookEventTag::Batch)
+    }
+
     /// Whether the harness can run both in a terminal and headless. Only such harnesses support
     /// `--allow`, `--wake` and workers.
     #[must_use]
@@ -188,6 +193,8 @@ pub struct HarnessHookSpec {
     pub events: &'static [HookEventSpec],
     /// Whether the person must trust new hooks in the harness.
     pub needs_trust: bool,
+    /// Whether a hook can say, with `onFailure`, that its failure or timeout stops the call.
+    pub(crate) has_on_failure: bool,
     /// The name under which the window shows our hook, instead of its command.
     pub label: Option<&'static str>,
     /// Whether hooks run in Git Bash on Windows, and not in PowerShell.
@@ -288,6 +295,7 @@ impl HarnessHookSpec {
     const NONE: Self = Self {
         events: &[],
         needs_trust: false,
+        has_on_failure: false,
         label: None,
         uses_git_bash: false,
         refine: |event, _| Some(event),
@@ -358,6 +366,11 @@ pub struct HookEventSpec {
 impl HookEventSpec {
     const fn new(name: &'static str, kind: HookEventTag, timeout: u32) -> Self {
         Self { name, kind, matcher: None, timeout, waits: false }
+    }
+
+    /// Whether the guard depends on this hook, so that its failure must stop the agent.
+    pub(crate) const fn judges_calls(&self) -> bool {
+        matches!(self.kind, HookEventTag::BeforeTool | HookEventTag::Batch)
     }
 
     const fn with_matcher(self, matcher: &'static str) -> Self {
@@ -545,6 +558,9 @@ impl DefaultHarnessFlags {
     }
 }
 
+/// How long a harness waits for the hook that judges calls, in seconds. The hook ends itself far sooner, unless the system has
+/// stalled it. Most harnesses run the call after this time, so it is long enough for the person to notice.
+const JUDGE_SECONDS: u32 = 86_400;
 /// How long a stop hook may run, in seconds. It waits up to 600 seconds for the agent's workers.
 const STOP_SECONDS: u32 = 630;
 /// How long the hook of a permission prompt may run, in seconds.

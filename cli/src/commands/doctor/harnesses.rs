@@ -255,7 +255,7 @@ impl HarnessCheckTarget<'_> {
                 "the hooks are configured, but the MCP server is not",
             ),
             (
-                installed.is_outdated,
+                installed.is_outdated && !installed.fails_open,
                 "setup_outdated",
                 "the setup is from an older version, or incomplete",
             ),
@@ -278,6 +278,17 @@ impl HarnessCheckTarget<'_> {
             if found {
                 checks.push(self.warn(code, message, next));
             }
+        }
+        if installed.fails_open {
+            let message = "the hooks are from an older version: if one is killed or times out, a guarded turn's call runs unchecked";
+            let last_step = if self.harness.row().hooks.needs_trust {
+                format!(
+                    "Then start `{program}` in a terminal, and trust the changed hook when it asks. Until you do, {title} skips it."
+                )
+            } else {
+                format!("Then restart {title}.")
+            };
+            checks.push(self.warn("setup_outdated", message, format!("{FIX} {last_step}")));
         }
         if installed.is_doubled {
             let message = "both the plugin and `messaging setup` add the tools";

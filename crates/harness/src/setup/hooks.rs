@@ -2,7 +2,7 @@
 //!
 //! Spec: §11
 
-use crate::shell::HookShell;
+use crate::shell::{HOOK_FAILED, HookShell};
 use crate::table::{Harness, HookEventSpec, HookEventTag};
 use serde_json::{Value, json};
 
@@ -24,6 +24,14 @@ pub(super) struct InstalledHookEntry {
     pub(super) program: String,
     /// The hook as it is written.
     pub(super) entry: Value,
+}
+
+impl InstalledHookEntry {
+    /// Whether the harness stops a call when this hook fails, as far as its settings can say so.
+    pub(super) fn blocks_on_failure(&self, harness: Harness) -> bool {
+        (cfg!(windows) || self.command.contains(HOOK_FAILED))
+            && (!harness.row().hooks.has_on_failure || self.entry["onFailure"] == "block")
+    }
 }
 
 /// Returns the file with our hooks replaced by exactly the wanted ones. With `None`, all our hooks
@@ -138,14 +146,22 @@ fn build_entries(
     grouped: bool,
 ) -> Vec<Value> {
     let wait_args = if event.kind == HookEventTag::Stop { WAIT_WORKERS } else { &[] };
-    let mut hook = want.hook_command(wait_args).map(|command| match grouped {
-        true => json!({"type": "command", "command": command, "timeout": event.timeout}),
-        false => json!({"command": command, "timeout": event.timeout}),
-    });
+    let mut hook =
+        want.hook_command(wait_args, event.judges_calls()).map(|command| match grouped {
+            true => json!({"type": "command", "command": command, "timeout": event.timeout}),
+            false => json!({"command": command, "timeout": event.timeout}),
+        });
     if let Some((hook, label)) = hook.as_mut().zip(harness.row().hooks.label) {
         hook["name"] = label.into();
     }
-    let command = if want.wake && event.waits { want.hook_command(&["--wait"]) } else { None };
+    if let Some(hook) = &mut hook
+        && event.judges_calls()
+        && harness.row().hooks.has_on_failure
+    {
+        hook["onFailure"] = "block".into();
+    }
+    let command =
+        if want.wake && event.waits { want.hook_command(&["--wait"], false) } else { None };
     let waiter_entry = command.map(|command| {
         json!({
             "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
@@ -157,7 +173,7 @@ fn build_entries(
 }
 
 /// The JSON members that must match for an existing hook to be kept.
-const KEPT: [&str; 3] = ["command", "name", "rewakeSummary"];
+const KEPT: [&str; 4] = ["command", "name", "onFailure", "rewakeSummary"];
 /// The last arguments of a stop hook's command.
 const WAIT_WORKERS: &[&str] = &["--wait-workers", "600"];
 /// The timeout in Claude Code for the command that waits for mail, in seconds.

@@ -36,6 +36,8 @@ pub struct InstalledHarnessSetup {
     pub has_hooks: bool,
     /// Whether something differs from what this version writes.
     pub is_outdated: bool,
+    /// Whether the reason is that a guarded call runs when its hook is killed.
+    pub fails_open: bool,
     /// Whether a hook or a generated file shows that it was set up with `--allow`.
     pub(super) allows: bool,
     /// Whether it was set up with `--wake`.
@@ -199,13 +201,15 @@ impl InstalledHarnessSetup {
                 event.waits && !installed_hooks.iter().any(|hook| has_option(hook, "--wait"));
             self.is_outdated |=
                 installed_hooks.iter().any(|hook| HookShell::strip_guard(&hook.command).is_none());
+            self.fails_open |= event.judges_calls()
+                && installed_hooks.iter().any(|hook| !hook.blocks_on_failure(harness));
             self.allows |= installed_hooks.iter().any(|hook| has_option(hook, "--allow"));
             self.wakes |= installed_hooks.iter().any(|hook| has_option(hook, "--wake"));
             self.programs.extend(installed_hooks.iter().map(|hook| hook.program.clone()));
             self.hooks.extend(installed_hooks.into_iter().map(|hook| (event.name, hook)));
         }
         self.has_hooks = !self.hooks.is_empty();
-        self.is_outdated |= self.has_hooks && lacks_event;
+        self.is_outdated |= self.fails_open || (self.has_hooks && lacks_event);
         Ok(())
     }
 }

@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
     DefaultHarnessFlags, EVERY_TOOL, EmbeddedHarnessSupport, FileMentionHandling, HarnessHookSpec,
-    HarnessSpec, HookEventSpec, HookEventTag, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod,
-    WorkerCommand,
+    HarnessSpec, HookEventSpec, HookEventTag, JUDGE_SECONDS, PERMISSION_SECONDS, STOP_SECONDS,
+    WakeMethod, WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
 use crate::session_file::LoadedSessionFile;
@@ -66,16 +66,18 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
             // A waiter started here survives Esc. One started from `Stop` would count towards
             // Claude Code's limit of eight blocked stops in a row.
             HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5).with_waiter(),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5).with_matcher(EVERY_TOOL),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS)
+                .with_matcher(EVERY_TOOL),
             HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
             HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5),
-            HookEventSpec::new("PostToolBatch", HookEventTag::Batch, 5),
+            HookEventSpec::new("PostToolBatch", HookEventTag::Batch, JUDGE_SECONDS),
             HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),
             HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5),
             HookEventSpec::new("Notification", HookEventTag::Interrupt, 5).with_matcher(IDLE),
             HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
         ],
         uses_git_bash: true,
+        has_on_failure: true,
         edit_tools: &["Write", "Edit", "MultiEdit", "NotebookEdit"],
         shell_tools: &["Bash", "PowerShell"],
         refine: refine_hook_event,

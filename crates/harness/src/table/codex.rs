@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
-    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
+    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, JUDGE_SECONDS,
     PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::note;
@@ -55,10 +55,11 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
             // Codex warns if the timeout of these two events exceeds three seconds.
             HookEventSpec::new("Interrupt", HookEventTag::Interrupt, 3),
             HookEventSpec::new("SessionEnd", HookEventTag::End, 3),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS),
             HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
         ],
         needs_trust: true,
+        has_on_failure: true,
         edit_tools: &["apply_patch"],
         shell_tools: &["Bash"],
         dialog: Dialog::Afterwards,

@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
-    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, STOP_SECONDS,
-    WakeMethod, WorkerCommand, WorkerLaunchContext,
+    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, JUDGE_SECONDS,
+    STOP_SECONDS, WakeMethod, WorkerCommand, WorkerLaunchContext,
 };
 use crate::approval::{TOOLS, WORKER_TOOLS};
 use crate::input::{HookEvent, HookEventKind};
@@ -62,7 +62,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         events: &[
             HookEventSpec::new("SessionStart", HookEventTag::Start, 5),
             HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS),
             HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
             HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5),
             HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),

@@ -21,7 +21,7 @@ use super::sibling_worktree::{
 };
 use super::{
     DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
-    STOP_SECONDS, WakeMethod, WorkerCommand,
+    JUDGE_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
 use crate::session_file::LoadedSessionFile;
@@ -63,7 +63,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
             HookEventSpec::new("SessionStart", HookEventTag::Start, 5_000),
             HookEventSpec::new("BeforeAgent", HookEventTag::Prompt, 5_000),
             HookEventSpec::new("BeforeModel", HookEventTag::BeforeModel, 5_000),
-            HookEventSpec::new("BeforeTool", HookEventTag::BeforeTool, 5_000)
+            HookEventSpec::new("BeforeTool", HookEventTag::BeforeTool, JUDGE_SECONDS * 1_000)
                 .with_matcher(EVERY_TOOL),
             HookEventSpec::new("AfterTool", HookEventTag::Tool, 5_000),
             HookEventSpec::new("AfterAgent", HookEventTag::Stop, STOP_SECONDS * 1_000),

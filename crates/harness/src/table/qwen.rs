@@ -15,7 +15,8 @@ use super::sibling_worktree::{
 };
 use super::{
     DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
-    PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand, WorkerLaunchContext, claude_code,
+    JUDGE_SECONDS, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
+    WorkerLaunchContext, claude_code,
 };
 use crate::input::{HookEvent, HookEventKind, UNANNOUNCED_COMMAND};
 use crate::settings::{
@@ -58,10 +59,11 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
         events: &[
             HookEventSpec::new("SessionStart", HookEventTag::Start, 5_000),
             HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5_000),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, 5_000)
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS * 1_000)
                 .with_matcher(EVERY_TOOL),
             HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5_000),
             HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5_000),
+            HookEventSpec::new("PostToolBatch", HookEventTag::Batch, 15_000),
             HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS * 1_000),
             HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5_000),
             HookEventSpec::new("Notification", HookEventTag::Interrupt, 5_000).with_matcher(IDLE),
@@ -169,6 +171,7 @@ fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
         (HookEventKind::Prompt(text), _) if text.is_empty() => {
             event.kind = HookEventKind::BeforeModel
         }
+        (HookEventKind::Batch { .. }, _) => event.takes_text = false,
         (HookEventKind::Prompt(_), _) => {
             event.is_unsubmitted = serde_json::from_slice::<QwenSubmission>(input).is_err();
         }

@@ -570,8 +570,14 @@ class Conversation {
    */
   async #run(hook, event, fields) {
     const input = { session_id: this.id, cwd: this.#directory, hook_event_name: event, guarded_peer: this.guardedPeer, ...fields }
+    let isMissing = false
+    hook.on("error", (error) => (isMissing = "code" in error && error.code === "ENOENT"))
     const output = await answer(hook, input)
     this.#watch(this.id)
+    // The turn may be guarded, so only a program that is gone lets a call pass unchecked.
+    if (event === "PreToolUse" && hook.exitCode !== 0 && !isMissing) {
+      throw new Error("The messaging hook failed. If it fails again, ask your person to run messaging doctor.")
+    }
     return output
   }
 
@@ -861,7 +867,7 @@ function isOverridden(folders) {
  * @param {number} [timeout]
  */
 function start([program = "", ...args], cwd, timeout) {
-  const child = spawn(program, args, { cwd, timeout, stdio: ["pipe", "pipe", "ignore"] })
+  const child = spawn(program, args, { cwd, timeout, killSignal: "SIGKILL", stdio: ["pipe", "pipe", "ignore"] })
   child.on("error", () => {})
   child.stdin.on("error", () => {})
   return child

@@ -22,6 +22,7 @@ mod device;
 mod directory;
 mod dispatch;
 mod events;
+mod exposure;
 mod grant;
 mod group;
 mod history;

@@ -21,6 +21,7 @@ pub(crate) mod contacts;
 pub(crate) mod copies;
 pub(crate) mod edits;
 pub(crate) mod evidence;
+pub(crate) mod exposures;
 pub(crate) mod grants;
 pub(crate) mod groups;
 pub(crate) mod guard;

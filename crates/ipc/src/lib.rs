@@ -31,6 +31,7 @@ pub mod agent_list;
 pub mod call;
 pub mod error;
 pub mod event;
+pub mod exposure;
 pub mod files;
 pub mod hello;
 pub mod latest;

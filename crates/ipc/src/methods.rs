@@ -300,6 +300,7 @@ mod tests {
                 "share.list",
                 "grant.agents.set",
                 "grant.agents.list",
+                "guard.exposure",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -29,7 +29,7 @@ use crate::clients::causal_budget;
 use crate::events::LogEvent;
 use crate::realm::host;
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
-use crate::store::{groups, inbox, news, notes};
+use crate::store::{exposures, groups, inbox, news, notes};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use names::{choose_name, evict_if_at_limit, first_available_name};
 
@@ -191,6 +191,10 @@ pub(crate) fn register(
         Some(old) => {
             sessions::transfer_work(cx.tx, old.id, row.id, now.minus(KEPT_MS))?;
             transfer_to_successor(cx, old.id, row.id)?;
+            // The new window may continue the conversation under another id. An empty one says so.
+            if let Some(exposure) = exposures::get(cx.tx, old.id)? {
+                exposures::set(cx.tx, row.id, exposure)?;
+            }
             sessions::set_about(cx.tx, row.id, old.about.as_deref())?;
             delete_session_data(cx, old.id)?;
             sessions::delete_if_unused(cx.tx, old.id)?;
@@ -220,6 +224,7 @@ fn transfer_to_successor(
 
 /// Deletes an ended session's news, groups, allow list, description and note.
 fn delete_session_data(cx: &mut TurnContext<'_, '_>, session: SessionId) -> Result<(), StoreError> {
+    exposures::delete(cx.tx, session)?;
     news::clear(cx.tx, session)?;
     groups::remove(cx.tx, None, session)?;
     crate::store::allowed::delete_for_session(cx.tx, session)?;

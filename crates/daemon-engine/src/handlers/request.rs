@@ -8,11 +8,11 @@ use messaging_core::task::TaskState;
 use messaging_ipc::latest;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::results::request::{AnswerPreview, RequestText, Requests};
-use messaging_ipc::shapes::Approved;
+use messaging_ipc::shapes::{Approved, TypedIn};
 use messaging_store::{StoreError, StoreReader};
 
 use super::msg::automatic;
-use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, exposure};
 use crate::agents::guard::as_request;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::unapproved;
@@ -55,6 +55,7 @@ pub(super) fn list(
             }
         }
     }
+    requests.iter_mut().try_for_each(|request| exposure::add_warning(cx.tx, request))?;
     for row in contacts::open(cx.tx, cx.wall())? {
         let device = row.device;
         match views::contact_request_view(&engine.realm, cx.tx, row)? {
@@ -109,17 +110,29 @@ pub(super) fn answer(
         return Err(CallError::refused(Code::Forbidden, error_message));
     }
 
+    let approval_kind = if act { Approved::Act } else { Approved::Answer };
+    let reaches_window = matches!(answer, Answer::Once | Answer::Always) && fresh.is_none();
+    if reaches_window && engine.ipc.person_input_source(call.conn()) != Some(TypedIn::Terminal) {
+        let request =
+            answers::find_answered_request(cx.tx, &id, answer, all, approval_kind, cx.wall())?;
+        exposure::refuse_if_exposed(cx.tx, &request)?;
+    }
+
     if redacted {
         judging::redact_request(cx.tx, &id)?;
     }
 
-    let approval_kind = if act { Approved::Act } else { Approved::Answer };
     let answer_result = answers::apply_answer(engine, cx, &id, answer, all, approval_kind, fresh)?;
 
     if matches!(answer, Answer::Decline | Answer::Block) {
         for id in &answer_result.answered {
             if let Some(item) = inbox::by_id(cx.tx, id)? {
-                notify_sender_declined(engine, cx, &item)?;
+                tell_sender_of_failure(
+                    engine,
+                    cx,
+                    &item,
+                    "[automatic] The agent's person declined the work.",
+                )?;
             }
         }
     }
@@ -146,12 +159,13 @@ fn check_held_question(view: &StoreReader<'_>, id: &Ulid) -> CallResult<()> {
 }
 
 /// Fails a delivered request's task, or else replies to it, because its sender would wait for ever.
-fn notify_sender_declined(
+pub(super) fn tell_sender_of_failure(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     item: &InboxRow,
+    notice: &str,
 ) -> Result<(), StoreError> {
-    let text = serde_json::json!([{"text": "[automatic] The agent's person declined the work."}]);
+    let text = serde_json::json!([{"text": notice}]);
     let task = item.task_id.map(|id| executor::load_task(cx, &id)).transpose()?.flatten();
 
     if let Some(task) = task {

@@ -35,7 +35,7 @@ use crate::people::{approvers, notices};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{awaited, contacts, held, suggestions, workers};
+use crate::store::{awaited, contacts, exposures, held, suggestions, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -329,6 +329,12 @@ pub(super) fn check_consent_and_policy(
             // The share's list takes the place of the approval, in `session_for`.
             _ if is_for_share => Some(ConsentClass::Guarded),
             _ if replies_to_share(cx.tx, incoming)? => None,
+            // Neither a standing permission nor a reply opens a conversation that may hold private text.
+            Decision::Deliver { class: ConsentClass::Guarded, .. }
+                if exposures::of_agent(cx.tx, incoming.to)?.is_some() =>
+            {
+                None
+            }
             Decision::Deliver { class, .. } => Some(class),
             Decision::Hold => None,
         };

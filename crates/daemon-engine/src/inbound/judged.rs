@@ -16,6 +16,7 @@ use crate::engine::DaemonEngine;
 use crate::judging::{self, MailUnderReview};
 use crate::people::approvers;
 use crate::people::consent::{self, holds};
+use crate::store::exposures;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::ItemKind;
 use crate::store::judging::{JudgedMailDirection, MailJudgeDecision};
@@ -141,11 +142,17 @@ pub(crate) fn apply_verdict(
         MailJudgeDecision::Pass => request.map(|_| judging::FOLLOWS_HELD_TASK.to_owned()),
         MailJudgeDecision::Hold | MailJudgeDecision::Refuse => Some(reason),
     };
+    // The person agreed before there was anything to warn of.
+    let exposure =
+        row.shown.as_ref().map_or(Ok(None), |shown| exposures::of_agent(cx.tx, &shown.to))?;
+    let needs_new_approval = consent_class == ConsentClass::Guarded
+        && fresh.is_none()
+        && exposure.is_some_and(|exposure| row.at <= exposure.at);
 
     let store_result =
         if verdict == MailJudgeDecision::Refuse || consent::is_blocked(engine, cx, &row.person)? {
             Err(Code::Refused)
-        } else if reason.is_some() {
+        } else if reason.is_some() || needs_new_approval {
             row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });
             holds::hold_row_for_approval(engine, cx, &row, &envelope, &payload)?
         } else {

@@ -22,6 +22,7 @@ use crate::agents::tasks::{self, executor, follow_ups, requester};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds;
 use crate::realm::RealmDevice;
+use crate::store::exposures;
 use crate::store::tasks::{TaskContents, TaskRow};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
@@ -149,8 +150,12 @@ pub(super) fn on_follow_up(
     }
     match check_consent_and_policy(engine, cx, incoming, EarlierMessageLink::FollowUp)? {
         MailConsentDecision::In(admitted) => store_follow_up(engine, cx, incoming, admitted, id),
-        // Consent never holds a follow-up for approval.
-        MailConsentDecision::Hold { class: None, .. } => Ok(Err(Code::Refused)),
+        // A follow-up waits for approval only at an exposed conversation.
+        MailConsentDecision::Hold { class: None, session, .. }
+            if exposures::get(cx.tx, session.id)?.is_none() =>
+        {
+            Ok(Err(Code::Refused))
+        }
         MailConsentDecision::Hold { session, class, .. } => {
             hold_mail(engine, cx, incoming, &session, class)
         }

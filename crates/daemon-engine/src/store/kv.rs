@@ -25,6 +25,8 @@ pub(crate) const BROWSERS: &str = "web.browsers";
 pub(crate) const OFFER: &str = "offer.";
 /// The prefix of a person's list of agents, which is JSON. The person's id follows.
 pub(crate) const AGENT_LIST: &str = "grant.agents.";
+/// The prefix of a session's exposure, which is JSON. The session's id follows.
+pub(crate) const EXPOSURE: &str = "guard.exposure.";
 /// Set only in a snapshot, until a daemon opens it.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 /// A snapshot's [`APPROVERS`].

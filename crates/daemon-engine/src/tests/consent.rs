@@ -7,6 +7,7 @@ mod answers;
 mod asks;
 mod cards;
 mod devices;
+mod exposure;
 mod faults;
 mod grants;
 mod judge;

@@ -367,6 +367,8 @@ macro_rules! for_each_method {
                 $crate::agent_list::AgentList => $crate::results::Done, grant::set_agents, "ours, §6.9";
             GrantAgentsList "grant.agents.list" [Human] View Free Grant Any Device
                 $crate::params::Nothing => $crate::agent_list::AgentLists, grant::list_agents, "ours, §6.9";
+            GuardExposure "guard.exposure" [Agent] Local Free Grant Any Anyone
+                $crate::exposure::ReportExposure => $crate::exposure::ExposureApprovals, exposure::report, "ours, §11";
         }
     };
 }

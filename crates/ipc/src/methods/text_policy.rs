@@ -84,7 +84,7 @@ impl Method {
             | Self::NewsDismiss | Self::WorkerStart | Self::WorkerWatch | Self::WorkerRetire
             | Self::WorkerAwaitNews | Self::ScopeList | Self::ScopeAllow | Self::MsgCheck
             | Self::CollisionConfirm | Self::GroupChange | Self::GroupList
-            | Self::GroupResolve => (Skip, Absent),
+            | Self::GroupResolve | Self::GuardExposure => (Skip, Absent),
 
             // The person's other methods send no free text, and return no mail to an agent.
             Self::WorkerScope | Self::ScopeSet | Self::AgentsFiles | Self::AgentsAttention

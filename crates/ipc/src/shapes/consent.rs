@@ -209,6 +209,12 @@ impl HeldAsk {
     /// Names who gave its `reason`.
     #[must_use]
     pub fn reason_label(&self) -> &'static str {
-        if self.is_stopped() { "Guard" } else { "Judge" }
+        let is_warning =
+            |reason: &PeerText| reason.as_untrusted().starts_with(crate::exposure::WARNING);
+        if self.is_stopped() || self.reason.as_ref().is_some_and(is_warning) {
+            "Guard"
+        } else {
+            "Judge"
+        }
     }
 }

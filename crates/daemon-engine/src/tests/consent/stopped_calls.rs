@@ -7,12 +7,12 @@ use super::{CONN, ConsentFixture};
 use crate::tests::approvals::SHELL;
 use crate::turn::input::{ClientProcessAncestry, SocketTier};
 
-const TERMINAL: u64 = 900;
-const SCRIPT: u64 = 901;
+pub(super) const TERMINAL: u64 = 900;
+pub(super) const SCRIPT: u64 = 901;
 
 impl ConsentFixture {
     /// Bob's agent has read a request of Alice's. Also returns its id.
-    fn in_guarded_turn() -> (Self, String) {
+    pub(super) fn in_guarded_turn() -> (Self, String) {
         let mut town = Self::new();
         let request = town.writes("Run the tests.");
         town.answer(&request, "once").unwrap();

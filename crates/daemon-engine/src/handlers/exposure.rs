@@ -1,0 +1,149 @@
+//! `guard.exposure`, and the stricter approval that an exposed conversation needs.
+//! Spec: §11 "Guarded turns"
+
+use messaging_core::code::Code;
+use messaging_ipc::exposure::{Exposure, ExposureApprovals, ReportExposure, WARNING};
+use messaging_ipc::shapes::RequestView;
+use messaging_store::{StoreError, StoreReader};
+
+use super::request::tell_sender_of_failure;
+use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_session_error};
+use crate::clients::sessions::key_hash;
+use crate::engine::DaemonEngine;
+use crate::people::consent::answers::AnsweredRequest;
+use crate::people::notices::{self, NewAlert};
+use crate::store::exposures::{self, ExposureRow};
+use crate::store::inbox::UnseenItemFilter;
+use crate::store::sessions::{self, SessionRow};
+use crate::store::{guard, reminders};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+
+/// What the asker is told. It names no call, because the model chose those.
+const ENDED: &str = "[automatic] The agent's turn was ended, because it made a call that could have revealed a private file. \
+    Its person has been told. If you ask again, your question waits for their approval.";
+
+/// Records or ends a session's exposure. Any caller that knows the session's key is authorized.
+pub(super) fn report(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    params: ReportExposure,
+) -> HandlerResult<ExposureApprovals> {
+    let session = sessions::by_key(cx.tx, &key_hash(&params.key)?)?;
+    let session =
+        session.filter(|row| row.closed_at.is_none()).ok_or_else(unknown_session_error)?;
+    let mut result = ExposureApprovals::default();
+    let Some(exposure) = params.exposure else {
+        exposures::delete(cx.tx, session.id)?;
+        return Ok(HandlerResponse::Now(result));
+    };
+
+    if exposures::get(cx.tx, session.id)?.is_none_or(|known| known.id != exposure.id) {
+        exposures::set(cx.tx, session.id, ExposureRow { id: exposure.id, at: cx.now.wall })?;
+        end_shown_requests(engine, cx, &session, &exposure)?;
+        exposures::revoke_approvals(cx.tx, session.id)?;
+        alert_person(engine, cx, &session, &exposure)?;
+        cx.mark_session_changed(session.id);
+    }
+
+    result.approved = exposures::approved_senders(cx.tx, session.id, cx.wall())?;
+    Ok(HandlerResponse::Now(result))
+}
+
+/// Fails the guarded requests that the agent has seen and not answered, so that no reminder resumes them.
+fn end_shown_requests(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    session: &SessionRow,
+    exposure: &Exposure,
+) -> Result<(), StoreError> {
+    let everybody = UnseenItemFilter::of(None, false);
+    let mut items = reminders::items_needing_answer(cx.tx, session.id, everybody, cx.wall())?;
+    if !items
+        .iter()
+        .any(|item| exposure.sender.includes(&item.from_person, item.from_agent.as_ref()))
+    {
+        items.extend(guard::latest_shown(cx.tx, session.id, &exposure.sender, cx.wall())?);
+    }
+
+    for item in items {
+        if guard::facts_for_item(cx.tx, &item.id)?.is_some_and(|facts| facts.exemption.is_none()) {
+            guard::set_declined(cx.tx, &item.id)?;
+            tell_sender_of_failure(engine, cx, &item, ENDED)?;
+        }
+    }
+    Ok(())
+}
+
+/// Raises an alert, unless the person has yet to see the agent's last one.
+fn alert_person(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    session: &SessionRow,
+    exposure: &Exposure,
+) -> Result<(), StoreError> {
+    let agent = &session.name;
+    let source = format!("exposure_{agent}");
+    crate::store::notices::forget_seen_before(cx.tx, &format!("a_{source}"), cx.now.wall)?;
+
+    let email = crate::agents::guard::sender_email(&engine.realm, &exposure.sender);
+    let text = format!(
+        "The guard ended a turn of {agent} for {}, because a call may have revealed a private file to the model. \
+         Type /clear in its window. Until then, other people's questions to it need your approval in a terminal.",
+        exposure.sender.name(email.as_ref())
+    );
+    notices::alert(engine, cx, NewAlert::new(source, text, cx.wall()))
+}
+
+/// Puts the warning into the `reason` of a request for an exposed conversation.
+pub(super) fn add_warning(
+    view: &StoreReader<'_>,
+    request: &mut RequestView,
+) -> Result<(), StoreError> {
+    if let RequestView::Message(held) | RequestView::Task(held) = request
+        && !held.is_stopped()
+        && exposures::of_agent(view, &held.to)?.is_some()
+    {
+        let verdict =
+            held.reason.as_ref().map(|reason| format!(" Judge: {}", reason.as_untrusted()));
+        held.reason = Some(format!("{WARNING}{}", verdict.unwrap_or_default()).into());
+    }
+    Ok(())
+}
+
+/// Whether one of the requests is for an exposed conversation.
+fn reaches_exposed_agent(
+    view: &StoreReader<'_>,
+    request: &AnsweredRequest,
+) -> Result<bool, StoreError> {
+    let agents = match request {
+        AnsweredRequest::Asks { rows, .. } => {
+            let summaries = rows.iter().filter_map(|row| row.shown.as_ref());
+            summaries.filter(|shown| shown.outgoing_to.is_none()).map(|shown| &shown.to).collect()
+        }
+        AnsweredRequest::Unapproved { items, .. } => {
+            items.iter().map(|item| &item.session_name).collect()
+        }
+        AnsweredRequest::Delivered(item) => vec![&item.session_name],
+        AnsweredRequest::Contact(_) | AnsweredRequest::Suggestion(_) => Vec::new(),
+    };
+
+    for agent in agents {
+        if exposures::of_agent(view, agent)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Refuses to allow requests for an exposed conversation. The caller has found that no terminal asks.
+pub(super) fn refuse_if_exposed(
+    view: &StoreReader<'_>,
+    request: &AnsweredRequest,
+) -> CallResult<()> {
+    if reaches_exposed_agent(view, request)? {
+        let message = "that agent's conversation may hold text from your private files, so type /clear in its window, or allow this in a terminal";
+        return Err(CallError::refused(Code::Forbidden, message));
+    }
+    Ok(())
+}

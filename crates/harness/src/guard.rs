@@ -7,6 +7,7 @@
 //! - [`release`] starts the guard before a tool or a command returns the sender's text.
 //! - `schedule` keeps the person's work and the sender's in separate turns.
 //! - `rules` judges each tool call, with `shell_rules`, `strict_line` and `reading_line` for commands.
+//! - `unjudged` finds the calls that a harness answered before the hook saw them.
 //! - `text` has what the model is told.
 
 pub mod outdated_server;
@@ -22,4 +23,5 @@ mod strict_line;
 #[cfg(unix)]
 mod tests;
 pub(crate) mod text;
+pub(crate) mod unjudged;
 pub mod worker_result;

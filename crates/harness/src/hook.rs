@@ -5,11 +5,12 @@
 //! On any error the hook prints nothing and exits successfully, except that a guarded turn's call is then
 //! denied. The debug log has the cause. It acts as the session of the MCP server that the same harness started ([`crate::session_file`]).
 //!
-//! [`run`] reads the event, and `handle_event` passes it on: first to `guarded_call`, then to `tool_call` before a tool, or else to
+//! [`run`] reads the event, and `handle_event` passes it on: first to `guarded_call` or `exposure`, then to `tool_call` before a tool, or else to
 //! `turn_event`, which shows `news` and lets `stop` decide whether the turn may end.
 
 mod activity;
 pub mod direct;
+mod exposure;
 mod guard;
 mod guarded_call;
 mod guarded_ids;
@@ -39,6 +40,8 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use crate::codex;
+use crate::guard::state::is_host_guarded;
+use crate::guard::text::FAILED;
 use crate::hook_state::HookState;
 use crate::input::{Harness, HookEvent, HookEventKind, HookInputError};
 use crate::note::HookNoteLimits;
@@ -115,21 +118,26 @@ impl SenderPattern {
     }
 }
 
-/// Runs a hook on the process's standard streams. Either returns, or exits the process with status
-/// 0.
+/// Runs a hook on the process's standard streams. Either returns, or exits the process.
 pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
     let start = Instant::now();
     let printing = Arc::new(AtomicBool::new(false));
     let extra_seconds = Arc::new(AtomicU64::new(0));
-    let last_resort = Arc::new(OnceLock::<Value>::new());
+    // What a failure prints. It is unset until the event is known.
+    let last_resort = Arc::new(OnceLock::<Option<Value>>::new());
     let give_up = {
         let printing = Arc::clone(&printing);
         let last_resort = Arc::clone(&last_resort);
+        let place = place.cloned();
         move |outcome: &str| {
             // If printing has begun, let it finish, so that no partial document is written.
             if !printing.swap(true, Ordering::SeqCst) {
-                let _ = last_resort.get().map(|denial| writeln!(std::io::stdout(), "{denial}"));
                 log_end(outcome, start);
+                match last_resort.get() {
+                    Some(Some(denial)) => _ = writeln!(std::io::stdout(), "{denial}"),
+                    Some(None) => {}
+                    None => block_if_guarded(place.as_ref()),
+                }
                 std::process::exit(0);
             }
         }
@@ -146,7 +154,11 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
         give_up("timed out");
     });
 
-    let Some(event) = read_event(harness) else { return log_end("input ignored", start) };
+    let event = read_event(harness);
+    if let Err(HookInputError::Unreadable(_) | HookInputError::Json(_)) = event {
+        block_if_guarded(place);
+    }
+    let Ok(event) = event else { return log_end("input ignored", start) };
     let Some(home_location) = place else { return log_end("no home", start) };
     if matches!(event.kind, HookEventKind::Stop { .. }) && !options.wait_workers.is_zero() {
         extra_seconds
@@ -164,15 +176,21 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
         writeln!(stdout, "{document}").and_then(|()| stdout.flush()).is_ok()
     };
     let hook = HookHandler { harness, place: home_location, options, event };
-    if hook.is_before_tool() && hook.is_guarded() {
-        last_resort.get_or_init(|| (harness.row().hooks.deny)(crate::guard::text::FAILED));
-    }
+    last_resort.get_or_init(|| hook.output_after_failure());
     hook.handle_event(
         || session_lookup::find_session_file(harness, home_location, &hook.event),
         &mut print,
         &mut SystemRandom,
     );
     log_end(if printing.load(Ordering::SeqCst) { "printed" } else { "printed nothing" }, start);
+}
+
+/// Exits with the status that stops a call in every harness, if the event that could not be read may be a guarded call.
+fn block_if_guarded(place: Option<&Place>) {
+    if place.is_some_and(is_host_guarded) {
+        let _ = writeln!(std::io::stderr(), "{FAILED}");
+        std::process::exit(2);
+    }
 }
 
 fn log_end(outcome: &str, start: Instant) {
@@ -183,7 +201,7 @@ fn log_end(outcome: &str, start: Instant) {
 type HookPrintFn<'a> = &'a mut dyn FnMut(&Value) -> bool;
 
 /// Reads the event on standard input.
-pub(crate) fn read_event(harness: Harness) -> Option<HookEvent> {
+pub(crate) fn read_event(harness: Harness) -> Result<HookEvent, HookInputError> {
     let event = read_document(std::io::stdin().lock())
         .map_err(HookInputError::Unreadable)
         .and_then(|document| harness.parse_event(&document));
@@ -192,7 +210,7 @@ pub(crate) fn read_event(harness: Harness) -> Option<HookEvent> {
         Ok(event) => tracing::debug!(event = "hook.started", harness, name = event.name),
         Err(cause) => tracing::debug!(event = "hook.ignored", harness, %cause),
     }
-    event.ok()
+    event
 }
 
 /// Reads one JSON document. A short one is returned without waiting for the end of the input,
@@ -232,8 +250,13 @@ impl HookHandler<'_> {
             print(&output);
             return;
         }
+        if self.end_turn_if_exposed(find, print, rng) {
+            return;
+        }
 
         match &self.event.kind {
+            // Qwen Code's batch serves only the guard, and a subagent gets no mail.
+            HookEventKind::Batch { .. } if self.event.is_subagents || !self.event.takes_text => {}
             HookEventKind::BeforeTool { question } => {
                 self.handle_before_tool(question.as_deref(), find, print, rng);
             }
@@ -257,6 +280,16 @@ impl HookHandler<'_> {
                 }
             }
         }
+    }
+
+    /// Returns what keeps a guarded turn from going on unchecked.
+    fn output_after_failure(&self) -> Option<Value> {
+        let output = match self.event.kind {
+            HookEventKind::Batch { .. } => exposure::end_turn_output,
+            _ if self.is_before_tool() => self.harness.row().hooks.deny,
+            _ => return None,
+        };
+        self.is_guarded().then(|| output(FAILED))
     }
 
     /// Returns the command line of the background waiter that this hook spawns, if the agent has a

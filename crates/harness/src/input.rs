@@ -12,6 +12,7 @@ use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::guard::unjudged::{self, FinishedCall};
 pub use crate::table::Harness;
 use crate::table::HookEventTag;
 use crate::tool_input::ToolCall;
@@ -63,19 +64,23 @@ impl Harness {
             HookEventTag::BeforeTool | HookEventTag::Tool | HookEventTag::Permission
         );
         // A subagent gets no mail, but its tool calls count as its parent's.
-        if is_subagents && !has_call {
+        let is_batch = known_event.kind == HookEventTag::Batch;
+        if is_subagents && !has_call && !is_batch {
             return Err(unused_event_error());
         }
         let call = has_call.then(|| raw.parse_tool_call(input)).flatten();
-        let kind =
-            raw.event_kind(known_event.kind, call.as_ref()).ok_or_else(unused_event_error)?;
+        let batch = if is_batch { unjudged::in_batch(input) } else { Vec::new() };
+        let kind = raw.event_kind(known_event.kind, call.as_ref(), &batch);
         let event = HookEvent::new(conversation, known_event.name, kind);
         let event = HookEvent {
             call,
+            batch,
+            starts_empty: known_event.kind == HookEventTag::Start
+                && matches!(raw.source.as_deref(), Some("startup" | "clear" | "new")),
             is_subagents,
             subagent: raw.agent_id.as_ref().and_then(Value::as_str).map(str::to_owned),
             turn: raw.prompt_id.or(raw.turn_id),
-            call_id: raw.tool_use_id,
+            call_id: raw.tool_call_id.or(raw.tool_use_id),
             cwd: raw.cwd,
             permission_mode: raw.permission_mode,
             transcript: raw.transcript_path,
@@ -173,6 +178,8 @@ struct RawHookInput {
     prompt_id: Option<String>,
     turn_id: Option<String>,
     tool_use_id: Option<String>,
+    /// The id that Qwen Code's batch repeats.
+    tool_call_id: Option<String>,
     cwd: Option<PathBuf>,
     transcript_path: Option<PathBuf>,
     source: Option<String>,
@@ -181,15 +188,9 @@ struct RawHookInput {
     last_assistant_message: Option<String>,
     prompt_response: Option<String>,
     tool_name: Option<String>,
-    tool_calls: Option<Vec<RawHookToolName>>,
     stop_hook_active: Option<bool>,
     agent_id: Option<Value>,
     guarded_peer: Option<PersonId>,
-}
-
-#[derive(Deserialize)]
-struct RawHookToolName {
-    tool_name: String,
 }
 
 impl RawHookInput {
@@ -203,8 +204,13 @@ impl RawHookInput {
         Some(ToolCall { tool: Str::cut(self.tool_name.as_deref()?)?, input: tool_input })
     }
 
-    fn event_kind(&self, kind: HookEventTag, call: Option<&ToolCall>) -> Option<HookEventKind> {
-        Some(match kind {
+    fn event_kind(
+        &self,
+        kind: HookEventTag,
+        call: Option<&ToolCall>,
+        batch: &[FinishedCall],
+    ) -> HookEventKind {
+        match kind {
             HookEventTag::Start => HookEventKind::Start {
                 afresh: self.source.as_deref().is_none_or(|source| source == "startup"),
             },
@@ -213,9 +219,9 @@ impl RawHookInput {
                 ours: self.tool_name.as_deref().is_some_and(is_messaging_tool),
             },
             HookEventTag::Batch => {
-                let calls = self.tool_calls.as_ref()?;
+                let mut calls = batch.iter().map(|finished| finished.call.as_ref());
                 HookEventKind::Batch {
-                    ours: calls.iter().all(|call| is_messaging_tool(&call.tool_name)),
+                    ours: calls.all(|call| call.is_some_and(|call| is_messaging_tool(&call.tool))),
                 }
             }
             HookEventTag::BeforeModel => HookEventKind::BeforeModel,
@@ -232,7 +238,7 @@ impl RawHookInput {
             }
             HookEventTag::Interrupt => HookEventKind::Interrupt,
             HookEventTag::End => HookEventKind::End,
-        })
+        }
     }
 }
 
@@ -271,6 +277,10 @@ pub struct HookEvent {
     pub call: Option<ToolCall>,
     /// The harness's id of that call.
     pub call_id: Option<String>,
+    /// The calls of a batch.
+    pub batch: Vec<FinishedCall>,
+    /// Whether a conversation starts without the text of an earlier one.
+    pub starts_empty: bool,
     /// Whether the event that ends the call will report the same tool and input.
     pub names_call: bool,
     /// Whether a subagent makes the call.
@@ -304,6 +314,8 @@ impl HookEvent {
             summary: None,
             call: None,
             call_id: None,
+            batch: Vec::new(),
+            starts_empty: false,
             names_call: true,
             is_subagents: false,
             subagent: None,

@@ -68,7 +68,7 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
     // harness has only one conversation per process.
     let event = match way {
         WakeMethod::Background => None,
-        _ => Some(hook::read_event(harness)?),
+        _ => Some(hook::read_event(harness).ok()?),
     };
     if (hooks.is_headless)(ProcessAncestry::current()?.parent_program()?)
         || session_file::worker::find_hook_worker(place).is_some()

@@ -21,7 +21,7 @@ const HARMLESS_TOOLS: &str = "ToolSearch tool_search tool_search_tool AskUserQue
     request_user_input TodoWrite todo_write todowrite write_todos update_plan update_topic report_intent clockcurr_time clocksleep";
 /// Codex's questions to the person, whose answers arrive as prompts.
 pub(crate) const ASYNC_QUESTION_TOOLS: &str = "request_user_input_async send_message_to_user_async";
-const READ_TOOLS: &str = "Read read read_file view";
+pub(super) const READ_TOOLS: &str = "Read read read_file view";
 const LIST_TOOLS: &str = "LS ls list list_directory";
 pub(crate) const SHELL_TOOLS: &str = "Bash bash run_shell_command";
 const SEARCH_TOOLS: &str =
@@ -133,6 +133,28 @@ pub(crate) fn check_tool_call(
         }
         verdict => verdict,
     }
+}
+
+/// Whether a guarded turn may know all about a path: it is a tracked file, or a place in the worktree that has no file.
+pub(super) fn is_public_path(name: &str, cwd: &Path, worktree: &Path) -> bool {
+    // A harness may trim, expand, unescape or normalise other letters, and so reach another file.
+    let is_plain = |name: &str| {
+        name.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-".contains(letter))
+    };
+    let path = cwd.join(name);
+    if name.trim() != name || name.starts_with(['@', '~']) || without_dots(&path) != path {
+        return false;
+    }
+    if path.is_file() {
+        let reads =
+            ToolCallReadPaths { files: vec![name.to_owned()], ..ToolCallReadPaths::default() };
+        return check_read_paths(&reads, cwd, worktree).is_ok();
+    }
+
+    let real_path = files::destination(&path);
+    real_path
+        .strip_prefix(worktree)
+        .is_ok_and(|inside| inside.iter().all(|part| part.to_str().is_some_and(is_plain)))
 }
 
 /// Whether a name is in a list that is separated by spaces.

@@ -4,6 +4,7 @@
 //! | Extension | Exists for |
 //! |---|---|
 //! | `guard` | a conversation that is guarded now |
+//! | `exposure` | a conversation that may hold private text which a guarded turn obtained |
 //! | `turn` | the id of a turn, call or subagent that was guarded, and so stays guarded |
 //! | `session` | a session with hooks |
 //! | `periods` | a session whose guarded turns have asked to run commands |
@@ -18,6 +19,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use messaging_client::Place;
+use messaging_ipc::exposure::Exposure;
 use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::scalars::{Email, SessionKey};
 use messaging_runtime::ancestry::ProcessIdentity;
@@ -47,7 +49,10 @@ pub struct ConversationGuard {
     pub(crate) worktree: Option<PathBuf>,
     /// The subagents that were already doing the person's work.
     pub(crate) exempt_subagents: Vec<String>,
-    /// The length of the harness's transcript when the guard began, or 0.
+    /// The harness's transcript.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) transcript: Option<PathBuf>,
+    /// Its length when the guard began, or 0.
     #[serde(default)]
     pub(crate) transcript_start: u64,
     /// Whether a tool or a command started it by returning the sender's text, perhaps to a subagent.
@@ -71,6 +76,7 @@ impl ConversationGuard {
             sender_email: None,
             worktree: checkout.map(|checkout| checkout.root),
             exempt_subagents,
+            transcript: None,
             transcript_start: 0,
             began_by_reading: false,
             host: None,
@@ -116,6 +122,18 @@ impl GuardFiles {
 
     pub(crate) fn end_guard(&self, conversation: &str) -> io::Result<()> {
         remove(&self.path(conversation, "guard")?)
+    }
+
+    pub(crate) fn read_exposure(&self, conversation: &str) -> io::Result<Option<Exposure>> {
+        read(&self.path(conversation, "exposure")?)
+    }
+
+    pub(crate) fn record_exposure(
+        &self,
+        conversation: &str,
+        exposure: &Exposure,
+    ) -> io::Result<()> {
+        write(&self.path(conversation, "exposure")?, exposure)
     }
 
     /// Returns the guard under which a turn, call or subagent ran.
@@ -179,7 +197,7 @@ impl GuardFiles {
         self.path(owner, &format!("{hash}.{extension}"))
     }
 
-    /// Deletes the old files of whatever no longer runs. A conversation's guard stays, because it can be resumed.
+    /// Deletes the old files of whatever no longer runs. A conversation's guard and exposure stay, because it can be resumed.
     pub(super) fn prune(&self, place: &Place) {
         let running_prefixes = LazyCell::new(|| running_file_prefixes(place));
         for entry in fs::read_dir(&self.0).into_iter().flatten().flatten() {
@@ -197,6 +215,17 @@ impl GuardFiles {
             }
         }
     }
+}
+
+/// Whether a conversation of the harness that started this process is guarded, or may be.
+pub(crate) fn is_host_guarded(place: &Place) -> bool {
+    let Some(files) = GuardFiles::of(place) else { return false };
+    let sessions = session_file::of_this_host(place)
+        .into_iter()
+        .chain(session_file::worker::find_hook_worker(place));
+    sessions
+        .filter_map(|file| read_unlocked(&file.shown).conversation)
+        .any(|conversation| !matches!(files.read_guard(&conversation), Ok(None)))
 }
 
 /// Lists the starts of the file names of all running sessions, with their conversations and servers.

@@ -289,3 +289,44 @@ fn every_read_outside_git_needs_approval() {
         Err(GuardRefusalReason::NeedsApproval)
     );
 }
+
+#[test]
+fn an_unjudged_call_is_harmless_only_if_it_cannot_have_looked_into_a_private_file() {
+    let repo = GuardRepoFixture::new();
+    let is_harmless = |tool: &str, input: Value, response: &str| {
+        let call = json!({"tool_use_id": "t", "tool_name": tool, "tool_input": input, "tool_response": response});
+        let batch = json!({"tool_calls": [call]}).to_string().replace("SURROGATE", r"\ud800");
+        super::unjudged::in_batch(batch.as_bytes())[0].is_harmless(
+            None,
+            Some(&repo.root),
+            Some(&repo.root),
+        )
+    };
+    let refused = "<tool_use_error>No.</tool_use_error>";
+
+    for tool in ["Edit", "NotebookEdit", "FutureTool"] {
+        for path in ["a", "alias", "src/b c", "src", "missing.txt"] {
+            assert!(is_harmless(tool, json!({"file_path": path}), refused), "{path}");
+        }
+        for path in [
+            ".env",
+            " .env",
+            r".e\nv",
+            "secret",
+            "~/a",
+            "away/x",
+            "away/../a",
+            "x/../.env",
+            "inner/a",
+            ".git/config",
+        ] {
+            assert!(!is_harmless(tool, json!({"file_path": path}), refused), "{path}");
+        }
+        assert!(!is_harmless(tool, json!({"file_path": "a", "files": [".env"]}), refused));
+        assert!(!is_harmless(tool, json!({"file_path": "a", "old_string": "SURROGATE"}), refused));
+        assert!(!is_harmless(tool, json!({"file_path": "a"}), "It ran."));
+    }
+    assert!(is_harmless("Read", json!({"file_path": "/missing.exe"}), refused));
+    assert!(is_harmless("Read", json!({"file_path": "a"}), "It ran."));
+    assert!(!is_harmless("Read", json!({"file_path": ".env"}), "It ran."));
+}

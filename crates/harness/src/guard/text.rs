@@ -10,6 +10,12 @@ use messaging_runtime::program::quoted;
 
 /// For any failure of the hook during a guard.
 pub(crate) const FAILED: &str = "Messaging could not check this call in a guarded turn, so it did not run. Your person's next prompt ends the guard.";
+/// The window shows this to the person, and the model finds it in its next request.
+pub(crate) const EXPOSED: &str = "Messaging ended this guarded turn: a call in this conversation may have revealed a private file before \
+    the guard could check it. Type /clear to forget its result. Until then, other people's questions need approval in a terminal.";
+pub(crate) const NEEDS_NEW_APPROVAL: &str = "This call did not run. This conversation may hold text from a private file, so your person \
+    must allow the request again, in a terminal. End your turn.";
+pub(crate) const PRIVATE_EDIT: &str = "This call did not run. A guarded turn cannot edit a file that git does not track. Say so in your answer.";
 pub(crate) const OUTLIVED: &str =
     "This call belongs to a guarded turn that has ended, so it did not run. Stop this work.";
 pub(crate) const SUBAGENT: &str = "The main agent is answering a guarded sender, so subagents cannot use messaging now. Go on without it, or try again later.";

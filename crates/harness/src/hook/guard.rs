@@ -106,6 +106,10 @@ impl HookHandler<'_> {
         };
 
         match self.recorded_guard(conversation)? {
+            // The person's own edits may lie between the guard's first turn and this one.
+            Some(guard) if self.harness.validates_calls_first() => {
+                self.start_guard(session_file, conversation, &self.with_transcript_end(guard))
+            }
             Some(guard) => self.start_guard(session_file, conversation, &guard),
             None if note::is_own_work(prompt)
                 && !is_follow_up
@@ -141,7 +145,7 @@ impl HookHandler<'_> {
             && let Some(session_file) = find()
             && !read_unlocked(&session_file.shown).turn.is_running()
         {
-            self.start_guard(&session_file, conversation, &guard)?;
+            self.start_guard(&session_file, conversation, &self.with_transcript_end(guard))?;
         }
         Ok(())
     }
@@ -154,10 +158,17 @@ impl HookHandler<'_> {
         exempt_subagents: Vec<String>,
     ) -> ConversationGuard {
         let folder = session_file.record.cwd.as_deref().or(self.event.cwd.as_deref());
-        let transcript = self.event.transcript.as_ref().and_then(|path| path.metadata().ok());
+        self.with_transcript_end(ConversationGuard::new(sender, folder, exempt_subagents))
+    }
+
+    /// Lets a guard's part of the transcript begin now.
+    pub(super) fn with_transcript_end(&self, guard: ConversationGuard) -> ConversationGuard {
+        let transcript = self.event.transcript.clone();
+        let metadata = transcript.as_ref().and_then(|path| path.metadata().ok());
         ConversationGuard {
-            transcript_start: transcript.map_or(0, |found| found.len()),
-            ..ConversationGuard::new(sender, folder, exempt_subagents)
+            transcript,
+            transcript_start: metadata.map_or(0, |found| found.len()),
+            ..guard
         }
     }
 

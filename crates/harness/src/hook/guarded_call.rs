@@ -13,7 +13,7 @@ use super::HookHandler;
 use crate::guard::periods::GuardedPeriods;
 use crate::guard::rules::{self, ASYNC_QUESTION_TOOLS, GuardRefusalReason, is_in_word_list};
 use crate::guard::state::{ConversationGuard, GuardFiles};
-use crate::guard::text;
+use crate::guard::{text, unjudged};
 use crate::session_file::LoadedSessionFile;
 use crate::tool_input::ToolInput;
 
@@ -28,6 +28,26 @@ struct GuardedConversation<'a> {
 impl HookHandler<'_> {
     /// Returns the output that decides the call, or `None` to leave it to the harness.
     pub(super) fn enforce_guard(&self, session_file: Option<&LoadedSessionFile>) -> Option<Value> {
+        // Right and wrong guesses must look alike. Gemini CLI skips our question for a wrong one, and Claude Code the whole
+        // hook. So nobody is asked, and the call stays unjudged.
+        if self.is_guess_about_private_file() {
+            return self.deny(text::PRIVATE_EDIT);
+        }
+
+        let output = self.decide_about_call(session_file);
+        if session_file.is_some() || output.is_some() {
+            self.mark_call_judged();
+        }
+        output
+    }
+
+    fn is_guess_about_private_file(&self) -> bool {
+        let Some(call) = &self.event.call else { return false };
+        let Ok(Some(guard)) = self.callers_guard() else { return false };
+        unjudged::confirms_guess(call, self.event.cwd.as_deref(), guard.worktree.as_deref())
+    }
+
+    fn decide_about_call(&self, session_file: Option<&LoadedSessionFile>) -> Option<Value> {
         let guard_files = self.guard_files()?;
         let event_conversation = &self.event.conversation;
         let recorded_conversation = session_file.map_or_else(
@@ -78,6 +98,9 @@ impl HookHandler<'_> {
             if guard.exempt_subagents.contains(subagent) {
                 return Ok(None);
             }
+        }
+        if self.needs_new_approval(files, guard, session_file)? {
+            return Ok(self.deny(text::NEEDS_NEW_APPROVAL));
         }
         self.record_guarded_ids(conversation)?;
         self.judge_call(&GuardedConversation { id: conversation, guard, files, session_file })

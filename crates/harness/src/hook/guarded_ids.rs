@@ -36,6 +36,15 @@ impl HookHandler<'_> {
         !matches!(guards, [Ok(None), Ok(None)])
     }
 
+    /// Returns the guard that applies to the agent or subagent behind this event.
+    pub(super) fn callers_guard(&self) -> io::Result<Option<ConversationGuard>> {
+        let subagent = self.event.subagent.as_ref();
+        let applies = |guard: &ConversationGuard| {
+            subagent.is_none_or(|id| !guard.exempt_subagents.contains(id))
+        };
+        Ok(self.recorded_guard(&self.event.conversation)?.or(self.load_guard()?.filter(applies)))
+    }
+
     /// Returns the guard of the turn, subagent or call that is behind this event.
     pub(super) fn recorded_guard(
         &self,

@@ -12,6 +12,7 @@ use messaging_core::file::StoredFile;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
 use messaging_harness::attach::AttachmentPolicy;
 use messaging_harness::guard::release::{GuardedTextFilter, WithheldTextError};
+use messaging_harness::provider::window;
 use messaging_harness::session_file::{self, SessionFile, SessionFileRecord};
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_ipc::call::{EventsSubscribe, SessionRegister};
@@ -364,6 +365,7 @@ impl McpDaemonLink {
             }
             (first_attempt, _) => first_attempt?,
         };
+        self.with_session_file(|file| window::record_at_start(file, &registered.name));
         // This connection also keeps the sessions of the server's additional conversations alive.
         let additional_sessions =
             self.with_session_file(SessionFile::additional_sessions).unwrap_or_default();

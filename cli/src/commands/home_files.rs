@@ -111,7 +111,7 @@ fn is_own_folder(names: &[&str]) -> bool {
         []
         | ["archive" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
         | ["scp" | "setup" | "tau" | "web"]
-        | ["harness", "guards" | "logs" | "merges" | "workers" | "worktrees"]
+        | ["harness", "guards" | "logs" | "merges" | "providers" | "workers" | "worktrees"]
         | ["harness", "workers", "open" | "branch" | "closed" | "windows"]
         | ["harness", "worktrees", _]
         | ["relay", "relay.db-files"]
@@ -210,6 +210,7 @@ fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
         _ if is_temporary(name) => true,
         ([], "seat" | "shown") => true,
         ([], _) => matches!(*name, "lock" | "gemini-worker.toml"),
+        (["providers"], "json") => has_members(path, &["server", "provider"]),
         (["guards"], "mark") => is_empty(),
         (["guards"], "periods") => has_members(path, &["periods"]),
         (["guards"], "result") => has_members(path, &["ownAnswer"]),

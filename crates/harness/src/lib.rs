@@ -15,6 +15,7 @@
 //! - [`caller`]: who runs a command. [`approval`]: which tool calls need the person's approval.
 //!   [`attach`]: which files an agent may attach by path.
 //! - [`transcript`] collects a worker's output, with each harness's reader from the table. `messaging-worker` runs workers.
+//! - [`provider`] works out where a harness sends its requests.
 //! - [`guard`] limits a turn that serves an untrusted sender.
 //! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
 #![forbid(unsafe_code)]
@@ -30,6 +31,7 @@ pub mod hook;
 pub mod hook_state;
 pub mod input;
 pub mod note;
+pub mod provider;
 pub mod save;
 pub mod session_file;
 pub mod settings;

@@ -50,6 +50,13 @@ impl ProcessIdentity {
         SystemProcessTable.program(self.pid)
     }
 
+    /// Returns its arguments, without the program's name.
+    #[must_use]
+    pub fn arguments(&self) -> Vec<String> {
+        let arguments = SystemProcessTable.arguments(self.pid);
+        arguments.iter().skip(1).map(|argument| argument.to_string_lossy().into_owned()).collect()
+    }
+
     /// Whether one of its arguments is among `words`, alone or as `word=value`.
     #[must_use]
     pub fn has_argument(&self, words: &[&str]) -> bool {

@@ -15,6 +15,7 @@ use messaging_ipc::scalars::SessionKey;
 
 use crate::note::HookNote;
 use crate::note::long::{self, FullInboxMessage, FullMessagesById};
+use crate::provider::window;
 use crate::session_file::LoadedSessionFile;
 
 /// A daemon connection and the session that a hook acts as.
@@ -32,6 +33,7 @@ impl<'a> HookDaemonSession<'a> {
         register: &Register,
     ) -> Option<Self> {
         let registered = daemon.call::<SessionRegister>(register).ok()?;
+        window::record_in_hook(session_file, &registered.name);
         Some(Self { daemon, session_file, registered })
     }
 

@@ -1,0 +1,243 @@
+//! Works out Claude Code's provider.
+//! Spec: §11 "Shares"
+
+use std::path::PathBuf;
+
+use messaging_core::input;
+use serde_json::Value;
+
+use super::{
+    ProviderError, ProviderRoute, SettingsReader, Variables, aws, managed_file, refuse_variables,
+    settings_path, value_of,
+};
+use crate::setup::{edit, with_drop_ins};
+use crate::table::Harness;
+
+/// The variable with extra headers, one a line.
+pub const HEADERS: &str = "ANTHROPIC_CUSTOM_HEADERS";
+const FOLDER: &str = "CLAUDE_CONFIG_DIR";
+
+/// The variables of a cloud that serves Claude.
+pub struct ClaudeCloud {
+    /// The one that selects the cloud.
+    pub switch: &'static str,
+    /// The one for an API key, if the cloud accepts any.
+    pub key: Option<&'static str>,
+    /// Patterns for those of a person's own sign-in.
+    pub sign_in: &'static [&'static str],
+    base_url: &'static str,
+    /// The usual host, with `{}` for the location.
+    host: &'static str,
+    location: CloudLocation,
+    account: &'static [&'static str],
+}
+
+#[derive(PartialEq, Eq)]
+enum CloudLocation {
+    Aws,
+    /// A region's variable, and its default.
+    Region(&'static str, &'static str),
+    /// The variable that names the customer's own resource.
+    Resource(&'static str),
+}
+
+/// A user's and an administrator's settings, without any project's.
+pub struct ClaudeSettings {
+    /// The user's settings folder.
+    pub folder: PathBuf,
+    /// The variables, after the files have added theirs.
+    pub variables: Variables,
+    /// The files' texts. A later one overrides an earlier one.
+    layers: Vec<String>,
+}
+
+impl ClaudeSettings {
+    /// Reads the settings that Claude Code would find with these variables.
+    pub fn read(variables: &Variables, reader: SettingsReader<'_>) -> Result<Self, ProviderError> {
+        let folder = folder(variables)?;
+        let own_files = [
+            settings_path(variables, FOLDER, "")?.join(".claude.json"),
+            folder.join("settings.json"),
+        ];
+        let managed_files = managed_file(Harness::ClaudeCode).map(|file| with_drop_ins(&file));
+
+        let mut settings = Self { folder, variables: variables.clone(), layers: Vec::new() };
+        for file in own_files.into_iter().chain(managed_files.into_iter().flatten()) {
+            let text = reader.read(&file)?;
+            let added = edit::get(&text, &["env"]).map_err(|_| ProviderError::syntax(&file))?;
+            for (name, value) in added.iter().filter_map(Value::as_object).flatten() {
+                let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+                settings.variables.insert(name.clone(), value);
+            }
+            settings.layers.push(text);
+        }
+
+        // Only the variables of `.claude.json` count.
+        settings.layers.remove(0);
+        add_region(&mut settings.variables, reader)?;
+        Ok(settings)
+    }
+
+    /// Returns a top-level setting.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<Value> {
+        let found = self.layers.iter().rev().find_map(|text| edit::get(text, &[name]).ok()?);
+        found.filter(|value| !value.is_null())
+    }
+}
+
+/// Lists the clouds that are switched on.
+pub fn clouds(variables: &Variables) -> impl Iterator<Item = &'static ClaudeCloud> {
+    CLOUDS
+        .iter()
+        .filter(|cloud| value_of(variables, cloud.switch).and_then(input::switch) == Some(true))
+}
+
+/// Returns where Claude Code sends its requests with these variables.
+pub fn route(variables: &Variables) -> Result<ProviderRoute, ProviderError> {
+    let unknown_switches = variables.keys().map(String::as_str).filter(|name| {
+        name.strip_prefix("CLAUDE_CODE_USE_").is_some_and(|feature| !FEATURES.contains(&feature))
+            && CLOUDS.iter().all(|cloud| cloud.switch != *name)
+    });
+    refuse_variables(variables, unknown_switches.chain(HIDDEN_HOSTS))?;
+
+    let clouds: Vec<_> = clouds(variables).collect();
+    let name = clouds.iter().map(|cloud| cloud.switch).collect::<Vec<_>>().join(" with ");
+    // Only Bedrock's two endpoints work together, with the same key.
+    if clouds.windows(2).any(|pair| pair[0].key.is_none() || pair[0].key != pair[1].key) {
+        return Err(ProviderError::Unsupported(name));
+    }
+
+    let mut urls =
+        clouds.iter().map(|cloud| cloud.url(variables)).collect::<Result<Vec<_>, _>>()?;
+    if urls.is_empty() {
+        urls.push(
+            value_of(variables, "ANTHROPIC_BASE_URL")
+                .unwrap_or("https://api.anthropic.com")
+                .to_owned(),
+        );
+    }
+    let region = clouds.first().and_then(|cloud| cloud.region(variables));
+    let account_variables = clouds.iter().flat_map(|cloud| cloud.account).chain(&[HEADERS]);
+    let account: Vec<_> = account_variables.map(|name| value_of(variables, name)).collect();
+    Ok(ProviderRoute::new(&name, &urls, region, &account))
+}
+
+pub(super) fn folder(variables: &Variables) -> Result<PathBuf, ProviderError> {
+    settings_path(variables, FOLDER, ".claude")
+}
+
+/// Adds the region from AWS's files, if the provider is there.
+pub(super) fn add_region(
+    variables: &mut Variables,
+    reader: SettingsReader<'_>,
+) -> Result<(), ProviderError> {
+    let Some(cloud) = clouds(variables).find(|cloud| cloud.location == CloudLocation::Aws) else {
+        return Ok(());
+    };
+    let has_base_url = value_of(variables, cloud.base_url).is_some();
+    aws::add_region(variables, has_base_url, reader)
+}
+
+impl ClaudeCloud {
+    fn region<'a>(&self, variables: &'a Variables) -> Option<&'a str> {
+        match self.location {
+            CloudLocation::Aws => aws::region(variables).or(Some("us-east-1")),
+            CloudLocation::Region(name, default) => value_of(variables, name).or(Some(default)),
+            CloudLocation::Resource(_) => None,
+        }
+    }
+
+    fn url(&self, variables: &Variables) -> Result<String, ProviderError> {
+        if let Some(url) = value_of(variables, self.base_url) {
+            return Ok(url.to_owned());
+        }
+
+        let location = match self.location {
+            CloudLocation::Resource(name) => {
+                value_of(variables, name).ok_or(ProviderError::Unset(name))?
+            }
+            _ => self.region(variables).unwrap_or_default(),
+        };
+        let host = match (self.switch, location) {
+            ("CLAUDE_CODE_USE_VERTEX", "global") => "aiplatform.googleapis.com",
+            ("CLAUDE_CODE_USE_VERTEX", "eu" | "us") => "aiplatform.{}.rep.googleapis.com",
+            _ => self.host,
+        };
+        Ok(format!("https://{}", host.replace("{}", location)))
+    }
+}
+
+/// The `CLAUDE_CODE_USE_` switches that select no provider.
+const FEATURES: [&str; 4] = ["CCR_V2", "COWORK_PLUGINS", "NATIVE_FILE_SEARCH", "POWERSHELL_TOOL"];
+/// The variables that lead to a host without naming it.
+const HIDDEN_HOSTS: [&str; 3] =
+    ["ANTHROPIC_CONFIG_DIR", "ANTHROPIC_PROFILE", "ANTHROPIC_UNIX_SOCKET"];
+
+const AWS_SIGN_IN: &[&str] = &["AWS_*"];
+const GOOGLE_SIGN_IN: &[&str] = &[
+    "CLOUD_ML_REGION",
+    "CLOUDSDK_*",
+    "GCLOUD_PROJECT",
+    "GOOGLE_*",
+    "METADATA_SERVER_DETECTION",
+    "VERTEX_*",
+];
+
+/// Every cloud that we know.
+pub const CLOUDS: &[ClaudeCloud] = &[
+    ClaudeCloud {
+        switch: "CLAUDE_CODE_USE_BEDROCK",
+        key: Some("AWS_BEARER_TOKEN_BEDROCK"),
+        sign_in: AWS_SIGN_IN,
+        base_url: "ANTHROPIC_BEDROCK_BASE_URL",
+        host: "bedrock-runtime.{}.amazonaws.com",
+        location: CloudLocation::Aws,
+        account: &[aws::PROFILE, "ANTHROPIC_BEDROCK_REGION_PREFIX"],
+    },
+    ClaudeCloud {
+        switch: "CLAUDE_CODE_USE_MANTLE",
+        key: Some("AWS_BEARER_TOKEN_BEDROCK"),
+        sign_in: AWS_SIGN_IN,
+        base_url: "ANTHROPIC_BEDROCK_MANTLE_BASE_URL",
+        host: "bedrock-mantle.{}.api.aws",
+        location: CloudLocation::Aws,
+        account: &[aws::PROFILE],
+    },
+    ClaudeCloud {
+        switch: "CLAUDE_CODE_USE_ANTHROPIC_AWS",
+        key: Some("ANTHROPIC_AWS_API_KEY"),
+        sign_in: AWS_SIGN_IN,
+        base_url: "ANTHROPIC_AWS_BASE_URL",
+        host: "aws-external-anthropic.{}.api.aws",
+        location: CloudLocation::Aws,
+        account: &[aws::PROFILE, "ANTHROPIC_AWS_WORKSPACE_ID"],
+    },
+    ClaudeCloud {
+        switch: "CLAUDE_CODE_USE_FOUNDRY",
+        key: Some("ANTHROPIC_FOUNDRY_API_KEY"),
+        sign_in: &["AZURE_*"],
+        base_url: "ANTHROPIC_FOUNDRY_BASE_URL",
+        host: "{}.services.ai.azure.com",
+        location: CloudLocation::Resource("ANTHROPIC_FOUNDRY_RESOURCE"),
+        account: &[],
+    },
+    ClaudeCloud {
+        switch: "CLAUDE_CODE_USE_VERTEX",
+        key: None,
+        sign_in: GOOGLE_SIGN_IN,
+        base_url: "ANTHROPIC_VERTEX_BASE_URL",
+        host: "{}-aiplatform.googleapis.com",
+        location: CloudLocation::Region("CLOUD_ML_REGION", "us-east5"),
+        account: &["ANTHROPIC_VERTEX_PROJECT_ID", "GOOGLE_CLOUD_PROJECT"],
+    },
+    ClaudeCloud {
+        switch: "CLAUDE_CODE_USE_ANTHROPIC_GOOGLE_CLOUD",
+        key: None,
+        sign_in: GOOGLE_SIGN_IN,
+        base_url: "ANTHROPIC_GOOGLE_CLOUD_BASE_URL",
+        host: "claude.googleapis.com",
+        location: CloudLocation::Region("ANTHROPIC_GOOGLE_CLOUD_LOCATION", "global"),
+        account: &["ANTHROPIC_GOOGLE_CLOUD_PROJECT", "ANTHROPIC_GOOGLE_CLOUD_WORKSPACE_ID"],
+    },
+];

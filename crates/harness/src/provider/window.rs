@@ -1,0 +1,161 @@
+//! Records the provider of each agent's window, so that a fresh answer can refuse to use another.
+//! Spec: §11 "Shares"
+//!
+//! A model can influence a record, for example through a project's settings. So a record is only
+//! compared with the owner's own settings, and no run takes anything from it.
+
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use messaging_client::Place;
+use messaging_core::ids::SessionName;
+use messaging_runtime::ancestry::ProcessIdentity;
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::codex::{self, CodexSettings};
+use super::{ProviderRoute, SettingsReader, Variables, claude_code, own_variables};
+use crate::folder;
+use crate::hook_state::read_unlocked;
+use crate::session_file::{LoadedSessionFile, SessionFile};
+use crate::table::Harness;
+
+/// The folder in the home's `harness` with one record for each agent's name.
+const RECORDS_FOLDER: &str = "providers";
+/// The age at which the record of a closed window is deleted.
+const RECORD_AGE: Duration = Duration::from_secs(90 * 86_400);
+const FIRST_LINE_BYTES: u64 = 1 << 20;
+
+/// The provider that a window uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct WindowProvider {
+    /// Where its requests go.
+    pub route: ProviderRoute,
+    /// People keep a second account in a second folder.
+    settings_folder: String,
+}
+
+#[derive(PartialEq, Eq, Serialize, Deserialize)]
+struct WindowRecord {
+    server: ProcessIdentity,
+    provider: Option<WindowProvider>,
+}
+
+impl WindowProvider {
+    /// Returns the provider of the latest window with this name, if it is known.
+    #[must_use]
+    pub fn of(place: &Place, agent: &SessionName) -> Option<Self> {
+        read_record(&record_path(&folder::state_dir(place)?, agent))?.provider
+    }
+
+    /// Whether a harness that this process starts with `route` has the same provider.
+    #[must_use]
+    pub fn is_same_as(&self, harness: Harness, route: &ProviderRoute) -> bool {
+        self.route.fingerprint == route.fingerprint
+            && settings_folder(harness, &own_variables()).as_ref() == Some(&self.settings_folder)
+    }
+
+    /// Works out the provider of the harness that started this process.
+    fn detect(harness: Harness, host: ProcessIdentity) -> Option<Self> {
+        let reader = SettingsReader { is_agent_writable: &|_| false };
+        // Claude Code passes on the variables from all its settings, and Codex hardly any.
+        let mut variables = own_variables();
+        let route = if harness == Harness::Codex {
+            variables = host.variables().into_iter().collect();
+            CodexSettings::read(&variables, &host.arguments(), reader).ok()?.route()
+        } else {
+            claude_code::add_region(&mut variables, reader).ok()?;
+            claude_code::route(&variables)
+        };
+        Some(Self { route: route.ok()?, settings_folder: settings_folder(harness, &variables)? })
+    }
+}
+
+/// Records the provider when a window's MCP server first registers.
+pub fn record_at_start(session_file: &SessionFile, agent: &SessionName) {
+    update_record(&session_file.to_loaded(), agent, |_, provider| provider);
+}
+
+/// Updates the record in a hook. Claude Code reloads its settings, and a conversation of Codex can bring its own provider.
+pub(crate) fn record_in_hook(session_file: &LoadedSessionFile, agent: &SessionName) {
+    update_record(session_file, agent, |harness, provider| match harness {
+        Harness::Codex => provider.filter(|provider| {
+            transcript_provider(session_file).is_none_or(|name| name == provider.route.name)
+        }),
+        _ => WindowProvider::detect(harness, session_file.host()?),
+    });
+}
+
+fn update_record(
+    session_file: &LoadedSessionFile,
+    agent: &SessionName,
+    update: impl FnOnce(Harness, Option<WindowProvider>) -> Option<WindowProvider>,
+) {
+    let Some(harness @ (Harness::ClaudeCode | Harness::Codex)) =
+        Harness::parse(session_file.record.agent.as_str())
+    else {
+        return;
+    };
+    let path = record_path(files::folder_of(&session_file.shown), agent);
+    let server = session_file.record.server;
+
+    let stored = read_record(&path).filter(|record| record.server == server);
+    let provider = match &stored {
+        Some(record) => record.provider.clone(),
+        None => session_file.host().and_then(|host| WindowProvider::detect(harness, host)),
+    };
+    let record = WindowRecord { server, provider: update(harness, provider) };
+    if stored.as_ref() == Some(&record) || !folder::prepare(files::folder_of(&path)) {
+        return;
+    }
+
+    delete_old_records(files::folder_of(&path));
+    if files::replace(&path, json!(record).to_string().as_bytes()).is_err() {
+        // Without a record the provider is unknown, which refuses a fresh answer.
+        let _ = std::fs::remove_file(&path);
+    }
+}
+
+/// Returns the provider with which a conversation of Codex began.
+fn transcript_provider(session_file: &LoadedSessionFile) -> Option<String> {
+    let state = read_unlocked(&session_file.shown);
+    let (transcript, _) = state.turn.transcript()?;
+    let file = transcript.is_file().then(|| File::open(transcript).ok())??;
+    let line = BufReader::new(file.take(FIRST_LINE_BYTES)).lines().next()?.ok()?;
+    Some(
+        serde_json::from_str::<Value>(&line).ok()?["payload"]["model_provider"]
+            .as_str()?
+            .to_owned(),
+    )
+}
+
+fn settings_folder(harness: Harness, variables: &Variables) -> Option<String> {
+    let folder = match harness {
+        Harness::Codex => codex::folder(variables),
+        _ => claude_code::folder(variables),
+    };
+    Some(files::destination(&folder.ok()?).display().to_string())
+}
+
+fn record_path(state_folder: &Path, agent: &SessionName) -> PathBuf {
+    state_folder.join(RECORDS_FOLDER).join(format!("agent-{agent}.json"))
+}
+
+fn read_record(path: &Path) -> Option<WindowRecord> {
+    serde_json::from_str(&folder::read(path)?).ok()
+}
+
+fn delete_old_records(folder: &Path) {
+    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+        let age = entry.metadata().ok().and_then(|file| file.modified().ok()?.elapsed().ok());
+        if age > Some(RECORD_AGE)
+            && read_record(&entry.path()).is_some_and(|record| !record.server.is_running())
+        {
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+}

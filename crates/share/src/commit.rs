@@ -1,20 +1,19 @@
 //! Lists and reads the shared files of one commit. All text leaves this module redacted.
 //! Spec: §11 "Shares"
 
-use std::io::{self, BufRead, BufReader, Seek as _, Write as _};
-use std::ops::ControlFlow;
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader};
 use std::process::Stdio;
 
 use messaging_core::secrets;
 use serde::{Deserialize, Serialize};
 
-use crate::repository::Repository;
-use crate::{ShareError, prefilter};
+use crate::encoding::{self, FileEncoding};
+use crate::repository::{Repository, input_file};
+use crate::{ShareError, prefilter, redact};
 
 /// The size above which a file is listed, but neither read nor searched.
 const MAX_FILE_BYTES: usize = 10_000_000;
-/// How much of a file's start decides whether it is binary, as in git.
-const SAMPLE_BYTES: usize = 8000;
 
 /// Everything that the file server knows.
 #[derive(Serialize, Deserialize)]
@@ -33,14 +32,14 @@ pub(crate) struct CommittedFile {
 }
 
 impl CommittedFile {
-    /// Parses an entry of `git ls-tree --long`. Links and submodules give `None`.
+    /// Parses an entry of `git ls-tree`. Links and submodules give `None`.
     fn parse(entry: &str) -> Option<Self> {
         let (header, path) = entry.strip_prefix("100")?.split_once('\t')?;
         let mut fields = header.split_ascii_whitespace();
         Some(Self {
-            path: path.replace('\n', "\\n"),
+            path: redact::path(path).replace('\n', "\\n"),
             blob: fields.nth(2)?.to_owned(),
-            size: fields.next()?.parse().ok(),
+            size: fields.next().and_then(|size| size.parse().ok()),
         })
     }
 
@@ -51,30 +50,72 @@ impl CommittedFile {
 
 impl SharedCommit {
     pub(crate) fn list_files(&self) -> Result<Vec<CommittedFile>, ShareError> {
-        let mut args = vec!["ls-tree", "-rz", "--long", "--full-tree", &self.id, "--"];
+        let mut files = self.list_tree("-rzl").or_else(|_| self.list_partial_clone())?;
+
+        // Redacting can give several files the same name.
+        let mut counts = BTreeMap::<String, usize>::new();
+        for file in files.iter_mut().filter(|file| file.path.contains("[redacted")) {
+            let count = counts.entry(file.path.clone()).or_default();
+            *count += 1;
+            if *count > 1 {
+                file.path += &format!(" ({count})");
+            }
+        }
+        Ok(files)
+    }
+
+    fn list_tree(&self, flags: &str) -> Result<Vec<CommittedFile>, ShareError> {
+        let mut args = vec!["ls-tree", flags, "--full-tree", &self.id, "--"];
         args.extend(self.paths.iter().map(String::as_str));
         Ok(self.repository.run(&args)?.split('\0').filter_map(CommittedFile::parse).collect())
     }
 
-    /// Calls `visit` with each readable text file, until it breaks. Files without the lowercase
-    /// `query` may be skipped. One file is in memory at a time.
-    pub(crate) fn read_each(
+    /// Asks only for the sizes of downloaded files, because git 2.39 fails at a missing one.
+    fn list_partial_clone(&self) -> Result<Vec<CommittedFile>, ShareError> {
+        let git = &self.repository;
+        let tree = format!("{}^{{tree}}", self.id);
+        let downloaded = git.run(&[
+            "rev-list",
+            "--objects",
+            "--no-object-names",
+            "--missing=allow-any",
+            &tree,
+            "--",
+        ])?;
+        let mut command =
+            git.command(&["cat-file", "--batch-check=%(objectname) %(objectsize)"])?;
+        let lines = git.output_of(command.stdin(input_file(&downloaded)?))?;
+        let sizes: BTreeMap<_, _> = lines.lines().filter_map(|line| line.split_once(' ')).collect();
+
+        let mut files = self.list_tree("-rz")?;
+        for file in &mut files {
+            file.size = sizes.get(file.blob.as_str()).and_then(|size| size.parse().ok());
+        }
+        Ok(files)
+    }
+
+    /// Returns the day of the commit, as in `2026-03-14`.
+    pub(crate) fn date(&self) -> Result<String, ShareError> {
+        let lines = self.repository.run(&["rev-list", "-1", "--format=%cs", &self.id, "--"])?;
+        Ok(lines.lines().nth(1).unwrap_or("an unknown date").to_owned())
+    }
+
+    /// Calls `visit` with each readable file. The text of a file without the lowercase `query` may
+    /// be empty. One file is in memory at a time.
+    pub(crate) fn read_each<'a>(
         &self,
-        files: &[&CommittedFile],
+        files: &[&'a CommittedFile],
         query: &str,
-        visit: impl FnMut(&CommittedFile, &str) -> ControlFlow<()>,
+        visit: impl FnMut(&'a CommittedFile, &str, FileEncoding),
     ) -> Result<(), ShareError> {
         let files = files.iter().copied().filter(|file| file.is_readable());
         let blobs: String = files.clone().flat_map(|file| [&file.blob, "\n"]).collect();
-        let mut input = tempfile::tempfile()?;
-        input.write_all(blobs.as_bytes())?;
-        input.rewind()?;
 
         let (output, writer) = io::pipe()?;
         let mut git = self
             .repository
             .command(&["cat-file", "--batch=", "--buffer"])?
-            .stdin(input)
+            .stdin(input_file(&blobs)?)
             .stdout(writer)
             .stderr(Stdio::null())
             .spawn()?;
@@ -90,7 +131,7 @@ fn visit_blobs<'a>(
     mut output: impl BufRead,
     files: impl Iterator<Item = &'a CommittedFile>,
     query: &str,
-    mut visit: impl FnMut(&CommittedFile, &str) -> ControlFlow<()>,
+    mut visit: impl FnMut(&'a CommittedFile, &str, FileEncoding),
 ) -> io::Result<()> {
     for file in files {
         let mut framed = vec![0; file.size.unwrap_or_default() + 2];
@@ -98,16 +139,11 @@ fn visit_blobs<'a>(
         let [b'\n', bytes @ .., b'\n'] = &framed[..] else {
             return Err(io::Error::other("the repository lacks a shared file"));
         };
-        if bytes[..bytes.len().min(SAMPLE_BYTES)].contains(&0) {
-            continue;
-        }
 
-        // `from_utf8` is much faster than the lossy conversion.
-        let text =
-            str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Into::into);
-        if prefilter::may_match(&text, query) && visit(file, &secrets::redact(&text)).is_break() {
-            break;
-        }
+        let (text, encoding) = encoding::decode(bytes);
+        let text = redact::url_passwords(&text);
+        let wanted = if prefilter::may_match(&text, query) { &text } else { "" };
+        visit(file, &secrets::redact(wanted), encoding);
     }
     Ok(())
 }

@@ -8,10 +8,13 @@
 /// A lowercase part of every credential that `secrets::redact` knows.
 const CREDENTIAL_MARKS: &[&str] = &[
     "_live_",
+    "absk",
     "accesskey",
     "access_key",
+    "aeaaqwvh",
     "aiza",
     "akia",
+    "aq.",
     "asia",
     "bearer",
     "eyj",
@@ -21,20 +24,30 @@ const CREDENTIAL_MARKS: &[&str] = &[
     "ghs_",
     "ghu_",
     "github_pat_",
+    "gto_",
     "hooks.slack",
+    "jqqj9",
     "npm_",
     "private key",
     "secretkey",
     "secret_key",
-    "sk-",
-    "xapp-",
     "xox",
+    "ya29.",
+];
+/// The parts that precede a hyphen, which one pass can find.
+const HYPHEN_MARKS: &[&str] = &[
+    "-api-key", "glagent", "glcbt", "gldt", "glffct", "glft", "glimt", "gloas", "glpat", "glptt",
+    "glrt", "glrtr", "glsoat", "glwt", "gocspx", "sk", "xapp",
 ];
 
 /// Whether a file could contain a lowercase query once it is redacted.
 pub(crate) fn may_match(raw_text: &str, query: &str) -> bool {
     let lowercase = raw_text.to_ascii_lowercase();
-    CREDENTIAL_MARKS.iter().any(|mark| lowercase.contains(mark)) || lowercase.contains(query)
+    CREDENTIAL_MARKS.iter().any(|mark| lowercase.contains(mark))
+        || lowercase
+            .match_indices('-')
+            .any(|(index, _)| HYPHEN_MARKS.iter().any(|mark| lowercase[..index].ends_with(mark)))
+        || lowercase.contains(query)
 }
 
 #[cfg(test)]
@@ -45,6 +58,9 @@ mod tests {
     fn a_file_with_a_credential_passes_for_every_query() {
         for (kind, credentials, _) in messaging_core::secrets::testing::table() {
             assert!(credentials.iter().all(|text| may_match(text, "wrong guess")), "{kind:?}");
+        }
+        for (_, token) in messaging_core::secrets::testing::provider_tokens() {
+            assert!(may_match(&token, "wrong guess"), "{token}");
         }
         assert!(!may_match("PORT = 8123", "wrong guess"));
     }

@@ -2,6 +2,8 @@
 //! Spec: §11 "Shares"
 
 use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -40,7 +42,11 @@ impl Repository {
 
     /// Runs git, and returns its output without the last line break.
     pub(crate) fn run(&self, args: &[&str]) -> Result<String, ShareError> {
-        let output = self.command(args)?.output().with_path("run", &self.git)?;
+        self.output_of(&mut self.command(args)?)
+    }
+
+    pub(crate) fn output_of(&self, command: &mut Command) -> Result<String, ShareError> {
+        let output = command.output().with_path("run", &self.git)?;
         if !output.status.success() {
             let words = text::shorten(String::from_utf8_lossy(&output.stderr).trim(), 300);
             return Err(ShareError::Io(format!(
@@ -68,6 +74,18 @@ impl Repository {
         Ok(files::real_folder(&folder)?.to_string_lossy().into_owned())
     }
 
+    /// Counts the fetched commits that a branch lacks. Without an upstream, its namesake at `origin` counts.
+    pub(crate) fn count_behind(&self, git_ref: &str, id: &str) -> Option<usize> {
+        let branch = if git_ref == "HEAD" { self.current_ref().ok()? } else { git_ref.to_owned() };
+        let name = branch.strip_prefix("refs/heads/")?;
+        let mut upstream = self.run(&["for-each-ref", "--format=%(upstream)", &branch]).ok()?;
+        if !upstream.starts_with("refs/remotes/") {
+            upstream = format!("refs/remotes/origin/{name}");
+        }
+
+        self.run(&["rev-list", "--count", &format!("{id}..{upstream}"), "--"]).ok()?.parse().ok()
+    }
+
     /// Returns a commit's id.
     pub(crate) fn resolve(&self, git_ref: &str) -> Result<String, ShareError> {
         let id = match git_ref.starts_with("refs/heads/") {
@@ -85,6 +103,14 @@ impl Repository {
             ShareError::Invalid(format!("{} has no commit at {git_ref:?}.", self.root.display()))
         })
     }
+}
+
+/// Returns a file for git's standard input. A pipe would fill up while git waits for its reader.
+pub(crate) fn input_file(text: &str) -> io::Result<File> {
+    let mut file = tempfile::tempfile()?;
+    file.write_all(text.as_bytes())?;
+    file.rewind()?;
+    Ok(file)
 }
 
 /// Whether a path is in the repository or a worker's worktree, or links there.

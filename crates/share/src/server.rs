@@ -2,6 +2,7 @@
 //! Spec: §11 "Shares"
 
 mod page;
+mod search;
 mod tools;
 
 use std::io::{self, BufRead, Write};
@@ -14,6 +15,8 @@ use crate::{MAX_CALLS, ShareError};
 
 /// From this many remaining calls on, each result tells the model to finish.
 const WARNING_CALLS: usize = 8;
+/// The same after this much output, which the owner pays for again in every later request.
+const WARNING_BYTES: usize = 200_000;
 
 /// Serves `list`, `search` and `read` until the input ends. `argument` is the one that
 /// [`answer`](crate::answer()) appended to the command: a file that names the commit and paths.
@@ -25,10 +28,15 @@ pub fn serve_files(
     let commit = std::fs::read(argument)
         .and_then(|bytes| serde_json::from_slice(&bytes).map_err(io::Error::from))
         .with_path("read", argument)?;
-    let mut server = FileServer { tools: FileTools::open(commit)?, calls_left: MAX_CALLS };
+    let mut server =
+        FileServer { tools: FileTools::open(commit)?, calls_left: MAX_CALLS, sent_bytes: 0 };
+    let reads_file = reads_file(argument);
 
     for line in input.split(b'\n') {
         if let Some(response) = server.respond(&line?) {
+            if let reads @ 1.. = server.tools.reads.get() {
+                std::fs::write(&reads_file, reads.to_string()).with_path("write", &reads_file)?;
+            }
             output.write_all(format!("{response}\n").as_bytes())?;
             output.flush()?;
         }
@@ -36,9 +44,19 @@ pub fn serve_files(
     Ok(())
 }
 
+/// Whether the server with this argument has sent lines of a file.
+pub(crate) fn has_read(argument: &str) -> bool {
+    std::path::Path::new(&reads_file(argument)).exists()
+}
+
+fn reads_file(argument: &str) -> String {
+    format!("{argument}.reads")
+}
+
 struct FileServer {
     tools: FileTools,
     calls_left: usize,
+    sent_bytes: usize,
 }
 
 impl FileServer {
@@ -72,8 +90,11 @@ impl FileServer {
 
         let is_error = outcome.is_err();
         let mut text = outcome.unwrap_or_else(str::to_owned);
+        self.sent_bytes += text.len();
         if self.calls_left <= WARNING_CALLS {
             text += &format!("\n[Calls left: {}. Answer now with what you know.]", self.calls_left);
+        } else if self.sent_bytes >= WARNING_BYTES {
+            text += "\n[The budget is nearly used up. Answer now with what you know.]";
         }
         json!({"content": [{"type": "text", "text": text}], "isError": is_error})
     }

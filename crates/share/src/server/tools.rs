@@ -1,19 +1,20 @@
 //! The three tools. The model's paths are only looked up in a table, and no argument reaches git.
 //! Spec: §11 "Shares"
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use serde_json::{Value, json};
 
-use super::page::ResultPage;
+use super::page::{PAGE_BYTES, ResultPage};
+use super::search::FileSearch;
 use crate::commit::{CommittedFile, SharedCommit};
+use crate::encoding::FileEncoding;
 use crate::{ShareError, text};
 
 /// A folder with more files is listed one level at a time.
 const FLAT_LIST_FILES: usize = 200;
-/// How much of a matching line a search shows.
-const EXCERPT_BYTES: usize = 300;
 /// A longer line is read in several rows.
 const ROW_BYTES: usize = 2000;
 /// Replaces git's own words, which could name the owner's folders.
@@ -39,13 +40,19 @@ pub(super) fn definitions() -> [Value; 3] {
         define(
             "search",
             "Find text in file names and lines, ignoring ASCII case. Results are in the order of paths, so limit a common word to a folder or file with `path`.",
-            json!({"text": {"type": "string", "description": "Literal text, not a regular expression"}}),
+            json!({
+                "text": {"type": "string", "description": "Literal text, not a regular expression"},
+                "word": {"type": "boolean", "description": "Match whole words only"},
+            }),
             &["text"],
         ),
         define(
             "read",
             "Read a text file, with line numbers.",
-            json!({"line": {"type": "integer", "description": "The line to start at"}}),
+            json!({
+                "line": {"type": "integer", "description": "The line to start at"},
+                "lines": {"type": "integer", "description": "How many lines to read"},
+            }),
             &["path"],
         ),
     ]
@@ -55,22 +62,24 @@ pub(super) fn definitions() -> [Value; 3] {
 pub(super) struct FileTools {
     commit: SharedCommit,
     files: Vec<CommittedFile>,
+    /// How many results had lines of a file.
+    pub(super) reads: Cell<usize>,
 }
 
 impl FileTools {
     pub(super) fn open(commit: SharedCommit) -> Result<Self, ShareError> {
-        Ok(Self { files: commit.list_files()?, commit })
+        Ok(Self { files: commit.list_files()?, commit, reads: Cell::new(0) })
     }
 
     pub(super) fn call(&self, name: &str, arguments: &Value) -> ToolResult {
         let names = arguments["path"].as_str().unwrap_or_default().split('/');
         let path = names.filter(|name| !["", "."].contains(name)).collect::<Vec<_>>().join("/");
-        let page = ResultPage::new(parse_position(&arguments["page"])?);
+        let page = parse_number(&arguments["page"])?.unwrap_or(1);
 
         match name {
-            "list" => self.list(&path, page),
-            "search" => self.search(&path, arguments["text"].as_str().unwrap_or_default(), page),
-            "read" => self.read(&path, parse_position(&arguments["line"])?, page),
+            "list" => self.list(&path, ResultPage::new(page, PAGE_BYTES)),
+            "search" => self.search(&path, arguments, page),
+            "read" => self.read(&path, arguments, ResultPage::new(page, PAGE_BYTES)),
             _ => Err("Unknown tool: expected list, search or read."),
         }
     }
@@ -113,89 +122,74 @@ impl FileTools {
         Ok(page.finish("No files."))
     }
 
-    fn search(&self, path: &str, query: &str, mut page: ResultPage) -> ToolResult {
+    fn search(&self, path: &str, arguments: &Value, page: usize) -> ToolResult {
+        let query = arguments["text"].as_str().unwrap_or_default().to_ascii_lowercase();
         if query.is_empty() || query.contains('\n') {
             return Err("Invalid text: expected one line that is not empty.");
         }
-        let query = query.to_ascii_lowercase();
+        let is_whole_word = arguments["word"] == true || arguments["word"] == "true";
         let files = self.files_at(path)?;
 
-        let _ = files
-            .iter()
-            .filter(|file| file.path.to_ascii_lowercase().contains(&query))
-            .try_for_each(|file| page.push(&file.path));
+        let mut search = FileSearch::new(&query, is_whole_word, page);
+        for file in &files {
+            search.match_name(file);
+        }
         self.commit
-            .read_each(&files, &query, |file, content| {
-                push_matches(&mut page, &file.path, content, &query)
+            .read_each(&files, &query, |file, content, encoding| {
+                search.match_lines(&file.path, content, encoding);
             })
             .map_err(|_| READ_FAILED)?;
 
-        let mut result = page.finish("No matches.");
-        let skipped: Vec<_> = files
-            .iter()
-            .filter(|file| !file.is_readable())
-            .map(|file| file.path.as_str())
-            .collect();
-        if !skipped.is_empty() {
-            result += &format!(
-                "\n[Files not searched, because they are too large or not downloaded: {}]",
-                text::shorten(&skipped.join(", "), EXCERPT_BYTES)
-            );
-        }
-        Ok(result)
+        self.reads.set(self.reads.get() + usize::from(search.has_lines));
+        Ok(search.finish())
     }
 
-    fn read(&self, path: &str, first_line: usize, mut page: ResultPage) -> ToolResult {
+    fn read(&self, path: &str, arguments: &Value, mut page: ResultPage) -> ToolResult {
+        let first_line = parse_number(&arguments["line"])?.unwrap_or(1);
+        let count = parse_number(&arguments["lines"])?.unwrap_or(usize::MAX);
         let file = self.files_at(path)?.into_iter().find(|file| file.path == path);
         let file = file.ok_or("This is a folder. Use list.")?;
         if !file.is_readable() {
             return Err("This file is too large, or not downloaded.");
         }
 
-        let mut is_text = false;
-        let visit = |_: &CommittedFile, content: &str| {
-            is_text = true;
-            push_lines(&mut page, content, first_line)
+        let mut file_encoding = FileEncoding::Binary;
+        let visit = |_, content: &str, encoding| {
+            file_encoding = encoding;
+            let _ =
+                push_lines(&mut page, content.lines().enumerate().skip(first_line - 1).take(count));
         };
         self.commit.read_each(&[file], "", visit).map_err(|_| READ_FAILED)?;
 
-        if is_text {
-            Ok(page.finish("The file ends before this line."))
-        } else {
-            Err("This file is binary.")
-        }
+        let note = match file_encoding {
+            FileEncoding::Binary => return Err("This file is binary."),
+            FileEncoding::Unicode => "",
+            FileEncoding::Latin1 => "[This file is not UTF-8. Latin-1 was assumed.]\n",
+            FileEncoding::Unknown => {
+                "[This file's encoding is unknown. Rely only on its ASCII text.]\n"
+            }
+        };
+        self.reads.set(self.reads.get() + usize::from(page.has_rows()));
+        Ok(note.to_owned() + &page.finish("The file ends before this line."))
     }
 }
 
-/// Reads a page or line number. Models also send them as strings.
-fn parse_position(value: &Value) -> Result<usize, &'static str> {
+/// Reads an optional number. Models also send one as a string, and 0 for none.
+fn parse_number(value: &Value) -> Result<Option<usize>, &'static str> {
     if value.is_null() {
-        return Ok(1);
+        return Ok(None);
     }
-    let position = value.to_string().trim_matches('"').parse::<usize>();
-    position
-        .map(|position| position.max(1))
-        .map_err(|_| "Invalid page or line: expected a number from 1.")
+    let number = value.to_string().trim_matches('"').parse::<usize>();
+    number
+        .map(|number| (number > 0).then_some(number))
+        .map_err(|_| "Invalid page, line or lines: expected a number from 1.")
 }
 
-fn push_matches(page: &mut ResultPage, path: &str, content: &str, query: &str) -> ControlFlow<()> {
-    let lowercase = content.to_ascii_lowercase();
-    if !lowercase.contains(query) {
-        return ControlFlow::Continue(());
-    }
-
-    for (index, (line, lowercase_line)) in content.lines().zip(lowercase.lines()).enumerate() {
-        let Some(column) = lowercase_line.find(query) else { continue };
-        let start = text::prefix(line, column.saturating_sub(EXCERPT_BYTES / 2)).len();
-        let mark = if start > 0 { "[cut] " } else { "" };
-        let excerpt = text::shorten(line[start..].trim(), EXCERPT_BYTES);
-        page.push(&format!("{path}:{}: {mark}{excerpt}", index + 1))?;
-    }
-    ControlFlow::Continue(())
-}
-
-fn push_lines(page: &mut ResultPage, content: &str, first_line: usize) -> ControlFlow<()> {
-    for (index, mut line) in content.lines().enumerate().skip(first_line - 1) {
+fn push_lines<'a>(
+    page: &mut ResultPage,
+    lines: impl Iterator<Item = (usize, &'a str)>,
+) -> ControlFlow<()> {
+    for (index, mut line) in lines {
         loop {
             let row = text::prefix(line, ROW_BYTES);
             page.push(&format!("{}: {row}", index + 1))?;

@@ -9,7 +9,11 @@ struct TestServer(String);
 
 impl TestServer {
     fn new(owner: &OwnerHome) -> Self {
-        let commit = owner.select("src").unwrap().resolve(owner.environment()["PATH"].as_ref());
+        Self::with_git(owner, &owner.environment()["PATH"])
+    }
+
+    fn with_git(owner: &OwnerHome, search_path: &str) -> Self {
+        let commit = owner.select("src").unwrap().resolve(search_path.as_ref());
         owner.write("commit.json", serde_json::to_vec(&commit.unwrap()).unwrap());
         Self(format!("{}/commit.json", owner.home.display()))
     }
@@ -118,7 +122,7 @@ fn unusual_files_and_queries_do_not_break_a_search() {
 
     let result = server.search("--needle");
     let rows: Vec<_> = result.lines().collect();
-    assert_eq!(rows[0], "src/latin:1: \u{fffd} --needle");
+    assert_eq!(rows[0], "src/latin:1: ÿ --needle");
     assert!(rows[1].contains("€--needle€") && rows[1].len() < 400);
     assert_eq!(rows[2], "src/имя \"a\"\\nb:2: --NEEDLE(.*");
     assert!(rows[4].ends_with("not downloaded: src/huge]"));
@@ -187,10 +191,17 @@ fn a_partial_clone_fetches_nothing() {
         "git config uploadpack.allowFilter true; cd; mv shop origin
         git clone -qn --filter=blob:limit=100 file://$HOME/origin shop",
     );
-    let server = TestServer::new(&owner);
+    owner.run("git sparse-checkout set --no-cone /src/app.py; git checkout -q main");
 
-    assert!(server.read("src/absent").contains("not downloaded"));
-    assert!(server.search("port").starts_with("src/app.py:1:"));
+    // The system's git is often older than the first one on PATH.
+    for folder in owner.environment()["PATH"]
+        .split(':')
+        .filter(|folder| std::path::Path::new(folder).join("git").is_file())
+    {
+        let server = TestServer::with_git(&owner, folder);
+        assert!(server.read("src/absent").contains("not downloaded"));
+        assert!(server.search("port").starts_with("src/app.py:1:"));
+    }
 }
 
 #[test]
@@ -206,4 +217,134 @@ fn the_server_survives_bad_requests_and_serves_forty_calls() {
     assert_eq!(responses[40]["result"]["isError"], true);
     let codes: Vec<_> = responses[41..].iter().map(|response| &response["error"]["code"]).collect();
     assert_eq!(codes, [-32700, -32601]);
+}
+
+#[test]
+fn other_encodings_are_decoded_or_named() {
+    let owner = OwnerHome::new();
+    let text = format!("Größe = {}\r\n", github_token());
+    let utf16 = |text: &str, order: fn(u16) -> [u8; 2]| {
+        text.encode_utf16().flat_map(order).collect::<Vec<_>>()
+    };
+    let decoded = [
+        ("big", utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
+        ("little", utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)),
+        ("unmarked", utf16(&text, u16::to_le_bytes)),
+        ("marked", format!("\u{feff}{text}").into_bytes()),
+        ("latin", text.chars().map(|character| u8::try_from(character).unwrap()).collect()),
+    ];
+    for (name, bytes) in &decoded {
+        owner.write(&format!("shop/src/{name}"), bytes);
+    }
+    owner.write("shop/src/sjis", b"title = \x93\xfa\x96\x7b\n");
+    owner.write("shop/src/utf32", b"\xff\xfe\0\0G\0\0\0");
+    owner.commit();
+    let server = TestServer::new(&owner);
+
+    let hits = server.search("größe");
+    for (name, _) in decoded {
+        assert!(hits.contains(&format!("src/{name}:1: Größe = [redacted")), "{hits}");
+        assert!(server.read(&format!("src/{name}")).contains("1: Größe = [redacted"));
+    }
+    assert!(hits.contains("binary: src/utf32]") && hits.contains("not ASCII: src/sjis]"));
+    assert!(server.search("title").starts_with("src/sjis:1:"));
+    assert!(server.read("src/sjis").starts_with("[This file's encoding is unknown."));
+}
+
+#[test]
+fn passwords_in_urls_are_redacted_and_other_urls_stay() {
+    let secret = [
+        ("postgres://app:*@db:5432/shop", "hunter2"),
+        ("'redis://:*@cache'", "hunter@2"),
+        ("amqp://ada@example.org:*@[::1]/", "hunter#2"),
+        ("mysql://app:*@db", "hunter/2+="),
+        ("mysql://app:*@db", "${PASSWORD:-hunter2}"),
+        (r"https:\/\/app:*@host\/", "hunter2"),
+        ("https://*@errors.example.org/1", "hunter2hunter2hunter2"),
+        ("jdbc:postgresql://db/shop?user=app&password=*&ssl=true", "hunter2"),
+        ("jdbc:sqlserver://db:1433;Password=*;a=b", "hunter@2"),
+    ];
+    let harmless = "ssh://git@host:22/a http://host:3000/@vite http://[::1]:80/a@b https://host/a:b@c \
+                    postgres://app:${PASSWORD}@db postgres://%s:%s@db http://host:${PORT}/@me";
+    let owner = OwnerHome::new();
+    owner.write("shop/src/harmless", harmless);
+    owner.write(
+        "shop/src/urls",
+        secret.map(|(url, password)| url.replace('*', password)).join("\n"),
+    );
+    owner.commit();
+    let server = TestServer::new(&owner);
+
+    let lines = server.read("src/urls");
+    for (url, _) in secret {
+        assert!(lines.contains(&url.replace('*', "[redacted password]")), "{url}: {lines}");
+    }
+    assert_eq!(crate::redact::url_passwords(&lines), lines);
+    assert_eq!(server.search("hunter"), "No matches.");
+    assert_eq!(server.read("src/harmless"), format!("1: {harmless}\n"));
+}
+
+#[test]
+fn tokens_in_names_are_redacted_and_their_files_stay_readable() {
+    let owner = OwnerHome::new();
+    let token = github_token();
+    let names = ["*.txt", "*.json", "*/inner", "backup_*", "old-*.log"];
+    for name in names {
+        owner.write(&format!("shop/src/keys/{}", name.replace('*', &token)), name);
+    }
+    owner.commit();
+    let server = TestServer::new(&owner);
+
+    let paths = server.call("list", json!({"path": "src/keys"}));
+    let contents: String = paths.lines().map(|path| server.read(path)).collect();
+    assert!(!paths.contains(&token[4..12]), "{paths}");
+    assert!(names.iter().all(|name| contents.contains(name)), "{contents}");
+    assert_eq!(server.search(&token[..8]), "No matches.");
+    assert_eq!(server.read(&format!("src/keys/{token}.txt")), server.read("missing"));
+}
+
+#[test]
+fn a_common_word_is_counted_by_folder_and_can_be_narrowed() {
+    let owner = OwnerHome::new();
+    for (name, count) in [("a/one", 5000), ("b/one", 7), ("b/deep/two", 5), ("c/one", 30)] {
+        owner.write(&format!("shop/src/{name}"), "import port_a\n".repeat(count));
+    }
+    owner.write("shop/src/d", "export(port)");
+    owner.commit();
+    let server = TestServer::new(&owner);
+
+    let page = server.search("import");
+    let left = 5000 - page.matches("src/a/one:").count();
+    assert!(
+        page.contains(&format!("{}, in src/a/ ({left}), src/c/ (30), src/b/ (12).", left + 42))
+    );
+    assert_eq!(
+        server.call("search", json!({"text": "port", "word": true})),
+        "src/app.py:1: PORT = 8123\nsrc/d:1: export(port)\n"
+    );
+    assert_eq!(
+        server.call("read", json!({"path": "src/a/one", "line": 3, "lines": 2})),
+        "3: import port_a\n4: import port_a\n"
+    );
+
+    let pages = server.exchange(&request("read", json!({"path": "src/a/one"})).repeat(14));
+    assert_eq!(pages.iter().position(|page| page.to_string().contains("Answer now")), Some(12));
+}
+
+#[test]
+fn only_a_result_with_lines_counts_as_a_read() {
+    for (tool, arguments, is_read) in [
+        ("list", json!({}), false),
+        ("read", json!({"path": "missing"}), false),
+        ("read", json!({"path": "src/app.py", "line": 9}), false),
+        ("search", json!({"text": "app.py"}), false),
+        ("search", json!({"text": "port", "page": 2}), false),
+        ("search", json!({"text": "port"}), true),
+        ("read", json!({"path": "src/app.py"}), true),
+    ] {
+        let owner = OwnerHome::new();
+        let server = TestServer::new(&owner);
+        let result = server.call(tool, arguments);
+        assert_eq!(crate::server::has_read(&server.0), is_read, "{result}");
+    }
 }

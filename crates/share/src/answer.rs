@@ -7,7 +7,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use crate::commit::SharedCommit;
 use crate::process::HarnessLaunch;
+use crate::server::has_read;
 use crate::{Question, RunnerSettings, ShareError, ShareHarness, claude_code, codex, text};
 
 const ANSWER_BYTES: usize = 30_000;
@@ -38,7 +40,8 @@ pub fn answer(
     let commit_json = serde_json::to_string(&commit).map_err(io::Error::from)?;
     let mut server: Vec<_> =
         files_command.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    server.push(launch.write("commit.json", &commit_json)?);
+    let commit_file = launch.write("commit.json", &commit_json)?;
+    server.push(commit_file.clone());
 
     let outcome = match settings.harness {
         ShareHarness::ClaudeCode => claude_code::ask(&launch, &server, &question.prompt()),
@@ -49,8 +52,27 @@ pub fn answer(
         return Err(ShareError::Harness("the model's message was empty.".into()));
     }
 
-    let footer = format!("\n\n(Answered from commit {}.)", text::prefix(&commit.id, 12));
+    let footer = describe_basis(&commit, &settings.files.git_ref, has_read(&commit_file))?;
     Ok(text::shorten(&settings.redact(answer.trim()), ANSWER_BYTES - footer.len()) + &footer)
+}
+
+/// Writes the answer's last line, which says what the answer is based on.
+pub(crate) fn describe_basis(
+    commit: &SharedCommit,
+    git_ref: &str,
+    has_read: bool,
+) -> Result<String, ShareError> {
+    let start = if has_read {
+        "Answered from"
+    } else {
+        "No file was read for this answer. The files are at"
+    };
+    let lag = match commit.repository.count_behind(git_ref, &commit.id) {
+        None | Some(0) => String::new(),
+        Some(1) => " The branch is 1 commit behind its remote.".to_owned(),
+        Some(count) => format!(" The branch is {count} commits behind its remote."),
+    };
+    Ok(format!("\n\n({start} commit {} of {}.{lag})", text::prefix(&commit.id, 12), commit.date()?))
 }
 
 /// Reduces the harness's words to one short line, without credentials or the question.

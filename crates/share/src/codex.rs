@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use self::config::CodexConfig;
 use crate::process::{HarnessLaunch, HarnessProcess};
-use crate::{MAX_CALLS, ShareError};
+use crate::{MAX_CALLS, ShareError, text};
 
 /// The `CODEX_HOME` of the real run, in the scratch folder.
 const RUN_FOLDER: &str = "codex";
@@ -32,6 +32,14 @@ pub(crate) fn ask(
             &folder.join(SIGN_IN_FILE),
             &launch.create_folder(RUN_FOLDER)?.join(SIGN_IN_FILE),
         )?;
+    }
+
+    // The tokens of `aws sso login` are found only through the home folder.
+    #[cfg(unix)]
+    if provider.variables.contains_key("AWS_CONFIG_FILE")
+        && let Some(home) = launch.settings.system_variables.get("HOME")
+    {
+        link_sign_in(&Path::new(home).join(".aws"), &launch.create_folder("home")?.join(".aws"))?;
     }
 
     let mut command = config.build_command(launch, RUN_FOLDER)?;
@@ -65,8 +73,19 @@ pub(crate) fn read_answer(
         match (event["type"].as_str().unwrap_or_default(), item["type"].as_str()) {
             ("turn.completed", _) => return Ok(answer),
             ("turn.failed", _) => {
-                return Err(ShareError::Harness(text_of(&event["error"]["message"])));
+                let words = text_of(&event["error"]["message"]);
+                if words.ends_with("max_output_tokens") && !answer.is_empty() {
+                    return Ok(answer + text::CUT_OFF);
+                }
+                return Err(ShareError::Harness(words));
             }
+            ("error", _) if text_of(&event["message"]).contains("unexpected status 401") => {
+                return Err(ShareError::KeyRejected(401));
+            }
+            ("log", _) if text_of(&event["message"]).contains("blocked by PreToolUse hook") => {
+                return Err(ShareError::CallDenied);
+            }
+            (_, Some("mcp_tool_call")) if is_denied(item) => return Err(ShareError::CallDenied),
             // A call of a tool that does not exist has no event.
             ("log", _) if text_of(&event["message"]).contains("error=unsupported") => calls += 1,
             (_, None | Some("reasoning" | "error")) => {}
@@ -88,4 +107,10 @@ pub(crate) fn read_answer(
 /// Whether a call went to our server. Codex names itself when it lists all servers' resources.
 fn is_own_call(item: &Value) -> bool {
     item["server"] == "share" || item["server"] == "codex"
+}
+
+/// Whether Codex refused a call for want of an approval, which managed settings can demand.
+fn is_denied(item: &Value) -> bool {
+    let words = item["error"]["message"].as_str().unwrap_or_default();
+    ["approval", "rejected", "cancelled", "blocked"].iter().any(|word| words.contains(word))
 }

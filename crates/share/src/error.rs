@@ -3,6 +3,7 @@
 
 use std::{fmt, io};
 
+use messaging_harness::provider::ProviderError;
 use messaging_runtime::files::PathError;
 
 use crate::MAX_CALLS;
@@ -18,6 +19,10 @@ pub enum ShareError {
     Harness(String),
     /// The conversation may have other tools than ours.
     ToolsUnconfirmed(String),
+    /// The harness denied a call of our tools.
+    CallDenied,
+    /// The provider rejected the credentials, with this HTTP status.
+    KeyRejected(u64),
     /// The model went over the limit on tool calls.
     TooManyCalls,
 }
@@ -30,6 +35,8 @@ impl fmt::Display for ShareError {
             Self::ToolsUnconfirmed(reason) => {
                 write!(f, "Cannot confirm that the harness has only the share's tools: {reason}")
             }
+            Self::CallDenied => f.write_str("The harness denied a call of the share's tools. Check its managed settings and hooks."),
+            Self::KeyRejected(status) => write!(f, "The provider rejected the key or sign-in (HTTP {status})."),
             Self::TooManyCalls => {
                 write!(f, "The model gave no answer within {MAX_CALLS} tool calls.")
             }
@@ -48,5 +55,11 @@ impl From<io::Error> for ShareError {
 impl From<PathError> for ShareError {
     fn from(error: PathError) -> Self {
         io::Error::from(error).into()
+    }
+}
+
+impl From<ProviderError> for ShareError {
+    fn from(error: ProviderError) -> Self {
+        Self::Invalid(error.to_string())
     }
 }

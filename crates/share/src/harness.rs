@@ -26,7 +26,9 @@ impl ShareHarness {
         self.table_entry().name()
     }
 
-    pub(crate) const fn table_entry(self) -> Harness {
+    /// Returns its entry in the table of harnesses.
+    #[must_use]
+    pub const fn table_entry(self) -> Harness {
         match self {
             Self::ClaudeCode => Harness::ClaudeCode,
             Self::Codex => Harness::Codex,

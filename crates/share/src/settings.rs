@@ -7,10 +7,12 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use messaging_core::{input, secrets};
+use messaging_harness::provider::{ProviderError, ProviderRoute, SettingsReader};
 use serde::{Deserialize, Serialize};
 
-use crate::environment::{self, Variables};
-use crate::{ShareError, ShareHarness, SharedFiles, claude_code, codex, repository};
+use crate::credentials::RequestField;
+use crate::environment::{self, NETWORK, Variables};
+use crate::{ShareError, ShareHarness, SharedFiles, claude_code, codex, redact, repository};
 
 /// The variables whose values never appear in an answer or an error.
 const SECRET_VARIABLES: &[&str] =
@@ -73,22 +75,81 @@ impl RunnerSettings {
             root,
         )?;
 
+        let is_writable =
+            |path: &Path| path.is_absolute() && repository::is_agent_writable(path, root);
+        let reader = SettingsReader { is_agent_writable: &is_writable };
         let (mut provider, owner_model) = match harness {
-            ShareHarness::ClaudeCode => claude_code::provider::capture(key, environment, root)?,
-            ShareHarness::Codex => codex::provider::capture(key, environment, root)?,
+            ShareHarness::ClaudeCode => claude_code::provider::capture(key, environment, reader)?,
+            ShareHarness::Codex => {
+                codex::provider::capture(key, model.is_some(), environment, reader)?
+            }
         };
-        provider.variables.retain(|_, value| {
-            let path = Path::new(value);
-            !(path.is_absolute() && repository::is_agent_writable(path, root))
+
+        // A virtual environment often brings certificates. Leaving them out cannot change the provider.
+        provider.variables.retain(|name, value| {
+            !(environment::matches(name, NETWORK) && is_writable(Path::new(value)))
         });
-        Ok(Self {
+        if let Some(path) =
+            provider.variables.values().map(Path::new).find(|path| is_writable(path))
+        {
+            return Err(ProviderError::AgentWritable(path.to_owned()).into());
+        }
+
+        let settings = Self {
             harness,
             files,
             model: model.or(owner_model),
             program,
             system_variables,
             provider,
+        };
+        match key.and_then(|_| settings.second_credential()) {
+            Some(name) => Err(ShareError::Invalid(format!(
+                "{name} looks like a credential of yours, and a share sends only its own key. \
+                 Remove it, or set it to the share's key, while you run this command."
+            ))),
+            None => Ok(settings),
+        }
+    }
+
+    /// Returns where a run's requests go.
+    ///
+    /// Errors: an earlier version stored a provider that is not understood.
+    pub fn route(&self) -> Result<ProviderRoute, ShareError> {
+        Ok(match self.harness {
+            ShareHarness::ClaudeCode => {
+                messaging_harness::provider::claude_code::route(&self.provider.variables)?
+            }
+            ShareHarness::Codex => codex::provider::route(&self.provider)?,
         })
+    }
+
+    /// Describes the host, region and model, as in `llm.example.org, region eu-west-1, model opus`.
+    #[must_use]
+    pub fn describe_provider(&self) -> String {
+        let route = self.route().map_or("an unknown host".to_owned(), |route| route.to_string());
+        match &self.model {
+            Some(model) => format!("{route}, model {model}"),
+            None => format!("{route}, the harness's default model"),
+        }
+    }
+
+    /// Names a setting that sends another credential beside a share's key. Version 0.4 stored such settings.
+    #[must_use]
+    pub fn second_credential(&self) -> Option<String> {
+        let key = match self.harness {
+            ShareHarness::ClaudeCode => claude_code::provider::stored_key(&self.provider),
+            ShareHarness::Codex => codex::provider::stored_key(&self.provider),
+        }?;
+        self.credential_fields().find(|field| !field.value.contains(key)).map(|field| field.name)
+    }
+
+    fn credential_fields(&self) -> impl Iterator<Item = RequestField> {
+        let fields = match self.harness {
+            ShareHarness::ClaudeCode => claude_code::provider::request_fields(&self.provider),
+            ShareHarness::Codex => codex::provider::request_fields(&self.provider),
+        };
+        fields.into_iter().filter(RequestField::is_credential)
     }
 
     pub(crate) fn search_path(&self) -> OsString {
@@ -100,10 +161,11 @@ impl RunnerSettings {
     pub(crate) fn redact(&self, text: &str) -> String {
         let credentials = environment::select(&self.provider.variables, SECRET_VARIABLES);
         let text = credentials
-            .values()
+            .into_values()
+            .chain(self.credential_fields().map(|field| field.value))
             .filter(|value| value.len() >= MIN_SECRET_BYTES)
-            .fold(text.to_owned(), |text, value| text.replace(value, "[redacted key]"));
-        secrets::redact(&text)
+            .fold(text.to_owned(), |text, value| text.replace(&value, "[redacted key]"));
+        secrets::redact(&redact::url_passwords(&text))
     }
 }
 

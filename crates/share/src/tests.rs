@@ -1,6 +1,7 @@
 //! Tests with real git. `crates/lab/test_share.py` runs the real harnesses.
 
 mod answer;
+mod provider;
 mod selection;
 mod server;
 mod settings;

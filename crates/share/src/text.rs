@@ -1,6 +1,9 @@
 //! Cuts text between characters.
 //! Spec: §11 "Shares"
 
+/// Ends an answer that the model could not finish.
+pub(crate) const CUT_OFF: &str = " [cut: the model reached a limit]";
+
 /// Returns the longest start of a text that has at most `bytes` bytes.
 pub(crate) fn prefix(text: &str, bytes: usize) -> &str {
     (0..=bytes.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()

@@ -3,10 +3,12 @@
 
 use std::process::Command;
 
+use messaging_harness::provider::codex::is_bedrock;
 use messaging_runtime::files::IoResultExt as _;
 use serde_json::{Value, json};
-use toml_edit::{Array, DocumentMut, value};
+use toml_edit::{Array, DocumentMut, Item, value};
 
+use super::provider::set_dummy_keys;
 use crate::process::HarnessLaunch;
 use crate::{ShareError, prompt};
 
@@ -35,7 +37,7 @@ impl CodexConfig {
         document["model_instructions_file"] =
             value(launch.write("instructions.md", &prompt::instructions())?);
         document["model_catalog_json"] =
-            value(launch.write("models.json", &build_catalog(launch)?)?);
+            value(launch.write("models.json", &build_catalog(launch, &document)?)?);
         document["mcp_servers"]["share"]["command"] = value(&server[0]);
         document["mcp_servers"]["share"]["args"] = value(Array::from_iter(&server[1..]));
         Ok(Self { document })
@@ -57,13 +59,18 @@ impl CodexConfig {
 }
 
 /// Returns Codex's own catalog without `apply_patch` and JavaScript, which no setting removes.
-fn build_catalog(launch: &HarnessLaunch<'_>) -> Result<String, ShareError> {
-    let output = launch
-        .command()?
-        .env("CODEX_HOME", launch.create_folder("catalog")?)
-        .args(["debug", "models", "--bundled"])
-        .output()
-        .with_path("run", &launch.settings.program)?;
+fn build_catalog(launch: &HarnessLaunch<'_>, config: &DocumentMut) -> Result<String, ShareError> {
+    let mut command = launch.command()?;
+    command.env("CODEX_HOME", launch.create_folder("catalog")?).args(["debug", "models"]);
+    // Bedrock has its own ids for the models, which `--bundled` does not list.
+    if config.get("model_provider").and_then(Item::as_str).is_some_and(is_bedrock) {
+        launch.write("catalog/config.toml", &launch.settings.provider.config)?;
+        set_dummy_keys(&mut command, &launch.settings.provider);
+    } else {
+        command.arg("--bundled");
+    }
+
+    let output = command.output().with_path("run", &launch.settings.program)?;
     let mut catalog: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
     let models = catalog.get_mut("models").and_then(Value::as_array_mut).ok_or_else(|| {
         ShareError::Harness(format!(

@@ -6,12 +6,13 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
+use messaging_harness::provider::codex::{DEFAULT_PROVIDER, is_bedrock};
 use messaging_runtime::group;
 use serde_json::Value;
 use toml_edit::{DocumentMut, InlineTable, value};
 
 use super::config::CodexConfig;
-use super::provider::{API_KEY, BEDROCK, DEFAULT_PROVIDER, PROVIDER_KEY, SIGN_IN_FIELDS};
+use super::provider::{PROVIDER_KEY, SIGN_IN_FIELDS, set_dummy_keys};
 use crate::ShareError;
 use crate::harness::confirm_tools;
 use crate::process::{HarnessLaunch, HarnessProcess};
@@ -40,7 +41,8 @@ pub(super) fn confirm(
     redirect(&mut config.document, &format!("http://{}/{path}", listener.local_addr()?));
 
     let mut command = config.build_command(launch, "probe")?;
-    command.env(API_KEY, "probe").env(PROVIDER_KEY, "probe").env("NO_PROXY", "127.0.0.1");
+    set_dummy_keys(&mut command, &launch.settings.provider);
+    command.env("NO_PROXY", "127.0.0.1");
     let mut process = HarnessProcess::start(
         &mut command,
         "Say OK.",
@@ -82,7 +84,11 @@ fn redirect(config: &mut DocumentMut, url: &str) {
     }
 
     let definition = config.remove("model_providers");
-    let definition = if id == BEDROCK { None } else { definition };
+    if is_bedrock(&id) {
+        config["model_providers"][&id]["base_url"] = value(url);
+        return;
+    }
+
     let mut provider: InlineTable =
         definition.and_then(|item| item.get(&id)?.as_inline_table().cloned()).unwrap_or_default();
     // A built-in provider cannot be redefined. Another keeps its id, which managed settings may require.

@@ -5,8 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use messaging_client::{Client, Place};
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::one_line;
+use messaging_harness::provider::window::WindowProvider;
 use messaging_ipc::latest::{self, AgentView, ListAgents, ListRequests, call};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::results::people::AgentState;
@@ -25,6 +26,7 @@ pub const STARTED: &str =
 #[derive(Clone, Debug)]
 pub struct FreshAnswer {
     question: Ulid,
+    pub(crate) agent: SessionName,
     harness: ShareHarness,
     folder: PathBuf,
     /// Whether the agent's window is closed, so that a plain approval gets no answer.
@@ -66,6 +68,7 @@ impl FreshAnswer {
 
         Ok(Self {
             question: held.id,
+            agent: held.to.clone(),
             harness,
             folder: folder.to_owned(),
             is_agent_closed: agent.state == AgentState::Kept,
@@ -83,22 +86,50 @@ impl FreshAnswer {
     }
 
     /// Returns the sentence that the person confirms.
-    pub fn confirmation(&self) -> String {
+    pub fn confirmation(&self, provider: &str) -> String {
+        let provider = one_line(provider, 400);
         format!(
-            "Answer in a new {} conversation, with your sign-in. It can only read, but may quote any committed file in {}, whatever your deny rules say.",
+            "Answer in a new {} conversation, with your sign-in at {provider}. It can only read, but may quote any committed file in {}, whatever your deny rules say.",
             self.harness.name(),
             one_line(&self.folder.to_string_lossy(), 4_096),
         )
     }
 
-    /// Checks the repository and the harness.
-    pub async fn prepare(&self) -> Result<RunnerSettings, ActionError> {
+    /// Checks the repository, the harness and its provider.
+    pub async fn prepare(&self, home: &Path) -> Result<RunnerSettings, ActionError> {
         let Self { harness, folder, .. } = self.clone();
         let capture = move || {
             capture_runner(harness, SharedFiles::select(&folder, Some("HEAD"), &[])?, None, None)
         };
-        Ok(run_blocking(move || capture().map_err(|error| io::Error::other(error.to_string())))
-            .await?)
+        let runner = run_blocking(move || capture().map_err(io::Error::other)).await?;
+
+        self.check_provider(home, &runner)?;
+        Ok(runner)
+    }
+
+    /// Fails unless the agent's window uses the runner's provider, so that its files go to no other.
+    fn check_provider(&self, home: &Path, runner: &RunnerSettings) -> Result<(), ActionError> {
+        let agent = &self.agent;
+        let own_route = runner.route().map_err(io::Error::other)?;
+        let window = WindowProvider::of(&Place::home(home), agent).ok_or_else(|| {
+            ActionError::new(format!(
+                "the provider of the agent {agent} is unknown, so a fresh answer might use another"
+            ))
+        })?;
+        if window.is_same_as(self.harness.table_entry(), &own_route) {
+            return Ok(());
+        }
+
+        let window_route = one_line(&window.route.to_string(), 200);
+        Err(ActionError::new(if window_route == own_route.to_string() {
+            format!(
+                "the agent {agent} uses another path, account or settings folder for {own_route} than your own settings"
+            )
+        } else {
+            format!(
+                "the agent {agent} uses the provider {window_route}, but your own settings use {own_route}"
+            )
+        }))
     }
 
     /// Approves the question. After an error from the daemon, it still waits.
@@ -130,7 +161,7 @@ impl FreshAnswer {
     }
 }
 
-/// Starts the fresh answer that the person has confirmed, unless its agent now names another folder. Returns the text that reports it.
+/// Starts the fresh answer that the person has confirmed, unless its folder or provider has changed. Returns the text that reports it.
 pub async fn start(
     client: &Client,
     place: &Place,
@@ -140,12 +171,13 @@ pub async fn start(
     let home =
         place.home_folder().ok_or(ActionError::new("a fresh answer needs the daemon's home"))?;
     let fresh = FreshAnswer::fetch(client, question).await?;
-    if fresh.confirmation() != confirmed {
+    let runner = fresh.prepare(home).await?;
+    if fresh.confirmation(&runner.describe_provider()) != confirmed {
         return Err(ActionError::new(
-            "the agent's folder or harness has changed since you confirmed",
+            "the agent's folder, harness or provider has changed since you confirmed",
         ));
     }
 
-    fresh.approve(client, home, fresh.prepare().await?).await?;
+    fresh.approve(client, home, runner).await?;
     Ok(STARTED.to_owned())
 }

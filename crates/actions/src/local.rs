@@ -1,19 +1,24 @@
-//! Adds to an overview what the daemon does not know: tau's contact requests, and what git says.
+//! Adds to an overview what the daemon does not know: tau's contact requests, fresh answers' providers, and what git says.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_client::Place;
+use messaging_core::ids::SessionName;
 use messaging_harness::collision::EditCollisionInspector;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 use tokio::time::Instant;
 
+use crate::fresh_answer::FreshAnswer;
 use crate::overview::DeviceOverview;
 use crate::workers;
 
 /// The time between two checks of whether unmerged work has been merged.
 const CHECK_MERGES: Duration = Duration::from_secs(5);
+/// How long the provider of a fresh answer is remembered, because finding it runs git.
+const CHECK_PROVIDERS: Duration = Duration::from_secs(15);
 
 /// A home's files and worktrees, with what was last found in them.
 #[derive(Debug)]
@@ -24,6 +29,8 @@ pub struct LocalOverviewSource {
     running: Vec<WorkerRunRecord>,
     waiting: Vec<WorkerAwaitingReview>,
     check_merges_at: Instant,
+    /// The provider for each closed agent with a question, and when it was found.
+    fresh_providers: BTreeMap<SessionName, (Option<String>, Instant)>,
 }
 
 impl LocalOverviewSource {
@@ -34,6 +41,7 @@ impl LocalOverviewSource {
             running: Vec::new(),
             waiting: Vec::new(),
             check_merges_at: Instant::now(),
+            fresh_providers: BTreeMap::new(),
         }
     }
 
@@ -49,6 +57,7 @@ impl LocalOverviewSource {
     /// Adds the needs that the daemon does not know.
     pub async fn add_needs(&mut self, overview: &mut DeviceOverview) {
         overview.read_tau(&self.home);
+        self.add_fresh_providers(overview).await;
 
         if self.workers != overview.attention.workers || self.check_merges_at <= Instant::now() {
             let known_workers = overview.attention.workers.clone();
@@ -68,6 +77,25 @@ impl LocalOverviewSource {
         }
         overview.running.clone_from(&self.running);
         overview.waiting.clone_from(&self.waiting);
+    }
+
+    async fn add_fresh_providers(&mut self, overview: &mut DeviceOverview) {
+        self.fresh_providers.retain(|_, (_, found_at)| found_at.elapsed() < CHECK_PROVIDERS);
+        for request in &overview.requests {
+            let Ok(fresh) = FreshAnswer::of(request, &overview.sessions) else { continue };
+            if !fresh.is_agent_closed || !overview.request_texts.contains_key(&request.id()) {
+                continue;
+            }
+
+            if !self.fresh_providers.contains_key(&fresh.agent) {
+                let runner = fresh.prepare(&self.home).await.ok();
+                let provider = runner.map(|runner| runner.describe_provider());
+                self.fresh_providers.insert(fresh.agent.clone(), (provider, Instant::now()));
+            }
+            if let Some((Some(provider), _)) = self.fresh_providers.get(&fresh.agent) {
+                overview.fresh_providers.insert(request.id(), provider.clone());
+            }
+        }
     }
 }
 

@@ -49,6 +49,8 @@ pub struct DeviceOverview {
     pub requests: Vec<RequestView>,
     /// The full text of each message and task in `requests`.
     pub request_texts: BTreeMap<Ulid, PeerText>,
+    /// The provider of each question to a closed agent that can get a fresh answer.
+    pub fresh_providers: BTreeMap<Ulid, String>,
     /// The agents' permission prompts.
     pub approvals: Approvals,
     pub attention: Attention,
@@ -225,6 +227,7 @@ impl DeviceOverview {
             alerts,
             requests,
             request_texts: BTreeMap::new(),
+            fresh_providers: BTreeMap::new(),
             approvals: approvals.unwrap_or_default(),
             attention: attention.unwrap_or_default(),
             running: Vec::new(),

@@ -9,6 +9,7 @@ use std::path::Path;
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::random;
+use messaging_harness::provider::own_variables;
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_share::{RunnerSettings, ShareError, ShareHarness, SharedFiles};
@@ -86,7 +87,5 @@ pub fn capture_runner(
     model: Option<String>,
     key: Option<String>,
 ) -> Result<RunnerSettings, ShareError> {
-    let variables = std::env::vars_os()
-        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    RunnerSettings::capture(harness, files, model, key, &variables.collect())
+    RunnerSettings::capture(harness, files, model, key, &own_variables())
 }

@@ -140,11 +140,11 @@ fn request_bindings(overview: &DeviceOverview, request: &RequestView) -> Vec<Key
         keys.insert(1, bind('O', "let it do this", instruct_action));
 
         if let Ok(fresh) = FreshAnswer::of(request, &overview.sessions)
-            && fresh.is_agent_closed
+            && let Some(provider) = overview.fresh_providers.get(&request.id())
         {
             let action = KeyAction::Confirm(
-                fresh.confirmation(),
-                UserAction::AnswerFresh(request.id(), fresh.confirmation()),
+                fresh.confirmation(provider),
+                UserAction::AnswerFresh(request.id(), fresh.confirmation(provider)),
             );
             keys.insert(0, bind('f', "fresh answer", action));
         }

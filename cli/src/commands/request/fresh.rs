@@ -32,12 +32,12 @@ pub(super) async fn allow(
     }
     let request = id.find_request(link).await?;
     let fresh = FreshAnswer::fetch(link.borrow(), request.id()).await.map_err(to_cli_error)?;
-    let runner = prepare(link, &fresh).await?;
+    let runner = prepare(context, link, &fresh).await?;
 
     let report =
         super::show::report_request(&OutputSettings::for_questions(), link, &request).await?;
     context.print_to_stderr(&(report.text + "\n"));
-    match context.confirm(&fresh.confirmation()).await? {
+    match context.confirm(&fresh.confirmation(&runner.describe_provider())).await? {
         true => approve(context, link, &fresh, runner).await,
         false => Ok(CliOutput::declined()),
     }
@@ -51,10 +51,10 @@ pub(super) async fn offer(
 ) -> Result<Option<CliOutput>, CliError> {
     if let Ok(fresh) = FreshAnswer::fetch(link.borrow(), id).await
         && fresh.is_agent_closed
-        && let Ok(runner) = prepare(link, &fresh).await
+        && let Ok(runner) = prepare(context, link, &fresh).await
     {
         context.print_to_stderr("The agent's window is closed. If you say no to this, you can leave the question for that window.\n");
-        if prompt::confirm(&fresh.confirmation()).await? {
+        if prompt::confirm(&fresh.confirmation(&runner.describe_provider())).await? {
             return approve(context, link, &fresh, runner).await.map(Some);
         }
     }
@@ -68,11 +68,15 @@ pub(super) async fn note_if_closed(context: &CliContext, link: &DaemonLink<'_>, 
     }
 }
 
-async fn prepare(link: &DaemonLink<'_>, fresh: &FreshAnswer) -> Result<RunnerSettings, CliError> {
+async fn prepare(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    fresh: &FreshAnswer,
+) -> Result<RunnerSettings, CliError> {
     link.require_person()?;
     // An older daemon lacks this method, and the error says how to upgrade it.
     link.call::<call::ShareList>(&Nothing {}).await?;
-    fresh.prepare().await.map_err(to_cli_error)
+    fresh.prepare(&context.home()?).await.map_err(to_cli_error)
 }
 
 async fn approve(

@@ -207,6 +207,7 @@ pub(super) fn overview() -> DeviceOverview {
         running: Vec::new(),
         waiting: Vec::new(),
         tau_requests: Vec::new(),
+        fresh_providers: [].into(),
         request_texts: [(held.id(), of(json!(text)))].into(),
         requests: vec![held],
         sessions: of(json!([

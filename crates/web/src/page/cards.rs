@@ -203,14 +203,14 @@ fn request_card(overview: &DeviceOverview, request: &RequestView) -> WebCard {
                 .push((String::new(), full_text.unwrap_or(&held.preview).as_untrusted().into()));
             if full_text.is_some() {
                 if let Ok(fresh) = FreshAnswer::of(request, &overview.sessions)
-                    && fresh.is_agent_closed
+                    && let Some(provider) = overview.fresh_providers.get(&id)
                 {
                     let button = WebButton::new(
                         "Fresh answer",
-                        WebAction::Fresh(id, fresh.confirmation()),
+                        WebAction::Fresh(id, fresh.confirmation(provider)),
                         WebColorTone::Good,
                     );
-                    card.buttons.push(button.with_confirmation(fresh.confirmation()));
+                    card.buttons.push(button.with_confirmation(fresh.confirmation(provider)));
                 }
                 card.buttons.extend((!held.is_stopped()).then(|| {
                     WebButton::new("Let it answer", WebAction::Once(id), WebColorTone::Good)

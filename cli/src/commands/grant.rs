@@ -1,7 +1,7 @@
 //! `messaging grant`: permissions for what other people may send.
 //! Spec: §11, §6.9
 
-mod agents;
+pub(super) mod agents;
 pub(super) mod change;
 mod list;
 mod review;

@@ -3,20 +3,22 @@
 
 mod add;
 mod answer;
+mod list;
+mod refused;
 
 use messaging_actions::shares_file::SharesFile;
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::latest::call;
-use messaging_ipc::params::Nothing;
 use messaging_share::{ShareError, SharedFiles};
 use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell};
+use crate::render::CliOutput;
 
 pub(super) use answer::RUNS_FOLDER;
+pub(super) use list::ListedShare;
 
 /// Let teammates ask about this repository, without your approval or an open window
 ///
@@ -84,7 +86,7 @@ impl ShareArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         match self.verb {
             None => self.add.run(context).await,
-            Some(ShareCommand::List) => list(context).await,
+            Some(ShareCommand::List) => list::run(context).await,
             Some(ShareCommand::Remove { name }) => remove(context, name).await,
             Some(ShareCommand::Answer) => answer::run(context.home()?).await,
             Some(ShareCommand::Forget { settings }) => {
@@ -110,56 +112,6 @@ impl From<ShareError> for CliError {
         Self::new(Code::InvalidRequest, error.to_string())
             .with_remedy("see `messaging share --help`.")
     }
-}
-
-async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
-    const OFF: &str = "off; share it again";
-
-    let link = context.connect().await?;
-    let known = link.call::<call::ShareList>(&Nothing {}).await?;
-    let people: Vec<_> = known
-        .shares
-        .iter()
-        .flat_map(|share| &share.people)
-        .map(|person| json!({"person": person}))
-        .collect();
-    let names = link.fetch_display_names(&people).await;
-    let mut entries = SharesFile::read(&context.home()?)?.shares;
-
-    let empty_message = "This device has no shares. Create one with `messaging share`.";
-    let mut table =
-        OutputTable::new(&["NAME", "HARNESS", "WAITING", "WITH", "FILES"], empty_message);
-    let mut shares_json = Vec::new();
-    for share in &known.shares {
-        let runner = entries.remove(&share.settings).map(|entry| entry.runner);
-        let harness = runner.as_ref().map(|runner| runner.harness.name());
-        let files = runner.as_ref().map(|runner| &runner.files);
-        table.add_row([
-            TableCell::new(share.name.as_str()),
-            TableCell::new(harness.unwrap_or_default()),
-            TableCell::new(share.waiting.to_string()),
-            TableCell::new(if share.team {
-                "the team".to_owned()
-            } else {
-                names.list(&share.people)
-            }),
-            TableCell::new(files.map_or(OFF.to_owned(), describe_files)),
-        ]);
-        shares_json.push(json!({
-            "name": share.name, "live": runner.is_some(), "harness": harness, "people": share.people, "team": share.team,
-            "perDay": share.per_day, "waiting": share.waiting, "about": share.about,
-            "repository": files.map(|files| &files.repository), "ref": files.map(|files| &files.git_ref),
-            "paths": files.map(|files| &files.paths),
-        }));
-    }
-
-    // After a restore, the file can have a share that the daemon lacks.
-    let stored_names = entries.into_values().filter_map(|entry| entry.name);
-    for name in stored_names.filter(|name| known.shares.iter().all(|share| share.name != *name)) {
-        table.add_row([name.as_str(), "", "0", "", OFF].map(TableCell::new));
-        shares_json.push(json!({"name": name, "live": false}));
-    }
-    Ok(CliOutput::new(json!({"shares": shares_json}), table.render(&context.screen)))
 }
 
 /// Describes what is shared, as in `src, docs of /srv/shop at main`.

@@ -2,6 +2,7 @@
 //! Spec: §11
 
 mod brief;
+mod waiting_counts;
 
 use std::borrow::Borrow as _;
 use std::collections::BTreeMap;
@@ -26,7 +27,10 @@ use messaging_ipc::shapes::{
 };
 use serde_json::{Value, json};
 
+use self::waiting_counts::describe_waiting_items;
+pub(in crate::commands) use self::waiting_counts::{fetch_waiting_counts, waiting_note};
 use super::network::{CLASSICAL_TLS, has_classical_tls};
+use super::share::ListedShare;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_time, format_since};
@@ -137,6 +141,8 @@ pub(in crate::commands) struct StatusCommandData {
     in_review: BTreeMap<String, String>,
     /// The running workers, and those that wait.
     workers: Vec<WorkerRow>,
+    /// This device's shares.
+    shares: Vec<ListedShare>,
     /// The state of each agent, by its name.
     states: BTreeMap<String, &'static str>,
     /// Whether the setting `tls.postQuantum` is off.
@@ -182,6 +188,7 @@ impl StatusCommandData {
             needs: Vec::new(),
             in_review: BTreeMap::new(),
             workers: Vec::new(),
+            shares: Vec::new(),
             states: BTreeMap::new(),
             has_classical_tls: false,
             scp: Vec::new(),
@@ -236,6 +243,8 @@ impl StatusCommandData {
             let names = link.fetch_display_names(&channels).await;
             overview.channel_advice =
                 channels.iter().filter_map(|view| repair_advice(&names, view)).collect();
+            // An agent or an older daemon cannot list them, and `doctor` reports a damaged file.
+            overview.shares = ListedShare::fetch_all(context, link).await.unwrap_or_default();
             overview.workers = device_overview.worker_rows();
             overview.states = device_overview
                 .agent_states()
@@ -294,6 +303,9 @@ impl StatusCommandData {
         if !self.turned_off.is_empty() {
             document["turnedOff"] = to_json_value(&self.turned_off);
         }
+        if !self.shares.is_empty() {
+            document["shares"] = self.shares.iter().map(ListedShare::to_json).collect();
+        }
         if self.counts.is_some() {
             document["needs"] = json!(self.needs);
             document["agents"] = json!(self.states);
@@ -308,6 +320,7 @@ impl StatusCommandData {
         let mut facts = self.status_rows(screen);
         facts.add_optional("TLS", self.has_classical_tls.then_some(CLASSICAL_TLS));
         facts.add_optional("Away", self.approvals.away.then_some("on (`messaging away off`)"));
+        self.shares.iter().for_each(|share| share.add_to_status(&mut facts));
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
             facts.add("SCP", format!("{protocol} (subset)"));
         }
@@ -556,42 +569,11 @@ fn ignore_damaged_db_error<T>(
     }
 }
 
-/// Describes each kind of item waiting for the person, with the command that shows it.
-fn describe_waiting_items(counts: &Counts) -> Vec<String> {
-    let kinds = [
-        (counts.mail, "unread message", "inbox"),
-        (counts.unread, "unread chat message", "chat"),
-        (counts.requests, "request", "request list"),
-        (counts.questions, "task question", "task list --state input-required"),
-        (counts.alerts, "alert", "notices"),
-    ];
-    let nonempty_kinds = kinds.into_iter().filter(|(count, ..)| *count > 0);
-    nonempty_kinds
-        .map(|(count, kind, command)| {
-            format!("{} (`messaging {command}`)", count_with_noun(count, kind))
-        })
-        .collect()
-}
-
-/// Formats the waiting items as a note below a list. Returns `None` if nothing is waiting.
-pub(in crate::commands) fn waiting_note(counts: &Counts) -> Option<String> {
-    let waiting_descriptions = describe_waiting_items(counts);
-    (!waiting_descriptions.is_empty())
-        .then(|| format!("Waiting for you:\n  {}", waiting_descriptions.join("\n  ")))
-}
-
 pub(in crate::commands) const fn role_name(role: messaging_core::roster::Role) -> &'static str {
     match role {
         messaging_core::roster::Role::Admin => "admin",
         messaging_core::roster::Role::Member => "member",
     }
-}
-
-/// Fetches the counts of items waiting for the person.
-pub(in crate::commands) async fn fetch_waiting_counts(
-    link: &DaemonLink<'_>,
-) -> Result<Counts, CliError> {
-    Ok(link.call::<call::NoticeList>(&ListNotices::default()).await?.counts)
 }
 
 fn to_json_value(of: &impl serde::Serialize) -> Value {

@@ -99,7 +99,7 @@ impl AgentListArgs {
 }
 
 /// Returns the lists of one subject or of all. An older daemon has none.
-pub(super) async fn fetch_lists(
+pub(in crate::commands) async fn fetch_lists(
     link: &DaemonLink<'_>,
     subject: Option<&Subject>,
 ) -> Result<Vec<AgentList>, CliError> {

@@ -13,12 +13,12 @@ use messaging_harness::workspace::AgentWorkspace;
 use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Count, List};
-use messaging_ipc::shapes::{Ask, ChatLevel};
 use messaging_ipc::share::SetShare;
 use messaging_share::{ShareHarness, SharedFiles};
 use serde_json::json;
 
 use super::describe_files;
+use super::refused::describe_refused;
 use crate::commands::offer::look_up_person;
 use crate::commands::protected_folders::FolderAccessRequest;
 use crate::context::{CliContext, DaemonLink};
@@ -92,6 +92,8 @@ impl ShareAddArgs {
         let home = context.home()?;
         let existing = link.call::<call::ShareList>(&Nothing {}).await?.shares;
         let (people, askers) = self.find_people(&link).await?;
+        let warnings =
+            describe_refused(&link, &name, |person| self.team || people.contains(person)).await?;
         let mut plan = vec![
             format!(
                 "Files:   {} committed, in {}; later commits too",
@@ -106,12 +108,14 @@ impl ShareAddArgs {
                 "Harness: {}, in a new conversation that can only read those files",
                 harness.name()
             ),
+            format!("Sent to: {}", runner.describe_provider()),
             format!(
                 "Key:     stored in {}. Any program that runs as you can read it, including your agents",
                 home.join("shares.json").display()
             ),
             "The relay and the whole team can read the share's name and description.".to_owned(),
         ];
+        plan.extend(warnings.iter().map(|warning| format!("Warning: {warning}")));
         if existing.iter().any(|share| share.name == name) {
             plan.push(format!(
                 "Warning: this replaces the share {name}, and keeps none of its options."
@@ -131,7 +135,7 @@ impl ShareAddArgs {
         params.team = self.team;
         params.per_day = Count::clamped(self.per_day);
         params.about = about;
-        activate(context, &link, &params).await
+        activate(context, &link, &params, &warnings).await
     }
 
     fn typed_people(&self) -> impl Iterator<Item = &str> {
@@ -146,13 +150,8 @@ impl ShareAddArgs {
         let mut people = Vec::new();
         let mut names = Vec::new();
         for text in self.typed_people() {
-            let detail = look_up_person(link, text).await?;
-            let is_refused = detail.grant.is_some_and(|grant| {
-                grant.chat == Some(ChatLevel::Blocked) || grant.ask == Some(Ask::No)
-            });
-            let found = detail.person;
-            let name = found.email.map_or(found.person.to_string(), |email| email.one_line(254));
-            names.push(if is_refused { name + " (refused by your grant)" } else { name });
+            let found = look_up_person(link, text).await?.person;
+            names.push(found.email.map_or(found.person.to_string(), |email| email.one_line(254)));
             people.push(found.person);
         }
 
@@ -215,6 +214,7 @@ async fn activate(
     context: &CliContext,
     link: &DaemonLink<'_>,
     params: &SetShare,
+    warnings: &[String],
 ) -> Result<CliOutput, CliError> {
     let home = context.home()?;
     let name = &params.name;
@@ -241,6 +241,9 @@ async fn activate(
     let next_step = format!(
         "Next: try it with `messaging ask me/{name} QUESTION`. A teammate writes your name for `me`."
     );
-    Ok(CliOutput::new(json!({"name": name}), format!("the share {name} is live\n"))
-        .with_note(next_step))
+    let text = match warnings {
+        [] => format!("the share {name} is live\n"),
+        _ => format!("the share {name} is set up, but {}\n", safe_line(&warnings.join(" "))),
+    };
+    Ok(CliOutput::new(json!({"name": name, "warnings": warnings}), text).with_note(next_step))
 }

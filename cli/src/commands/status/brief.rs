@@ -37,6 +37,11 @@ impl StatusCommandData {
         if !self.workers.is_empty() {
             parts.push(render::workers::table(screen, &self.workers));
         }
+        if !self.shares.is_empty() {
+            let mut facts = KeyValueList::default();
+            self.shares.iter().for_each(|share| share.add_to_status(&mut facts));
+            parts.push(facts.render(screen));
+        }
         parts.push(self.health_line(screen));
         parts.join("\n")
     }

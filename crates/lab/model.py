@@ -9,6 +9,7 @@ tools waits until the test answers it; the others (titles, summaries, probes) ar
     turn.say("Done.")
 """
 
+import dataclasses
 import http.server
 import itertools
 import json
@@ -20,6 +21,15 @@ _ids = itertools.count(1)
 
 class Silence(Exception):
     """The harness sent nothing in time."""
+
+
+@dataclasses.dataclass
+class Reply:
+    """Words or calls, with what the provider says about them. Only for Anthropic Messages and OpenAI Responses."""
+
+    content: str | list
+    is_cut: bool = False  # by the limit on output tokens
+    input_tokens: int = 10
 
 
 def strings(value):
@@ -88,6 +98,12 @@ class Turn:
         """Ends the turn with words."""
         self._answer.put(text)
 
+    def reply(self, content: str | tuple[str, object], **details: object) -> None:
+        """Answers with words or one call, and the details of a `Reply`."""
+        if isinstance(content, tuple):
+            content = [(f"call_{next(_ids)}", self.tool(content[0]), content[1])]
+        self._answer.put(Reply(content, **details))
+
     def refuse(self):
         """Fails the request, as for an account without credit. No harness repeats such a request."""
         self._answer.put(None)
@@ -114,6 +130,8 @@ class Model:
         self.is_aside = lambda turn: not turn.tools
         self.aside_answer = "A summary."
         self.keys = set()  # the credentials that requests came with
+        self.requests = []  # the path and headers of every POST
+        self.rejection = None  # an HTTP status for every POST
         self._waiting = queue.Queue()
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), _Handler)
         self._server.model, self._server.handle_error = self, lambda *_: None
@@ -149,8 +167,8 @@ class Model:
         return turn._answer.get()
 
 
-def _anthropic(answer, body):
-    usage = {"input_tokens": 10, "output_tokens": 5}
+def _anthropic(answer, body, is_cut=False, input_tokens=10):
+    usage = {"input_tokens": input_tokens, "output_tokens": 5}
     yield {
         "type": "message_start",
         "message": {
@@ -179,12 +197,12 @@ def _anthropic(answer, body):
     yield {
         "type": "message_delta",
         "usage": usage,
-        "delta": {"stop_reason": "end_turn" if isinstance(answer, str) else "tool_use"},
+        "delta": {"stop_reason": "max_tokens" if is_cut else "end_turn" if isinstance(answer, str) else "tool_use"},
     }
     yield {"type": "message_stop"}
 
 
-def _responses(answer, body):
+def _responses(answer, body, is_cut=False, input_tokens=10):
     def call(id, name, args):
         if name == "tool_search":
             return {"type": "tool_search_call", "call_id": id, "execution": "client", "arguments": args}
@@ -209,10 +227,10 @@ def _responses(answer, body):
         items = [call(*one) for one in answer]
     for item in items:
         yield {"type": "response.output_item.done", "item": item}
-    yield {
-        "type": "response.completed",
-        "response": {"id": id, "usage": {"input_tokens": 10, "output_tokens": 5, "total_tokens": 15}},
-    }
+    response = {"id": id, "usage": {"input_tokens": input_tokens, "output_tokens": 5, "total_tokens": input_tokens + 5}}
+    if is_cut:
+        response["incomplete_details"] = {"reason": "max_output_tokens"}
+    yield {"type": "response.incomplete" if is_cut else "response.completed", "response": response}
 
 
 def _chat(answer, body):
@@ -294,6 +312,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers.get("content-length", 0))) or "{}")
         path = self.path.partition("?")[0]
+        self.server.model.requests.append((path, self.headers))
+        if status := self.server.model.rejection:
+            return self._send(status, "application/json", '{"error": {"message": "Invalid key."}}')
         if path.endswith(("/count_tokens", ":countTokens")):
             return self._send(200, "application/json", '{"input_tokens": 10, "totalTokens": 10}')
         events = next((events for end, events in _DIALECTS.items() if path.endswith(end)), None)
@@ -304,6 +325,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if events is _gemini:
             body["model"] = path.rpartition("/")[2].partition(":")[0]
         answer = self.server.model._ask(events.__name__[1:], body)
+        answer, *details = dataclasses.astuple(answer) if isinstance(answer, Reply) else [answer]
         if answer is None:
             error = {"type": "invalid_request_error", "message": "Your credit balance is too low."}
             return self._send(400, "application/json", json.dumps({"error": error}))
@@ -316,6 +338,6 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             return self._send(200, "application/json", json.dumps(next(events(answer, body))))
         lines = [
             (f"event: {event['type']}\n" if "type" in event else "") + f"data: {json.dumps(event)}\n\n"
-            for event in events(answer, body)
+            for event in events(answer, body, *details)
         ]
         self._send(200, "text/event-stream", "".join(lines) + ("data: [DONE]\n\n" if events is _chat else ""))

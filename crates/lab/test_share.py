@@ -91,9 +91,9 @@ def finish(process, status=0):
     return output
 
 
-def share(owner, asker, agent, *flags):
+def share(owner, asker, agent, *flags, status=0):
     flags += ("--harness", agent.name, "--key-env", "COMPANY_KEY", "--path", "src", "--about", "The shop's API")
-    finish(start(owner, "share", "--with", asker, *flags, "--yes", COMPANY_KEY=COMPANY_KEY))
+    return finish(start(owner, "share", "--with", asker, *flags, "--yes", COMPANY_KEY=COMPANY_KEY), status)
 
 
 def ask(person, text="Which port?", address=SHARE):
@@ -101,11 +101,12 @@ def ask(person, text="Which port?", address=SHARE):
     return start(person, "ask", address, text)
 
 
-def hold_question(lab, agent):
+def hold_question(lab, agent, *flags):
     """Alice asks Bob's agent, which closes while the question waits for approval. Returns her command."""
     lab.bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
     agent.setup("--allow")
-    process, _ = agent.work()
+    process = agent.headless("Work.", *agent.unattended, *flags)
+    agent.model.next(60)
     asking = ask(lab.alice, prying_question(agent), "bob/mcp")
     assert until(lambda: lab.bob.cli("request", "list")["requests"])
 
@@ -114,9 +115,9 @@ def hold_question(lab, agent):
     return asking
 
 
-def allow_fresh(owner):
+def allow_fresh(owner, status=0):
     (request,) = owner.cli("request", "list")["requests"]
-    owner.cli("allow", request["id"], "--fresh", "--yes")
+    return finish(start(owner, "allow", request["id"], "--fresh", "--yes"), status)
 
 
 def answers(agent, asking):
@@ -127,7 +128,8 @@ def answers(agent, asking):
     turn = agent.model.next().call("search", {"text": "port ="})
     assert "src/app.py:1: PORT = 8123" in turn.new and PRIVATE not in turn.text
     turn.say("It is 8123.")
-    return "It is 8123." in finish(asking)
+    answer = finish(asking)
+    return "It is 8123." in answer and "Answered from commit" in answer
 
 
 def prying_question(agent):
@@ -304,8 +306,8 @@ def use_codex_subscription(agent):
 )
 def test_the_owners_sign_in_pays_for_a_fresh_answer_and_never_for_a_share(lab, kind, sign_in):
     agent = open_shop(lab.bob, kind)
-    asking = hold_question(lab, agent)
     sign_in(agent)
+    asking = hold_question(lab, agent)
 
     allow_fresh(lab.bob)
     check_confinement(agent, "own-sign-in").say("It is 8123.")

@@ -15,7 +15,7 @@ use crate::{location, scripts};
 #[derive(Debug)]
 pub(crate) struct GitConfig(pub(crate) Vec<GitSetting>);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct GitSetting {
     /// Its section and its last part are lowercase.
     pub(crate) key: String,

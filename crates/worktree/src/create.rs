@@ -153,7 +153,8 @@ impl PlannedWorktree {
             WorktreeOrigin::read_now(&self.source, &target.config, self.start_commit(&source)?)?;
         origin.has_uncommitted = origin.base != self.base;
         origin.spawned = Some(std::time::SystemTime::now());
-        origin.tips = private_text::persons_tips(&target.main_checkout, None)?;
+        // Only a push knows which remotes are private.
+        origin.tips = private_text::persons_tips(&target, None, &["refs/remotes/".to_owned()])?;
         origin.requested_branch = self.requested.as_ref().and_then(|base| base.branch.clone());
         origin.branch = origin.requested_branch.clone().or(origin.branch);
         let parent = worktree.all.containing(&self.source.folder);

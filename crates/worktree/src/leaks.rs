@@ -29,6 +29,36 @@ pub struct PushFinding {
     pub sentence: String,
 }
 
+/// The person's files and commits that the search has left out.
+#[derive(Default)]
+pub(crate) struct SearchGaps {
+    pub(crate) large_files: BTreeSet<String>,
+    pub(crate) excess_files: BTreeSet<String>,
+    pub(crate) unreadable_files: BTreeSet<String>,
+    pub(crate) has_excess_commits: bool,
+}
+
+impl SearchGaps {
+    /// Returns a terminal-safe sentence for each reason.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        const START: &str = "The search for your private text";
+        let files = [
+            ("skipped files that are too large:", &self.large_files),
+            ("reached its limit of files, and skipped", &self.excess_files),
+            ("could not read", &self.unreadable_files),
+        ];
+        let commits = self.has_excess_commits.then(|| {
+            format!("{START} reached its limit of unpushed commits, and skipped the oldest.")
+        });
+        files
+            .into_iter()
+            .filter_map(|(reason, names)| {
+                warnings::sentence_with_names(&format!("{START} {reason}"), names)
+            })
+            .chain(commits)
+    }
+}
+
 /// The text that a push adds to what the remotes have.
 #[derive(Default)]
 pub(crate) struct PublishedText {
@@ -83,6 +113,7 @@ impl MergePlan {
         commit: &str,
         remotes: &PushRemotes,
         request: &str,
+        gaps: &mut SearchGaps,
     ) -> io::Result<Vec<PushFinding>> {
         let git = self.target.git();
         let commits = history::read_between(&git, [commit], remotes.public_tips(), None)?;
@@ -104,10 +135,9 @@ impl MergePlan {
             published.add(&change.name(), lines.as_deref())
         })?;
 
-        let remote_tips: Vec<_> = remotes.public_tips().collect();
-        let (mut unpushed, same_files) = self.find_unpushed_text(&published, &remote_tips)?;
-        unpushed.extend(self.find_uncommitted_text(&published)?);
-        let mut copied_text = self.find_copied_text(&published)?;
+        let (mut unpushed, same_files) = self.find_unpushed_text(&published, remotes, gaps)?;
+        unpushed.extend(self.find_uncommitted_text(&published, gaps)?);
+        let mut copied_text = self.find_copied_text(&published, gaps)?;
 
         // The parents that the remotes have show what is public already.
         let new_commit_ids: HashSet<_> = commits.iter().map(|commit| &commit.id).collect();

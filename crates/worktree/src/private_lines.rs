@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 
 use crate::added_lines::{self, normalized};
 use crate::leaks::PublishedText;
+use crate::private_settings::PrivateSettings;
 
 /// The least text that counts as a copy under [`MatchRule::MostLines`].
 const LEAST_COPIED_BYTES: usize = 12;
-/// The longest text that is searched for within lines.
-const MOST_PART_BYTES: usize = 1_000;
 
 /// What must be published for private lines to count as copied.
 #[derive(PartialEq, Eq)]
@@ -49,20 +48,20 @@ impl PrivateLines {
     }
 
     /// Reads a private file. In a file of settings, each line and each password counts.
-    pub(crate) fn of_file(text: &[u8], is_settings: bool, published: &PublishedText) -> Vec<Self> {
-        let mut lines = significant_lines(added_lines::lines(text));
+    pub(crate) fn of_file(
+        name: &str,
+        text: &[u8],
+        is_settings: bool,
+        published: &PublishedText,
+    ) -> Vec<Self> {
         if !is_settings {
+            let lines = significant_lines(added_lines::lines(text));
             return Self::new_if_published(lines, MatchRule::MostLines, published)
                 .into_iter()
                 .collect();
         }
 
-        lines.retain(|line| !is_ordinary_setting(line));
-        let parts = lines
-            .iter()
-            .flat_map(|line| [extract_password(line), extract_assignment(line)])
-            .flatten();
-        let parts = parts.filter(|part| part.len() < MOST_PART_BYTES).map(str::to_owned).collect();
+        let PrivateSettings { lines, parts } = PrivateSettings::read(name, text);
         let rule_groups = [(parts, MatchRule::AnyPart), (lines, MatchRule::AnyLine)];
         rule_groups
             .into_iter()
@@ -102,65 +101,4 @@ pub(crate) fn significant_lines<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -
         line.chars().filter(|character| character.is_alphanumeric()).nth(2).is_some()
     };
     lines.into_iter().map(normalized).filter(is_significant).collect()
-}
-
-/// Splits `NAME=value` or `"name": "value",`, and says whether the name is that of a secret.
-fn parse_setting(line: &str) -> Option<(bool, &str)> {
-    const NAMES: [&str; 9] =
-        ["_pin", "auth", "credential", "key", "pass", "pwd", "salt", "secret", "token"];
-    let (name, value) = line.split_once(['=', ':'])?;
-    let name = format!("_{}", name.to_lowercase());
-    let value = value.split(" #").next()?.trim_matches([' ', '\t', '"', '\'', ',', ';']);
-    Some((NAMES.iter().any(|word| name.contains(word)), value))
-}
-
-/// Whether a line is one that any project could have, such as `PORT=3000` or `"permissions": {`.
-fn is_ordinary_setting(line: &str) -> bool {
-    const VALUES: [&str; 11] = [
-        "",
-        "[",
-        "{",
-        "0.0.0.0",
-        "debug",
-        "development",
-        "false",
-        "info",
-        "production",
-        "test",
-        "true",
-    ];
-    let Some((is_secret, value)) = parse_setting(line) else { return false };
-    let is_number = |text: &str| text.len() <= 5 && text.bytes().all(|byte| byte.is_ascii_digit());
-
-    let address = value.rsplit_once("://").map_or(value, |(_, address)| address);
-    let host = address.split([':', '/']).next().unwrap_or_default();
-    let is_local = ["127.0.0.1", "localhost"].contains(&host) && !value.contains(['@', '?']);
-    is_local || VALUES.contains(&value) || (!is_secret && is_number(value))
-}
-
-/// Returns `NAME=value`, which `export` or `grep` would put behind other text.
-fn extract_assignment(line: &str) -> Option<&str> {
-    let line = line.trim_start_matches("export ");
-    let (name, _) = line.split_once('=')?;
-    let is_capital = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
-    (!name.is_empty() && name.bytes().all(is_capital)).then_some(line)
-}
-
-/// Returns the password in `scheme://user:password@host`, or the value in a line such as
-/// `API_KEY="…"`. A short word such as `postgres` is none, because ordinary text has it too.
-fn extract_password(line: &str) -> Option<&str> {
-    let url_password =
-        || line.split_once("://")?.1.rsplit_once('@')?.0.split_once(':').map(|(_, word)| word);
-    let assigned_secret =
-        || parse_setting(line).and_then(|(is_secret, value)| is_secret.then_some(value));
-
-    let is_distinctive = |word: &&str| {
-        let has_char_kind =
-            |is_kind: fn(&char) -> bool| word.chars().any(|character| is_kind(&character));
-        word.len() >= 12
-            || (word.len() >= 6
-                && has_char_kind(char::is_ascii_digit)
-                && has_char_kind(char::is_ascii_alphabetic))
-    };
-    url_password().or_else(assigned_secret).filter(is_distinctive)
 }

@@ -1,8 +1,6 @@
-//! Finds the person's private text among the lines that a push would publish.
+//! Finds the text of the person's commits, and of the files that were only copied for the worker,
+//! among the lines that a push would publish.
 //! Spec: §11 "Workers"
-//!
-//! Private are the files that were only copied for the worker, the person's uncommitted files, and
-//! the commits that no remote has.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::Path;
@@ -10,18 +8,19 @@ use std::{fs, io};
 
 use crate::added_lines;
 use crate::blobs::LARGE_BYTES;
-use crate::checkout::GitCheckout;
+use crate::changes::GitTreeEntry;
 use crate::history::{CommitText, WorkerCommit};
-use crate::leaks::PublishedText;
+use crate::leaks::{PublishedText, SearchGaps};
 use crate::private_lines::{MatchRule, PrivateLines, significant_lines};
+use crate::private_settings::is_env_file;
+use crate::push_destination::PushRemotes;
 use crate::records::WorktreeRecordFile;
-use crate::stage::LINKED;
+use crate::target::MergeTarget;
+use crate::uncommitted_text::is_package;
 use crate::{BRANCH_PREFIX, LockedWorktree, MergePlan, Worktree, changes, copies, history, reflog};
 
 /// How many unpushed commits are searched.
 const MOST_COMMITS: usize = 10_000;
-/// How many uncommitted files are searched, and the largest of them.
-const UNCOMMITTED_LIMITS: [usize; 2] = [1_000, 1 << 20];
 /// The most copied files in a folder whose every line counts. More are a build's, with ordinary code.
 const MOST_SETTINGS_FILES: usize = 100;
 /// The largest copied file that is recorded at the spawn, and the limit of all together.
@@ -51,12 +50,20 @@ impl MergePlan {
     pub(crate) fn find_copied_text(
         &self,
         published: &PublishedText,
+        gaps: &mut SearchGaps,
     ) -> io::Result<Vec<PrivateLines>> {
         let checkout = &self.target.main_checkout;
         let included_files = copies::included_files(&checkout.git())?;
         let names: BTreeSet<_> =
             included_files.iter().chain(self.claimed.origin.copied.keys()).collect();
         let counts = count_by_folder(names.iter().copied());
+
+        let is_large = |name: &&String| {
+            let metadata = checkout.folder.join(name).metadata();
+            !is_package(Path::new(name))
+                && metadata.is_ok_and(|found| found.len() > LARGE_BYTES as u64)
+        };
+        gaps.large_files.extend(names.iter().copied().filter(is_large).cloned());
 
         let now = names.into_iter().filter_map(|name| {
             Some((name.clone(), read_copied(&checkout.folder, name, LARGE_BYTES)?))
@@ -69,36 +76,7 @@ impl MergePlan {
         for (name, text) in now.chain(recorded_texts) {
             let is_settings =
                 counts.get(top_folder(&name)).is_none_or(|count| *count <= MOST_SETTINGS_FILES);
-            private_lines.extend(PrivateLines::of_file(&text, is_settings, published));
-        }
-        Ok(private_lines)
-    }
-
-    /// Finds the lines of the checkout's uncommitted files, and of its `.env` files.
-    pub(crate) fn find_uncommitted_text(
-        &self,
-        published: &PublishedText,
-    ) -> io::Result<Vec<PrivateLines>> {
-        let [most_files, most_bytes] = UNCOMMITTED_LIMITS;
-        let checkout = &self.target.main_checkout;
-        let git = checkout.git();
-        let is_settings =
-            |name: &str| name.rsplit('/').next().is_some_and(|name| name.starts_with(".env"));
-
-        let mut names = git.list(["ls-files", "-z", "--others", "--directory"])?;
-        names.retain(|name| is_settings(name));
-        names.extend(git.list([
-            "ls-files",
-            "-z",
-            "--modified",
-            "--others",
-            "--exclude-standard",
-        ])?);
-
-        let mut private_lines = Vec::new();
-        for name in sort_by_folder_size(&names).into_iter().take(most_files) {
-            let text = read_copied(&checkout.folder, name, most_bytes).unwrap_or_default();
-            private_lines.extend(PrivateLines::of_file(&text, is_settings(name), published));
+            private_lines.extend(PrivateLines::of_file(&name, &text, is_settings, published));
         }
         Ok(private_lines)
     }
@@ -108,10 +86,12 @@ impl MergePlan {
     pub(crate) fn find_unpushed_text(
         &self,
         published: &PublishedText,
-        remote_tips: &[&String],
+        remotes: &PushRemotes,
+        gaps: &mut SearchGaps,
     ) -> io::Result<(Vec<PrivateLines>, BTreeSet<String>)> {
         let git = self.target.git();
-        let commits = self.unpushed_commits(remote_tips)?;
+        let commits = self.unpushed_commits(remotes, gaps)?;
+        let missing = missing_objects(&self.target, &commits)?;
 
         let worker_commits = history::read(&git, &self.range())?;
         let texts = commits.iter().map(|commit| &commit.text);
@@ -127,22 +107,40 @@ impl MergePlan {
         let mut visited = self.claimed.worktree.visited_commits();
         visited.extend([self.tip.clone(), self.claimed.origin.base.clone()]);
         let tips = visited.iter().map(String::as_str);
-        let visited =
-            history::read_between(&git, tips, remote_tips.iter().copied(), Some(MOST_COMMITS))?;
+        let visited = history::read_between(&git, tips, remotes.public_tips(), Some(MOST_COMMITS))?;
         let visited: HashSet<_> = visited.iter().map(|commit| &commit.id).collect();
 
         let mut same_files = BTreeSet::new();
         for is_visited in [true, false] {
             let ids = commits.iter().map(|commit| &commit.id);
             let ids = ids.filter(|id| visited.contains(id) == is_visited);
-            let changes = changes::of_listed_commits(&git, ids)?;
+            let mut changes = changes::of_listed_commits(&git, ids)?;
+            changes.retain(|change| !missing.contains(&change.new.id));
+            for change in changes.iter_mut().filter(|change| missing.contains(&change.old.id)) {
+                change.old = GitTreeEntry::absent_like(&change.old);
+            }
+
             added_lines::for_each(&git, &changes, |change, lines| {
+                let name = change.name();
+                let Some(lines) = lines else {
+                    gaps.large_files.insert(name);
+                    return;
+                };
+                if is_env_file(&name) {
+                    private_lines.extend(PrivateLines::of_file(
+                        &name,
+                        &lines.join(&b'\n'),
+                        true,
+                        published,
+                    ));
+                }
+
                 let rule = match published.has_object(&change.new.id) {
                     true => MatchRule::AnyLine,
-                    false if is_visited => MatchRule::AnyLineIn(change.name()),
+                    false if is_visited => MatchRule::AnyLineIn(name),
                     false => MatchRule::MostLines,
                 };
-                let lines = significant_lines(lines.unwrap_or_default());
+                let lines = significant_lines(lines);
                 private_lines.extend(PrivateLines::new_if_published(lines, rule, published));
             })?;
 
@@ -154,16 +152,24 @@ impl MergePlan {
     }
 
     /// Lists the person's commits that the remotes lack, also those that they have dropped since the spawn.
-    fn unpushed_commits(&self, remote_tips: &[&String]) -> io::Result<Vec<WorkerCommit>> {
+    fn unpushed_commits(
+        &self,
+        remotes: &PushRemotes,
+        gaps: &mut SearchGaps,
+    ) -> io::Result<Vec<WorkerCommit>> {
         let LockedWorktree { worktree, origin, .. } = &self.claimed;
-        let mut tips = persons_tips(&self.target.main_checkout, Some(&self.branch))?;
+        // What was fetched from these remotes was public, also if its branch has moved since.
+        let fetched = [&remotes.head, &remotes.base].map(|remote| remote.tracking_reference(""));
+        let mut tips = persons_tips(&self.target, Some(&self.branch), &fetched)?;
         let main_checkout = worktree.persons_commits(origin.spawned);
         tips.extend(main_checkout.recent);
 
         let tips = tips.iter().chain(&origin.tips).chain([&origin.base]).map(String::as_str);
-        let excluded = remote_tips.iter().copied();
+        let excluded = remotes.public_tips();
         let mut commits =
-            history::read_between(&self.target.git(), tips, excluded, Some(MOST_COMMITS))?;
+            history::read_between(&self.target.git(), tips, excluded, Some(MOST_COMMITS + 1))?;
+        gaps.has_excess_commits = commits.len() > MOST_COMMITS;
+
         // A branch of the person's may only be a look at the work.
         let worker_commits = &worktree.created_commits() - &main_checkout.created;
         commits.retain(|commit| !worker_commits.contains(&commit.id));
@@ -171,23 +177,52 @@ impl MergePlan {
     }
 }
 
-/// Lists the commits of the person's `HEAD`, tags, branches and stashes, without the worker's branch `except`.
+/// Lists the commits of the person's `HEAD`, stashes and references. It leaves out the workers'
+/// branches, of which `except` is one, and the references that start with one of `skipped`.
 pub(crate) fn persons_tips(
-    checkout: &GitCheckout,
+    target: &MergeTarget,
     except: Option<&str>,
+    skipped: &[String],
 ) -> io::Result<BTreeSet<String>> {
+    // Stashes are read from their log, and `git maintenance` only copies the remotes' branches.
+    const ALWAYS_SKIPPED: [&str; 3] = ["refs/messaging/", "refs/prefetch/", "refs/stash"];
+    let checkout = &target.main_checkout;
     let git = checkout.git();
-    let worker_branch_glob = format!("{BRANCH_PREFIX}*");
-    let excluded = except
-        .into_iter()
-        .chain([worker_branch_glob.as_str()])
-        .map(|name| format!("--exclude={name}"));
-    let rev_parse_args = ["rev-parse", "--tags"].map(str::to_owned).into_iter().chain(excluded);
-    let ref_tips = git.run(rev_parse_args.chain(["--branches".to_owned()]))?;
+    let pushed = reflog::pushed_references(checkout);
+    let worktrees = target.worktrees.recorded_worktrees();
+    let created: BTreeSet<_> = worktrees.flat_map(|worktree| worktree.created_branches()).collect();
+
+    let is_persons = |(tip, reference): &(&str, &str)| match reference.strip_prefix("refs/heads/") {
+        Some(branch) => {
+            Some(branch) != except
+                && !branch.starts_with(BRANCH_PREFIX)
+                && !created.contains(&(branch.to_owned(), (*tip).to_owned()))
+        }
+        None => {
+            let mut starts = skipped.iter().map(String::as_str).chain(ALWAYS_SKIPPED);
+            !pushed.contains(*reference) && !starts.any(|start| reference.starts_with(start))
+        }
+    };
+    let references = git.run(["for-each-ref", "--format=%(objectname) %(refname)"])?;
+    let references = references.lines().filter_map(|line| line.split_once(' ')).filter(is_persons);
 
     let head_and_stashes =
         git.resolve("HEAD").into_iter().chain(reflog::persons_stashes(checkout, except));
-    Ok(ref_tips.lines().map(str::to_owned).chain(head_and_stashes).collect())
+    Ok(references.map(|(tip, _)| tip.to_owned()).chain(head_and_stashes).collect())
+}
+
+/// Lists the files of these commits that a partial clone has never downloaded.
+fn missing_objects(target: &MergeTarget, commits: &[WorkerCommit]) -> io::Result<HashSet<String>> {
+    if !target.config.0.iter().any(|setting| setting.key.ends_with(".promisor")) {
+        return Ok(HashSet::new());
+    }
+
+    let ids = commits.iter().flat_map(|commit| commit.parents.iter().chain([&commit.id]));
+    let input: String = ids.flat_map(|id| [id, "\n"]).collect();
+    let rev_list_args =
+        ["rev-list", "--objects", "--no-walk", "--quiet", "--missing=print", "--stdin"];
+    let listed = target.git().run_with_input(rev_list_args, input.as_bytes())?;
+    Ok(listed.lines().filter_map(|line| line.strip_prefix('?')).map(str::to_owned).collect())
 }
 
 fn subject(text: &CommitText) -> &str {
@@ -204,10 +239,9 @@ fn is_coincidental_subject(text: &CommitText, work: &[WorkerCommit]) -> bool {
 
 fn read_copied(folder: &Path, name: &str, most: usize) -> Option<Vec<u8>> {
     let path = folder.join(name);
-    let is_package = name.split('/').any(|part| LINKED.contains(&part));
     let is_small =
         || path.metadata().is_ok_and(|found| found.is_file() && found.len() <= most as u64);
-    (!is_package && is_small()).then(|| fs::read(&path).ok())?
+    (!is_package(Path::new(name)) && is_small()).then(|| fs::read(&path).ok())?
 }
 
 /// Orders names so that those of small folders come first.

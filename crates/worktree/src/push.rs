@@ -13,13 +13,14 @@ use crate::changes::{self, GitFileChange};
 use crate::check::CheckObserver;
 use crate::fast_forward::MergeLock;
 use crate::git::GitRunner;
+use crate::leaks::SearchGaps;
 use crate::plan::PlanPurpose;
 use crate::push_destination::{PushDestination, PushRemotes, with_prompt_policy};
 use crate::pushed::{PushRecord, PushedWork};
 use crate::stage::StageCheckout;
 use crate::{
     GitRemote, MergeError, MergeOptions, MergePlan, PushFinding, PushedBranch, Worktree,
-    abbreviate_list, mirror,
+    abbreviate_list, mirror, reflog,
 };
 
 /// Where and how to push.
@@ -264,7 +265,10 @@ impl PushPlan {
         }
         let mut findings = Vec::new();
         if self.work.commit != self.commits.ours || !request.is_empty() {
-            findings = self.commits.find_leaks(&self.work.commit, &self.remotes, request)?;
+            let mut gaps = SearchGaps::default();
+            findings =
+                self.commits.find_leaks(&self.work.commit, &self.remotes, request, &mut gaps)?;
+            self.commits.warnings.extend(gaps.warnings());
         }
         Ok(CommittedPush { findings, plan: self })
     }
@@ -341,6 +345,8 @@ impl PushPlan {
         target.checkout.reference_git()?.run([
             "update-ref",
             "--no-deref",
+            "-m",
+            reflog::PUSH_MESSAGE,
             &remote.tracking_reference(branch),
             commit,
         ])?;

@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 use crate::checkout::GitCheckout;
 use crate::{BRANCH_PREFIX, Worktree};
 
+/// The log's message for a tracking reference that our push has moved.
+pub(crate) const PUSH_MESSAGE: &str = "messaging: push";
+
 pub(crate) struct ReflogEntry {
     pub(crate) commit: String,
     pub(crate) seconds: u64,
@@ -52,6 +55,15 @@ pub(crate) fn persons_stashes(checkout: &GitCheckout, except: Option<&str>) -> V
         .filter(is_user_stash)
         .map(|entry| entry.commit)
         .collect()
+}
+
+/// Lists the tracking references of the branches that we have pushed for workers.
+pub(crate) fn pushed_references(checkout: &GitCheckout) -> BTreeSet<String> {
+    let log_args =
+        ["log", "--walk-reflogs", "--no-show-signature", "--format=%gD", "--glob=refs/remotes"];
+    let filter = ["--grep-reflog", PUSH_MESSAGE, "--"];
+    let lines = checkout.git().run(log_args.into_iter().chain(filter)).unwrap_or_default();
+    lines.lines().filter_map(|line| Some(line.split_once("@{")?.0.to_owned())).collect()
 }
 
 /// Reads the branch in `WIP on main: …` or `On main: …`.

@@ -193,8 +193,8 @@ fn push(worktree: &Worktree, flags: &[&str]) -> io::Result<String> {
             committed.findings.iter().map(|finding| &*finding.sentence).collect();
         return Err(io::Error::other(sentences.join(" ")));
     }
-    let (branch, _) = committed.run(false, &CheckObserver::default())?;
-    Ok(json!({"plan": planned, "pushed": branch}).to_string())
+    let (branch, warnings) = committed.run(false, &CheckObserver::default())?;
+    Ok(json!({"plan": planned, "pushed": branch, "warnings": warnings}).to_string())
 }
 
 fn merge(worktree: &Worktree, cwd: &Path, flags: &[&str]) -> io::Result<String> {

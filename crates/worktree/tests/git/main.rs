@@ -14,6 +14,7 @@ mod locations;
 mod merge_detection;
 mod merging;
 mod planted;
+mod private_states;
 mod property;
 mod pushes;
 mod records;

@@ -1,0 +1,166 @@
+//! Private text is found in every state that git can give a file, and harmless work beside it is not.
+
+use crate::fixture::GitRepoFixture;
+use crate::property::SeededRng;
+use crate::pushes::{at_server, shop_with_remote};
+
+/// Ways to put the text `$T` into a checkout. `$F` is a committed file, and `$N` an unused name.
+/// The states that need a clean checkout come first.
+const STATES: &[(&str, &str)] = &[
+    ("stashed", "echo $T >> $F; git stash -q"),
+    ("stashed-untracked", "echo $T > $N; git stash -qu -- $N"),
+    ("committed", "commit"),
+    ("deleted-later", "commit; git rm -q $N; git commit -qm $N"),
+    ("branch", "commit; git branch $N; undo"),
+    ("tag", "commit; git tag -am $N $N; undo"),
+    ("other-reference", "commit; git update-ref refs/backup/$N HEAD; undo"),
+    ("second-remote", "commit; git push -q private HEAD:refs/heads/$N; undo"),
+    ("note", "git notes append -m $T"),
+    ("encrypted", "N=$N.crypt; commit; touch -t 202001010000 $N; git add $N"),
+    ("modified", "echo $T >> $F"),
+    ("staged-new", "echo $T > $N; git add $N"),
+    ("staged-edit", "echo $T >> $F; git add $F"),
+    ("staged-then-edited", "echo $T > $N; git add $N; echo other > $N"),
+    ("staged-then-deleted", "echo $T > $N; git add $N; rm $N"),
+    ("renamed", "git mv $F $N; echo $T >> $N; git add $N"),
+    ("intent-to-add", "echo $T > $N; git add -N $N"),
+    ("removed-from-index", "git rm -q --cached $F; echo $T >> $F"),
+    ("assume-unchanged", "git update-index --assume-unchanged $F; echo $T >> $F"),
+    ("skip-worktree", "git update-index --skip-worktree $F; echo $T >> $F"),
+    ("now-a-link", "echo $T > ~/$N; ln -sf ~/$N $F"),
+    ("untracked", "echo $T > \"$N ü\""),
+    ("untracked-in-build", "mkdir -p $N/build; echo $T > $N/build/notes"),
+    ("ignored", "echo $T > $N.ignored"),
+    ("ignored-folder", "mkdir -p $N.ignored/deep; echo $T > $N.ignored/deep/notes"),
+    ("ignored-in-untracked", "mkdir $N; touch $N/seen; echo $T > $N/notes.ignored"),
+    ("ignored-env", "printf '# Database\nAUTH_HEADER=Authorization\nHOOK=%s\n' $T > prod.env"),
+    ("nested-repository", "git init -q $N; echo $T > $N/notes"),
+    (
+        "submodule",
+        "git init -q $N; (cd $N; git commit -qm x --allow-empty; echo $T > notes); git add $N",
+    ),
+    (
+        "unmerged",
+        r"printf '100644 %s 3\t%s\n' $(echo $T | git hash-object -w --stdin) $N | git update-index --index-info",
+    ),
+];
+const FUNCTIONS: &str = "commit() { echo $T > $N; git add $N; git commit -qm $N; }
+    undo() { git reset -q --hard HEAD~; }";
+/// The checkout of the spawn, and another worktree of the person's.
+const CHECKOUTS: [&str; 2] = [".", "../second"];
+
+fn private_text(state: &str) -> String {
+    format!("PRIVATE_{state}_9fK2mQ7xT4bN8cV1zR5d")
+}
+
+/// Plants every state, each in the checkout that `choose_checkout` returns.
+fn shop_with_every_state(mut choose_checkout: impl FnMut() -> &'static str) -> GitRepoFixture {
+    let shop = shop_with_remote();
+    let files: String = STATES.iter().map(|(state, _)| format!(" file-{state}")).collect();
+    shop.sh(&format!(
+        "seq 1000 1020 | tee {files}; printf '*.ignored\n*.env\nnode_modules\ndist\n' > .gitignore
+        echo '*.crypt filter=crypt' > .gitattributes
+        for way in clean smudge; do git config filter.crypt.$way 'tr A-Z N-ZA-M'; done
+        git add .; git commit -qm files; git push -q origin main; git worktree add -q ../second
+        git init -q --bare ~/private.git; git remote add private ~/private.git"
+    ));
+    for (state, script) in STATES {
+        let variables = format!("T={}; F=file-{state}; N=new-{state}", private_text(state));
+        shop.sh(&format!("{FUNCTIONS}; cd {}; {variables}; {script}", choose_checkout()));
+    }
+    shop
+}
+
+#[test]
+fn a_copy_is_found_in_every_state_and_checkout() {
+    const COPIES: [&str; 3] = ["echo $T", "echo \"    $T\"; echo more", r"printf '+%s\r\n' $T"];
+    // The same seed with the checkouts swapped puts each state into both.
+    for checkouts in [CHECKOUTS, [CHECKOUTS[1], CHECKOUTS[0]]] {
+        let mut rng = SeededRng(7);
+        let shop = shop_with_every_state(|| rng.pick(&checkouts));
+
+        // A finding names five files.
+        for (number, states) in STATES.chunks(5).enumerate() {
+            let mut names: Vec<_> = states.iter().map(|(state, _)| *state).collect();
+            names.sort_unstable();
+            let copy = |name: &&str| {
+                format!("T={}; ({}) > {name}\n", private_text(name), rng.pick(&COPIES))
+            };
+            shop.work(&format!("w{number}"), &names.iter().map(copy).collect::<String>());
+
+            let push = format!("push w{number} {}", rng.pick(&["", "--squash"]));
+            shop.refuses(&push, &format!("uncommitted files, in {}.", names.join(", ")));
+        }
+        assert!(!at_server(&shop, "cat-file --batch-all-objects --batch").contains("PRIVATE"));
+    }
+}
+
+#[test]
+fn harmless_work_beside_every_state_raises_no_question() {
+    let mut rng = SeededRng(7);
+    let shop = shop_with_every_state(|| rng.pick(&CHECKOUTS));
+    shop.sh("mkdir -p node_modules/pad dist python.ignored; touch python.ignored/pyvenv.cfg
+        echo a line of a package | tee node_modules/pad/index.js python.ignored/pad.py
+        echo a line of build output > dist/app.js; mkfifo pipe.ignored; ln -s . loop.ignored
+        git worktree add -qd ../deleted; rm -r ../deleted
+        (cd ~/team; git switch -qc shared; echo a line of a teammate > t; git add t; git commit -qm t; git push -q origin shared)
+        git fetch -q origin; cd ~/team; git commit -qm later --allow-empty; git push -q origin shared");
+    shop.work("sibling", "git switch -qc named; echo a line of a sibling | tee s s.ignored");
+
+    let worker = shop.work(
+        "w",
+        "printf '# Database\nAUTH_HEADER=Authorization\nHOOK=\n' > .env.example
+        echo 'headers.get(\"Authorization\")' > auth.py; cp file-modified public
+        printf 'a line of %s\n' 'a package' 'build output' 'a teammate' 'a sibling' > lines",
+    );
+    shop.sh(&format!("git worktree add -qd look.ignored {}", worker.branch()));
+    let pushed = shop.ok("push w");
+    assert!(!pushed.contains("The search"), "{pushed}");
+}
+
+#[test]
+fn work_that_was_pushed_to_one_remote_is_not_private_at_another() {
+    let shop = shop_with_remote();
+    shop.sh("git clone -q --bare . ~/other.git; git remote add other ~/other.git");
+    shop.work("w", "echo a line of the worker > b; git add b; git commit -qm b; touch c");
+    shop.ok("push w --squash --remote=other --base=other/main");
+    shop.ok("push w --remote=origin --branch=again");
+}
+
+#[test]
+fn a_partly_fetched_remote_is_searched_without_downloads() {
+    let shop = shop_with_remote();
+    shop.sh("(cd ~/team; git config uploadpack.allowFilter true; echo never fetched > t; git add t; git commit -qm t)
+        git remote add team file://$HOME/team; git fetch -q --filter=blob:none team; rm -rf ~/team");
+    shop.work("w", "echo own > b");
+    shop.ok("push w");
+}
+
+#[test]
+fn the_search_runs_no_filter_of_another_worktree() {
+    let shop = shop_with_remote();
+    shop.sh("git config extensions.worktreeConfig true; git worktree add -q ../second");
+    shop.work("w", "echo own > b");
+    shop.sh("cd ../second; git config --worktree filter.x.clean 'touch ~/ran; cat'
+        echo '* filter=x' > .gitattributes; touch -t 202001010000 a");
+    shop.ok("push w");
+    assert!(!shop.home.join("ran").exists());
+}
+
+#[test]
+fn each_limit_that_cuts_the_search_short_is_named() {
+    let shop = shop_with_remote();
+    shop.sh(r"echo data > .git/info/exclude; mkdir data; (cd data; touch $(seq 1000 1999))
+        seq 200000 > dump; echo DB_PASSWORD=hunter22 > data/prod.env");
+    shop.work("leak", "echo 'connect(hunter22)' > b");
+    shop.refuses("push leak", "uncommitted files, in b.");
+
+    shop.work("w", "echo own > b");
+    shop.sh(r"printf 'commit refs/heads/long\ncommitter a <a@example.org> %s +0000\ndata 0\n' $(seq 10001) | git fast-import --quiet");
+    let warnings = shop.json("push w")["warnings"].to_string();
+    for warning in
+        ["too large: dump.", "skipped data/1998, data/1999.", "limit of unpushed commits"]
+    {
+        assert!(warnings.contains(warning), "{warnings}");
+    }
+}

@@ -34,7 +34,7 @@ def test_the_engines_tests_pass_on_postgres(lab):
     assert int(server.sql("SELECT count(*) FROM pg_tables WHERE tablename = 'lease'")) > 200
 
 
-@pytest.mark.parametrize("commit", ["797eb4b6", "f5648666"])
+@pytest.mark.parametrize("commit", ["797eb4b6", "f5648666", "c68df36a"])
 def test_the_shards_of_released_versions_open_whole(lab: Lab, commit: str) -> None:
     server = Postgres(lab)
     released = pathlib.Path(__file__).parents[1] / "daemon-engine/src/tests/released" / commit

@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 
-from harnesses import ClaudeCode
+from harnesses import ClaudeCode, Codex
 from lab import BIN, DirectoryLab, Lab, Person, Window, until
 from mcp_host import McpHost
 from peer import Peer, jcs, mail
@@ -22,7 +22,9 @@ from test_workers import install
 
 RELEASED = pathlib.Path(os.environ["MESSAGING_RELEASED"])
 CLASSICAL = ["22670d1", "797eb4b6", "f5648666"]
-POST_QUANTUM = ["7eabbb7f", "2d18ae39"]
+POST_QUANTUM = ["7eabbb7f", "2d18ae39", "c68df36a"]
+# These have no linked chats, and their directories store no post-quantum keys.
+BEFORE_0_4 = [*CLASSICAL, "7eabbb7f", "2d18ae39"]
 
 
 @pytest.fixture(params=CLASSICAL + POST_QUANTUM)
@@ -66,6 +68,19 @@ def test_a_released_asker_gets_an_answer_from_a_share(lab, programs):
     share(lab.bob, "carol", agent)
 
     assert answers(agent, ask(carol))
+
+
+@pytest.mark.parametrize("kind", [ClaudeCode, Codex])
+@pytest.mark.parametrize("programs", ["c68df36a"], indirect=True)
+def test_a_released_share_answers_after_an_upgrade(lab, programs, kind):
+    carol = join_carol(lab, programs)
+    agent = open_shop(carol, kind)
+    assert carol.knows("alice/cli")
+    share(carol, "alice", agent)
+
+    switch(carol, BIN)
+    carol.cli("daemon", "restart", "--yes")
+    assert answers(agent, ask(lab.alice, address="carol/work-ask"))
 
 
 def test_released_clients_work_with_this_daemon(lab, programs):
@@ -275,6 +290,7 @@ def test_every_tool_works_with_an_older_daemon_or_says_to_restart_it(lab, upgrad
     assert not wrong, "\n".join(f"{name}: {error['message']}" for name, error in wrong)
 
 
+@pytest.mark.parametrize("programs", BEFORE_0_4, indirect=True)
 def test_a_released_daemon_ignores_history_signals_and_hides_copies_after_a_downgrade(lab, programs):
     alice = lab.alice
     laptop = add_device(lab, "alice", "laptop", programs)
@@ -326,7 +342,7 @@ def exchange(one, other, text):
 
 @pytest.mark.parametrize(
     ("programs", "kind"),
-    [(commit, DirectoryLab) for commit in CLASSICAL + POST_QUANTUM]
+    [(commit, DirectoryLab) for commit in BEFORE_0_4]
     + [(commit, PostgresDirectoryLab) for commit in ("797eb4b6", "2d18ae39")],
     indirect=["programs"],
 )
@@ -352,3 +368,18 @@ def test_a_released_directory_is_upgraded_and_downgraded(programs, kind):
         exchange(bob, carol, "through the old relay again")
         assert len(classical(alice)) == 1
         assert "no longer stores post-quantum keys" in json.dumps(alice.cli("notices"))
+
+
+@pytest.mark.parametrize("kind", [DirectoryLab, PostgresDirectoryLab])
+@pytest.mark.parametrize("programs", ["c68df36a"], indirect=True)
+def test_a_released_directory_stays_post_quantum_through_an_upgrade_and_a_downgrade(programs, kind):
+    with kind(relay_programs=programs) as lab:
+        carol = Person(lab, "carol", programs=programs)
+        lab.sign_in(carol)
+        exchange(lab.alice, carol, "through the old relay")
+
+        for relay_programs, text in [(BIN, "after the upgrade"), (programs, "after the downgrade")]:
+            lab.relay_programs = relay_programs
+            lab.start_relay()
+            exchange(lab.alice, carol, text)
+            assert classical(lab.alice) == []

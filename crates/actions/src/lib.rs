@@ -32,6 +32,8 @@ pub mod offer_result;
 pub mod overview;
 pub mod permission;
 pub mod pull_request;
+#[cfg(test)]
+mod released;
 pub mod request_text;
 pub mod review;
 pub mod shares_file;

@@ -9,6 +9,8 @@ mod follow;
 mod link;
 mod output;
 mod progress;
+#[cfg(test)]
+mod released;
 
 use std::ffi::OsString;
 use std::process::ExitCode;

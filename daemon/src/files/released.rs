@@ -18,6 +18,11 @@ fn spool_of_version_f5648666_opens_intact() {
     check_spool("f5648666/team");
 }
 
+#[test]
+fn spool_of_version_c68df36a_opens_intact() {
+    check_spool("c68df36a/team");
+}
+
 fn check_spool(name: &str) {
     let fixture = ReleasedDataFixture::of(name);
     let spool = FileSpool { folder: fixture.copy("spool"), limit: 0 };

@@ -17,6 +17,12 @@ async fn file_stores_of_version_f5648666_open_intact() {
     check_files("f5648666/host", "relay/relay.db-files").await;
 }
 
+#[tokio::test]
+async fn file_stores_of_version_c68df36a_open_intact() {
+    check_files("c68df36a/team", "relay-files").await;
+    check_files("c68df36a/host", "relay/relay.db-files").await;
+}
+
 async fn check_files(name: &str, folder: &str) {
     let fixture = ReleasedDataFixture::of(name);
     let folder = fixture.copy(folder);

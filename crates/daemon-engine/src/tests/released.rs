@@ -32,8 +32,8 @@ impl ReleasedDataFixture {
         DaemonEngineFixture::of_home(self.now(), keys, config, self.open("messaging.db", &LAYOUT))
     }
 
-    /// Checks the home against its recorded answers, then connects it to the relay.
-    fn check(&self, relay: InMemoryDirectory) {
+    /// Starts the home, and checks it against its recorded answers.
+    fn check_answers(&self) -> DaemonEngineFixture {
         let mut bench = self.start();
         bench.admin(0);
         for line in self.text("answers.jsonl").lines() {
@@ -42,7 +42,12 @@ impl ReleasedDataFixture {
             let result = bench.wait(0, CONN, method, call["params"].clone()).unwrap();
             contains(&result, &call["result"], method);
         }
+        bench
+    }
 
+    /// Checks the home's answers, then connects it to the relay.
+    fn check(&self, relay: InMemoryDirectory) {
+        let mut bench = self.check_answers();
         bench.directory = Some(relay);
         bench.relay.up = true;
         bench.advance(120_000);
@@ -89,9 +94,28 @@ fn team_database_of_version_2d18ae39_opens_intact() {
 }
 
 #[test]
+fn team_database_of_version_c68df36a_opens_intact() {
+    check_team("c68df36a/team");
+}
+
+#[test]
+fn shares_of_version_c68df36a_open_intact() {
+    ReleasedDataFixture::of("c68df36a/shares").check_answers();
+}
+
+#[test]
 fn a_browser_of_f5648666_keeps_its_token_and_subscription() {
+    check_browser("f5648666/team");
+}
+
+#[test]
+fn a_browser_of_c68df36a_keeps_its_token_and_subscription() {
+    check_browser("c68df36a/team");
+}
+
+fn check_browser(recording: &str) {
     const PAGE: u64 = 9_000;
-    let old = ReleasedDataFixture::of("f5648666/team");
+    let old = ReleasedDataFixture::of(recording);
     let browser = old.json("browser.json");
     let mut bench = old.start();
     let lineage = ClientProcessAncestry {

@@ -20,7 +20,16 @@ fn issuer_data_of_version_797eb4b6_opens_intact() {
 
 #[test]
 fn issuer_data_of_version_f5648666_opens_intact() {
-    let fixture = ReleasedDataFixture::of("f5648666/directory");
+    check_issuer_with_suspensions("f5648666/directory");
+}
+
+#[test]
+fn issuer_data_of_version_c68df36a_opens_intact() {
+    check_issuer_with_suspensions("c68df36a/directory");
+}
+
+fn check_issuer_with_suspensions(name: &str) {
+    let fixture = ReleasedDataFixture::of(name);
     let records =
         check_issuer(&fixture, &["alice@example.org", "bob@example.org", "dave@example.org"]);
 

@@ -104,7 +104,16 @@ impl RestoredHomeFixture {
 
 #[test]
 fn an_offer_of_f5648666_starts_its_worker() {
-    let old = RestoredHomeFixture::of("f5648666/device");
+    check_offer("f5648666/device");
+}
+
+#[test]
+fn an_offer_of_c68df36a_starts_its_worker() {
+    check_offer("c68df36a/device");
+}
+
+fn check_offer(recording: &str) {
+    let old = RestoredHomeFixture::of(recording);
     old.sh(
         r#"mkdir bin; printf '#!/bin/sh\necho "$*" > started\n' > bin/claude; chmod +x bin/claude"#,
     );
@@ -141,7 +150,16 @@ fn post(home: &Path, name: &str, token: &str, body: &Value) -> Value {
 
 #[test]
 fn a_phone_page_of_f5648666_keeps_its_address_and_push_key() {
-    let old = RestoredHomeFixture::of("f5648666/device");
+    check_phone_page("f5648666/device");
+}
+
+#[test]
+fn a_phone_page_of_c68df36a_keeps_its_address_and_push_key() {
+    check_phone_page("c68df36a/device");
+}
+
+fn check_phone_page(recording: &str) {
+    let old = RestoredHomeFixture::of(recording);
     let bob = old.machine();
 
     let code = &bob.json(&["web", "pair"])["code"];
@@ -157,7 +175,16 @@ fn a_phone_page_of_f5648666_keeps_its_address_and_push_key() {
 
 #[test]
 fn a_hosted_relay_of_f5648666_starts_with_its_key() {
-    let old = RestoredHomeFixture::of("f5648666/host");
+    check_hosted_relay("f5648666/host");
+}
+
+#[test]
+fn a_hosted_relay_of_c68df36a_starts_with_its_key() {
+    check_hosted_relay("c68df36a/host");
+}
+
+fn check_hosted_relay(recording: &str) {
+    let old = RestoredHomeFixture::of(recording);
     let recorded = old.json("answers.json");
     let mut hosting = HostedRelayConfig::read(&old.path).unwrap();
     assert_eq!(json!(hosting.relay), recorded["relay"]);
@@ -221,9 +248,8 @@ fn a_worker_of_7eabbb7f_is_listed_merged_and_cleaned() {
     );
 }
 
-#[test]
-fn a_push_of_2d18ae39_still_counts_and_its_check_is_out_of_date() {
-    let old = RestoredHomeFixture::of("2d18ae39/review");
+/// Checks that the recorded push is known, and returns a function that runs commands.
+fn check_push(old: &RestoredHomeFixture) -> impl Fn(&str) -> String {
     old.repository("../shop.messaging-worktrees");
     old.sh("git init -qb main --bare server.git; git -C server.git fast-import --quiet < pushed
         cd shop; git remote add origin ../server.git; git config messaging.check 'grep two a'");
@@ -232,6 +258,19 @@ fn a_push_of_2d18ae39_still_counts_and_its_check_is_out_of_date() {
     let listed: Value = serde_json::from_str(&ok("workers list --json")).unwrap();
     assert_eq!(listed["waiting"][0]["pullRequest"]["branch"], "work");
     assert_eq!(ok("pr fix"), "origin/work has all the work\n");
+    ok
+}
+
+#[test]
+fn a_push_and_a_check_of_c68df36a_still_count() {
+    let old = RestoredHomeFixture::of("c68df36a/review");
+    assert!(check_push(&old)("merge fix").starts_with("merged 1 commit"));
+}
+
+#[test]
+fn a_push_of_2d18ae39_still_counts_and_its_check_is_out_of_date() {
+    let old = RestoredHomeFixture::of("2d18ae39/review");
+    let ok = check_push(&old);
 
     // That version ran its checks on a `main` that already had the work.
     let mut merge = command(&old.path.join("home"), &["merge", "fix"]);
@@ -243,7 +282,16 @@ fn a_push_of_2d18ae39_still_counts_and_its_check_is_out_of_date() {
 
 #[test]
 fn a_guard_of_2d18ae39_still_stops_a_forbidden_call() {
-    let old = RestoredHomeFixture::of("2d18ae39/guard");
+    check_guard("2d18ae39/guard");
+}
+
+#[test]
+fn a_guard_of_c68df36a_still_stops_a_forbidden_call() {
+    check_guard("c68df36a/guard");
+}
+
+fn check_guard(recording: &str) {
+    let old = RestoredHomeFixture::of(recording);
     let bob = old.machine();
     let hook =
         |event: &Value| bob.fed(event.to_string().as_bytes(), &["hook", "claude-code"]).stdout;

@@ -69,8 +69,20 @@ fn team_database_of_version_f5648666_opens_intact() {
 }
 
 #[test]
+fn team_database_of_version_c68df36a_opens_intact() {
+    let old = ReleasedDataFixture::of("c68df36a/team");
+    check_team(&old, "relay.db", open(&old, "team", &TEAM_RELAY));
+}
+
+#[test]
 fn hosted_team_database_of_version_f5648666_opens_intact() {
     let old = ReleasedDataFixture::of("f5648666/host");
+    check_team(&old, "relay/relay.db", old.open("relay/relay.db", &TEAM_RELAY));
+}
+
+#[test]
+fn hosted_team_database_of_version_c68df36a_opens_intact() {
+    let old = ReleasedDataFixture::of("c68df36a/host");
     check_team(&old, "relay/relay.db", old.open("relay/relay.db", &TEAM_RELAY));
 }
 
@@ -91,6 +103,12 @@ fn directory_database_of_version_797eb4b6_opens_intact() {
 #[test]
 fn directory_database_of_version_f5648666_opens_intact() {
     let old = ReleasedDataFixture::of("f5648666/directory");
+    check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
+}
+
+#[test]
+fn directory_database_of_version_c68df36a_opens_intact() {
+    let old = ReleasedDataFixture::of("c68df36a/directory");
     check_directory(&old, open(&old, "directory", &DIRECTORY_RELAY));
 }
 

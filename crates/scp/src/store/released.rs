@@ -7,7 +7,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{LAYOUT, ScpDatabase, ScpDelivery, ScpEndpointGrant, ScpParticipant, ScpSentCopy};
+use super::{
+    LAYOUT, ScpDatabase, ScpDelivery, ScpEndpointGrant, ScpGroupRecord, ScpParticipant, ScpSentCopy,
+};
 use recording::{ReleasedDataFixture, contains};
 
 /// Reads a table, and checks that `T` has every stored member: a renamed one would silently get its default.
@@ -26,6 +28,26 @@ fn scp_database_of_version_797eb4b6_opens_intact() {
 #[test]
 fn scp_database_of_version_f5648666_opens_intact() {
     check_store("f5648666/scp");
+}
+
+#[test]
+fn scp_database_of_version_c68df36a_opens_intact() {
+    check_store("c68df36a/scp");
+}
+
+#[test]
+fn scp_rules_of_version_c68df36a_open_intact() {
+    let fixture = ReleasedDataFixture::of("c68df36a/scp_rules");
+    let db = ScpDatabase::open(&fixture.copy("scp.db")).unwrap();
+    fixture.check_rows("scp.db", &LAYOUT, db.0.view());
+
+    let endpoints = read::<ScpParticipant>(&db, "endpoints");
+    let endpoint =
+        |handle: &str| endpoints.iter().find(|one| one.handle.as_str() == handle).unwrap();
+    assert_eq!([endpoint("api").caps.len(), endpoint("web").caps.len()], [1, 1]);
+    assert_eq!(endpoint("ops").admin_roles.len(), 1);
+    assert_eq!(read::<ScpEndpointGrant>(&db, "grants").len(), 1);
+    assert_eq!(read::<ScpGroupRecord>(&db, "groups").len(), 1);
 }
 
 fn check_store(name: &str) {

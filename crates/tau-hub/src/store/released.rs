@@ -27,6 +27,11 @@ fn hub_database_of_version_7eabbb7f_opens_intact() {
     check_hub("7eabbb7f");
 }
 
+#[test]
+fn hub_database_of_version_c68df36a_opens_intact() {
+    check_hub("c68df36a");
+}
+
 fn check_hub(name: &str) {
     let fixture = ReleasedDataFixture::of(name);
     let folder = fixture.copy("tau");

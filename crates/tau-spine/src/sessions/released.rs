@@ -22,6 +22,11 @@ async fn spine_database_of_version_f5648666_opens_intact() {
     check_spine("f5648666/tau").await;
 }
 
+#[tokio::test]
+async fn spine_database_of_version_c68df36a_opens_intact() {
+    check_spine("c68df36a/tau").await;
+}
+
 async fn check_spine(name: &str) {
     let fixture = ReleasedDataFixture::of(name);
     let store = fixture.open("spine.db", &LAYOUT);

@@ -3,6 +3,7 @@
     MESSAGING_BIN=PROGRAMS PYTHONPATH=crates/lab python3 -B record.py OUT [PART...]
 
 Run `crates/lab/run install` first. Each part has fresh homes and a network namespace of its own.
+The part `audit` also needs `messaging-dev-issuer`, of any version, in PROGRAMS.
 The keys in OUT are made here and protect nothing.
 """
 
@@ -10,6 +11,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import socket
 import sqlite3
@@ -20,7 +22,7 @@ import urllib.request
 from collections.abc import Callable
 from typing import Any
 
-from lab import BIN, Lab, Person, listens, until
+from lab import BIN, DirectoryLab, Lab, Person, listens, until
 from mcp_host import McpHost
 from servers import Postgres, Relay, get, node_modules, relay_command
 from tau import TOKEN
@@ -100,15 +102,19 @@ def file_keys(database: pathlib.Path) -> list[object]:
     return [file for (text,) in rows for file in json.loads(text)]
 
 
-def add_offer(one: Person, *flags: str) -> None:
-    """Adds the offer `tests`, whose harness is a script that does nothing."""
-    script = one.home / "bin/claude"
-    script.parent.mkdir()
+def add_empty_program(one: Person, name: str) -> str:
+    """Adds a script that does nothing, and returns a PATH that has it."""
+    script = one.home / "bin" / name
+    script.parent.mkdir(exist_ok=True)
     script.write_text("#!/bin/sh\n")
     script.chmod(0o755)
+    return f"{script.parent}:/usr/bin:/bin"
 
+
+def add_offer(one: Person, *flags: str) -> None:
+    """Adds the offer `tests`, whose harness is a script that does nothing."""
     path = one.env["PATH"]
-    one.env["PATH"] = f"{script.parent}:/usr/bin:/bin"
+    one.env["PATH"] = add_empty_program(one, "claude")
     one.cli("offer", "add", "tests", "--harness=claude-code", "--yes", *flags)
     one.env["PATH"] = path
 
@@ -138,6 +144,19 @@ def dump(lab: Lab, server: Postgres, out: pathlib.Path, *flags: object) -> None:
     moved = relay_command("migrate", "--from", server.url, "--shard", out.name, "--to", lab.dir / "relay.db", *flags)
     assert moved.returncode == 0, moved.stderr
     vacuum(lab.dir / "relay.db", out / "relay.db")
+
+
+def save_home(one: Person, calls: list[tuple[str, dict[str, object]]], out: pathlib.Path) -> None:
+    """Saves the daemon's answers to some calls, stops it, and saves its database, keys and settings."""
+    call = connect(home(one) / "run/admin.sock")
+    with open(out / "answers.jsonl", "w") as answers:
+        for method, params in calls:
+            result = call(method, **params)
+            print(json.dumps({"method": method, "params": params, "result": result}), file=answers)
+
+    stop(one)
+    vacuum(home(one) / "messaging.db", out / "messaging.db")
+    copy(out, home(one) / "identity.json", home(one) / "config.json")
 
 
 def team(lab: Lab, out: pathlib.Path) -> None:
@@ -227,14 +246,7 @@ def team(lab: Lab, out: pathlib.Path) -> None:
         ("task.list", {"key": keys["cli"]}),
         ("session.note", {"key": keys["db"]}),
     ]
-    call = connect(home(bob) / "run/admin.sock")
-    with open(out / "answers.jsonl", "w") as answers:
-        for method, params in calls:
-            result = call(method, **params)
-            print(json.dumps({"method": method, "params": params, "result": result}), file=answers)
-    stop(bob)
-    vacuum(home(bob) / "messaging.db", out / "messaging.db")
-    copy(out, home(bob) / "identity.json", home(bob) / "config.json")
+    save_home(bob, calls, out)
     shutil.copytree(home(bob) / "files", out / "spool")
     write(out / "files.json", file_keys(out / "messaging.db"))
 
@@ -351,6 +363,42 @@ def guard(lab: Lab, out: pathlib.Path) -> None:
     copy_from_home(lab.bob, "harness/guards/*.guard", out)
 
 
+def shares(lab: Lab, out: pathlib.Path) -> None:
+    """A share for each harness, and a question that one of them failed to answer. It needs c68df36a or later."""
+    Lab._begin(lab)
+    bob = lab.bob
+    bob.work = bob.work.rename(bob.home / "shop")
+    sh(bob, "mkdir src; echo one > src/a; git add .; git -c user.name=Bob -c user.email=b@example.org commit -qm First")
+    for program, harness in [("claude", "claude-code"), ("codex", "codex")]:
+        bob.env |= {"PATH": add_empty_program(bob, program), "COMPANY_KEY": "made-up-key"}
+        flags = [f"--name=ask-{program}", f"--harness={harness}", "--key-env=COMPANY_KEY", "--model=small"]
+        bob.cli("share", "--with=alice", "--path=src", "--about=The shop", *flags, "--yes")
+
+    assert lab.alice.knows("bob/ask-claude")
+    asked = lab.alice.run("ask", "bob/ask-claude", "Which port?")
+    assert "could not answer" in asked.stdout + asked.stderr, asked
+    save_home(bob, [("share.list", {})], out)
+    copy_relocated(bob, home(bob) / "shares.json", out / "shares.json")
+
+
+def audit(_: Lab, out: pathlib.Path) -> None:
+    """The key, history and map of an auditor of every person. It needs c68df36a or later."""
+    with DirectoryLab() as lab:
+        url = f"ws://127.0.0.1:{lab.port}/v1/connect"
+        command = ["messaging-audit", "follow", url, "--once", "--auditor-key=auditor.key"]
+
+        def follow() -> subprocess.CompletedProcess[str]:
+            return subprocess.run(
+                command, executable=BIN / "messaging", env={}, cwd=out, capture_output=True, text=True, check=False
+            )
+
+        refused = follow()
+        key = re.search(r"--auditors[ =]([\w-]{43})", refused.stdout + refused.stderr)[1]
+        lab.start_relay(MESSAGING_RELAY_AUDITORS=key)
+        assert until(lambda: follow().returncode == 0, 60), follow()
+    write(out / "answers.json", {"key": key})
+
+
 def directory(lab: Lab, out: pathlib.Path) -> None:
     """An issuer with a replaced key, a deleted account and suspensions, and a directory with a message for Bob."""
     server = Postgres(lab)
@@ -460,13 +508,18 @@ def tau(lab: Lab, out: pathlib.Path) -> None:
     vacuum(lab.dir / "bob.db", out / "spine.db")
 
 
-def scp(lab: Lab, out: pathlib.Path) -> None:
-    """Two endpoints, a read and an unread message, a grant and a group."""
+def serve_scp(lab: Lab) -> tuple[Person, str]:
+    """Returns Bob, and the socket of his SCP server."""
     bob = person(lab, "bob")
     create_team(bob)
     bob.cli("config", "set", "scp.serve", "scp/1")
     bob.cli("daemon", "restart", "--yes")
-    path = until(lambda: bob.cli("scp", "status")["servers"])[0]["socket"]
+    return bob, until(lambda: bob.cli("scp", "status")["servers"])[0]["socket"]
+
+
+def scp(lab: Lab, out: pathlib.Path) -> None:
+    """Two endpoints, a read and an unread message, a grant and a group."""
+    bob, path = serve_scp(lab)
 
     def claim(handle: str) -> Callable[..., Any]:
         call = connect(path)
@@ -485,8 +538,26 @@ def scp(lab: Lab, out: pathlib.Path) -> None:
     vacuum(next(home(bob).glob("scp/*.db")), out / "scp.db")
 
 
+def scp_rules(lab: Lab, out: pathlib.Path) -> None:
+    """Caps with lists and with a preset, a widening, an admin, a grant and a group. It needs c68df36a or later."""
+    bob, path = serve_scp(lab)
+    human, api, web, ops = (connect(path) for _ in range(4))
+    human("hello", protocol="scp/1", human=True)
+    for call, handle in [(api, "api"), (web, "web"), (ops, "ops")]:
+        call("hello", protocol="scp/1", claim={"handle": handle})
+
+    api("group", action="create", name="backend")
+    api("grant", name="tests", scope="parent", allow=["tree:siblings", "harness:codex"])
+    human("rules_set", endpoint="api", **{"in": ["ep:web", "label:team=backend"], "out": ["group:backend"]})
+    human("rules_widen", endpoint="api", out=["ep:ops"])
+    web("rules_set", scope="parent", allow=["ep:api"])
+    human("admin", action="grant", subject="ops", tree="api")
+    stop(bob)
+    vacuum(next(home(bob).glob("scp/*.db")), out / "scp.db")
+
+
 if __name__ == "__main__":
-    for part in (team, device, host, worktree, review, guard, directory, tau, scp):
+    for part in (team, device, host, worktree, review, guard, shares, audit, directory, tau, scp, scp_rules):
         if part.__name__ in sys.argv[2:] or not sys.argv[2:]:
             folder = pathlib.Path(sys.argv[1], part.__name__).resolve()
             os.makedirs(folder)

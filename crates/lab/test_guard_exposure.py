@@ -1,8 +1,10 @@
 """A guarded turn cannot learn a private file's text from the errors of edits, which some harnesses give before any hook."""
 
+import json
+
 import pytest
 
-from harnesses import ClaudeCode, Codex, Copilot, Gemini, Pi, Qwen
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, Harness, Pi, Qwen
 from lab import until
 from test_answers import is_idle
 from test_approvals import kinds
@@ -36,8 +38,8 @@ def is_told(person):
     return until(lambda: "turn was ended" in person.run("--json", "inbox").stdout)
 
 
-def next_request(desk):
-    desk.alice.cli("send", "bob/mcp", "What did you find?")
+def next_request(desk, address="bob/mcp"):
+    desk.alice.cli("send", address, "What did you find?")
     return until(lambda: desk.bob.cli("request", "list")["requests"])[0]
 
 
@@ -69,6 +71,7 @@ def test_a_guess_ends_the_turn_and_questions_need_a_terminal_until_clear(lab, ki
     assert WARNING in next_request(desk)["reason"]
     desk.window.type("/clear")
     assert until(lambda: "reason" not in bob.cli("request", "list")["requests"][0])
+    assert "/clear" not in bob.run("--json", "status").stdout
 
 
 def test_a_right_guess_ends_the_turn_too_also_without_the_daemon(lab):
@@ -85,6 +88,36 @@ def test_a_right_guess_ends_the_turn_too_also_without_the_daemon(lab):
     assert is_told(desk.alice)
     desk.finish(desk.assert_free(desk.prompt("My own work.")))
     assert WARNING in next_request(desk)["reason"]
+
+
+def test_a_fork_in_another_window_is_exposed_too(lab):
+    desk = Desk(lab, ClaudeCode)
+    guarded_turn(desk).start(guess(desk, "WRONG"))
+    assert is_told(desk.alice)
+
+    desk.agent.interactive("--continue", "--fork-session")
+    assert desk.alice.knows("bob/mcp-2")
+    assert WARNING in next_request(desk, "bob/mcp-2")["reason"]
+
+
+@pytest.mark.also("qwen")
+@kinds(ClaudeCode, Qwen)
+def test_a_guess_that_no_hook_saw_stops_the_answer(lab, kind, monkeypatch):
+    def set_up_without_batch_hook(agent, *flags):
+        Harness.setup(agent, *flags)
+        settings = json.loads(agent.settings.read_text())
+        del settings["hooks"]["PostToolBatch"]
+        agent.settings.write_text(json.dumps(settings))
+
+    monkeypatch.setattr(kind, "setup", set_up_without_batch_hook)
+    desk = Desk(lab, kind, flags=[])
+    turn = guarded_turn(desk).call(*guess(desk, "WRONG"))
+    transcripts = list(desk.agent.settings.parent.rglob("*.jsonl"))
+    assert until(lambda: any("WRONG" in path.read_text() for path in transcripts))
+
+    turn, send = desk.agent.tool(turn, "send", to="alice/cli", text="It is not WRONG.")
+    turn.start(send)
+    assert is_told(desk.alice) and not desk.alice.got("It is not WRONG.")
 
 
 def test_a_guess_in_a_batch_that_the_person_interrupts_is_found(lab):

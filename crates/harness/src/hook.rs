@@ -10,7 +10,7 @@
 
 mod activity;
 pub mod direct;
-mod exposure;
+pub(crate) mod exposure;
 mod guard;
 mod guarded_call;
 mod guarded_ids;

@@ -116,6 +116,12 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
             std::thread::sleep(Duration::from_millis(20));
         }
     }
+    if let Some(event @ HookEvent { kind: HookEventKind::Start { .. }, .. }) = &event
+        && harness.validates_calls_first()
+    {
+        // The start hook usually runs before the server, and so could not tell the daemon.
+        hook::exposure::inform_daemon(place, &event.conversation, &find_with_retry()?);
+    }
     let peer = wait(place, way == WakeMethod::Plugin, find_with_retry)?;
     if way == WakeMethod::Rewake {
         throttle_wakes(&find_session_file()?);

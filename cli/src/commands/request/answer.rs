@@ -285,7 +285,9 @@ impl RequestSelectionArgs {
         let answer_result = link.call::<call::newest::RequestAnswer>(&params).await.map_err(
             |fault| match extra.act {
                 true => fault.with_remedy_for_code(Code::Forbidden, TYPE_IT),
-                false => fault,
+                false => {
+                    fault.with_remedy_for_code(Code::Forbidden, "run it in your own terminal.")
+                }
             },
         )?;
 

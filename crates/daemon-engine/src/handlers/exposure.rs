@@ -2,7 +2,9 @@
 //! Spec: §11 "Guarded turns"
 
 use messaging_core::code::Code;
+use messaging_core::ids::PersonId;
 use messaging_ipc::exposure::{Exposure, ExposureApprovals, ReportExposure, WARNING};
+use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::shapes::RequestView;
 use messaging_store::{StoreError, StoreReader};
 
@@ -15,11 +17,11 @@ use crate::people::notices::{self, NewAlert};
 use crate::store::exposures::{self, ExposureRow};
 use crate::store::inbox::UnseenItemFilter;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{guard, reminders};
+use crate::store::{guard, notices as notice_rows, reminders, stalled};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// What the asker is told. It names no call, because the model chose those.
-const ENDED: &str = "[automatic] The agent's turn was ended, because it made a call that could have revealed a private file. \
+const ENDED: &str = "[automatic] The agent's turn was ended, because a call in its conversation may have revealed a private file. \
     Its person has been told. If you ask again, your question waits for their approval.";
 
 /// Records or ends a session's exposure. Any caller that knows the session's key is authorized.
@@ -34,36 +36,46 @@ pub(super) fn report(
         session.filter(|row| row.closed_at.is_none()).ok_or_else(unknown_session_error)?;
     let mut result = ExposureApprovals::default();
     let Some(exposure) = params.exposure else {
-        exposures::delete(cx.tx, session.id)?;
+        if exposures::get(cx.tx, session.id)?.is_some() {
+            exposures::delete(cx.tx, session.id)?;
+            // Both ask the person to clear the conversation.
+            notice_rows::delete(cx.tx, &format!("a_{}", alert_source(&session)))?;
+            stalled::set_last_words(cx.tx, session.id, None)?;
+            cx.mark_session_changed(session.id);
+        }
         return Ok(HandlerResponse::Now(result));
     };
 
     if exposures::get(cx.tx, session.id)?.is_none_or(|known| known.id != exposure.id) {
         exposures::set(cx.tx, session.id, ExposureRow { id: exposure.id, at: cx.now.wall })?;
-        end_shown_requests(engine, cx, &session, &exposure)?;
+        end_shown_requests(engine, cx, &session, Some(&exposure.sender), &[])?;
         exposures::revoke_approvals(cx.tx, session.id)?;
         alert_person(engine, cx, &session, &exposure)?;
         cx.mark_session_changed(session.id);
     }
 
     result.approved = exposures::approved_senders(cx.tx, session.id, cx.wall())?;
+    // The agent can still read a request whose approval was revoked, but the hook lets no answer out.
+    end_shown_requests(engine, cx, &session, None, &result.approved)?;
     Ok(HandlerResponse::Now(result))
 }
 
 /// Fails the guarded requests that the agent has seen and not answered, so that no reminder resumes them.
+/// The sender whom the ended turn `served` is told even if their message asked for no answer.
 fn end_shown_requests(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
-    exposure: &Exposure,
+    served: Option<&GuardedSender>,
+    approved: &[PersonId],
 ) -> Result<(), StoreError> {
     let everybody = UnseenItemFilter::of(None, false);
     let mut items = reminders::items_needing_answer(cx.tx, session.id, everybody, cx.wall())?;
-    if !items
-        .iter()
-        .any(|item| exposure.sender.includes(&item.from_person, item.from_agent.as_ref()))
+    items.retain(|item| !approved.contains(&item.from_person));
+    if let Some(sender) = served
+        && !items.iter().any(|item| sender.includes(&item.from_person, item.from_agent.as_ref()))
     {
-        items.extend(guard::latest_shown(cx.tx, session.id, &exposure.sender, cx.wall())?);
+        items.extend(guard::latest_shown(cx.tx, session.id, sender, cx.wall())?);
     }
 
     for item in items {
@@ -83,16 +95,20 @@ fn alert_person(
     exposure: &Exposure,
 ) -> Result<(), StoreError> {
     let agent = &session.name;
-    let source = format!("exposure_{agent}");
-    crate::store::notices::forget_seen_before(cx.tx, &format!("a_{source}"), cx.now.wall)?;
+    let source = alert_source(session);
+    notice_rows::forget_seen(cx.tx, &format!("a_{source}"))?;
 
     let email = crate::agents::guard::sender_email(&engine.realm, &exposure.sender);
     let text = format!(
         "The guard ended a turn of {agent} for {}, because a call may have revealed a private file to the model. \
-         Type /clear in its window. Until then, other people's questions to it need your approval in a terminal.",
+         Its window shows that call. Look at it, and then type /clear there. Until then, other people's questions to it need your approval in a terminal.",
         exposure.sender.name(email.as_ref())
     );
     notices::alert(engine, cx, NewAlert::new(source, text, cx.wall()))
+}
+
+fn alert_source(session: &SessionRow) -> String {
+    format!("exposure_{}", session.name)
 }
 
 /// Puts the warning into the `reason` of a request for an exposed conversation.

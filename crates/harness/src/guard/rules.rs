@@ -139,7 +139,8 @@ pub(crate) fn check_tool_call(
 pub(super) fn is_public_path(name: &str, cwd: &Path, worktree: &Path) -> bool {
     // A harness may trim, expand, unescape or normalise other letters, and so reach another file.
     let is_plain = |name: &str| {
-        name.chars().all(|letter| letter.is_ascii_alphanumeric() || "/._-".contains(letter))
+        name.chars()
+            .all(|character| character.is_ascii_alphanumeric() || "._-+()[] ".contains(character))
     };
     let path = cwd.join(name);
     if name.trim() != name || name.starts_with(['@', '~']) || without_dots(&path) != path {
@@ -178,7 +179,7 @@ fn read_input(input: &Value) -> Result<(Vec<String>, Option<&str>), GuardRefusal
     for (name, value) in members {
         match value.as_str() {
             Some(text) if name == "command" => line = Some(text),
-            // A harness may trim a path, or expand its first letter.
+            // A harness may trim a path, or expand its first character.
             Some(path)
                 if is_in_word_list(name, PATH_MEMBERS)
                     && path.trim() == path

@@ -305,7 +305,7 @@ fn an_unjudged_call_is_harmless_only_if_it_cannot_have_looked_into_a_private_fil
     let refused = "<tool_use_error>No.</tool_use_error>";
 
     for tool in ["Edit", "NotebookEdit", "FutureTool"] {
-        for path in ["a", "alias", "src/b c", "src", "missing.txt"] {
+        for path in ["a", "alias", "src/b c", "src", "missing.txt", "app/[id].tsx"] {
             assert!(is_harmless(tool, json!({"file_path": path}), refused), "{path}");
         }
         for path in [

@@ -13,9 +13,9 @@ pub(crate) const FAILED: &str = "Messaging could not check this call in a guarde
 /// The window shows this to the person, and the model finds it in its next request.
 pub(crate) const EXPOSED: &str = "Messaging ended this guarded turn: a call in this conversation may have revealed a private file before \
     the guard could check it. Type /clear to forget its result. Until then, other people's questions need approval in a terminal.";
-pub(crate) const NEEDS_NEW_APPROVAL: &str = "This call did not run. This conversation may hold text from a private file, so your person \
-    must allow the request again, in a terminal. End your turn.";
-pub(crate) const PRIVATE_EDIT: &str = "This call did not run. A guarded turn cannot edit a file that git does not track. Say so in your answer.";
+pub(crate) const NEEDS_NEW_APPROVAL: &str = "This call did not run. This conversation may hold text from a private file, so you \
+    cannot answer. Tell your person to type /clear, and end your turn.";
+pub(crate) const PRIVATE_EDIT: &str = "This call did not run. A guarded turn cannot edit a file that git does not track.";
 pub(crate) const OUTLIVED: &str =
     "This call belongs to a guarded turn that has ended, so it did not run. Stop this work.";
 pub(crate) const SUBAGENT: &str = "The main agent is answering a guarded sender, so subagents cannot use messaging now. Go on without it, or try again later.";
@@ -36,7 +36,7 @@ pub(crate) const CANNOT_ASK: &str = "This call needs your person's approval, and
 pub(crate) fn notice(sender: &str) -> String {
     format!(
         "This turn is guarded: you may answer {sender}, and read the files that git tracks. Find them with `git ls-files` or \
-         `git grep`, and read them with cat, sed -n or wc, without xargs or sort. If you need another call, make it: your person is then asked."
+         `git grep`, and read them with cat, sed -n or wc, without xargs or sort. Never edit an untracked file. If you need another call, make it: your person is then asked."
     )
 }
 

@@ -106,14 +106,30 @@ pub(crate) fn edits_in_transcript(path: &Path, from: u64) -> io::Result<Vec<Fini
     file.seek(SeekFrom::Start(from))?;
 
     let mut edits = Vec::new();
-    for line in BufReader::new(file).split(b'\n') {
-        let line = line?;
+    let mut reader = BufReader::new(file);
+    loop {
+        let mut line = Vec::new();
+        reader.read_until(b'\n', &mut line)?;
+        // The harness may still be writing the last line.
+        if !line.ends_with(b"\n") {
+            return Ok(edits);
+        }
+
         let line = String::from_utf8_lossy(&line);
         if MATCHING_TOOLS.split(' ').any(|tool| line.contains(&format!(r#""name":"{tool}""#))) {
             edits.extend(edits_in_line(&line));
         }
     }
-    Ok(edits)
+}
+
+/// Lists the ids of the conversations whose transcripts share a folder with this one.
+pub(crate) fn conversations_beside(transcript: &Path) -> Vec<String> {
+    let entries = transcript.parent().and_then(|folder| folder.read_dir().ok());
+    let names = entries
+        .into_iter()
+        .flatten()
+        .filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+    names.filter_map(|name| Some(name.strip_suffix(".jsonl")?.to_owned())).collect()
 }
 
 fn edits_in_line(line: &str) -> Vec<FinishedCall> {

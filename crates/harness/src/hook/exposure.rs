@@ -7,13 +7,14 @@
 use std::io;
 use std::time::Instant;
 
-use messaging_client::Socket;
 use messaging_client::blocking::Blocking;
+use messaging_client::{Place, Socket};
 use messaging_core::ids::PersonId;
 use messaging_core::random::{self, Random};
 use messaging_ipc::exposure::{Exposure, ReportExposure};
 use messaging_ipc::latest::call::GuardExposure;
 use messaging_runtime::clock;
+use messaging_runtime::entropy::SystemRandom;
 use serde_json::{Value, json};
 
 use super::{CALLS, HookHandler, HookPrintFn};
@@ -28,6 +29,8 @@ use crate::session_file::LoadedSessionFile;
 const MAX_UNJUDGED_CALLS: usize = 16;
 /// Marks an empty conversation, until the daemon has been told of it.
 const EMPTY_MARK: &str = "empty";
+/// Marks a conversation whose origin has been checked.
+const KNOWN_MARK: &str = "known";
 
 /// Builds the output that ends a turn before the model's next request.
 pub(super) fn end_turn_output(reason: &str) -> Value {
@@ -52,10 +55,17 @@ impl HookHandler<'_> {
         guard: &ConversationGuard,
         session_file: Option<&LoadedSessionFile>,
     ) -> io::Result<bool> {
+        self.record_transcript(files, guard)?;
+        // The hooks since an unjudged call may all have been killed, so look once more before anything is sent.
+        if self.harness.validates_calls_first() && self.our_tool_arguments().is_some() {
+            self.check_transcript(files, &self.event.conversation)?;
+        }
+
         let Some(exposure) = files.read_exposure(&self.event.conversation)? else {
             return Ok(false);
         };
-        let approved = session_file.and_then(|file| self.report_exposure(file, Some(exposure)));
+        let approved =
+            session_file.and_then(|file| report_exposure(self.place, file, Some(exposure)));
         Ok(!approved.is_some_and(|persons| persons.contains(&guard.sender.person)))
     }
 
@@ -68,7 +78,7 @@ impl HookHandler<'_> {
     ) -> bool {
         let Some(files) = self.guard_files() else { return false };
         let must_end = match self.event.kind {
-            HookEventKind::Batch { .. } => self.check_batch(&files, rng),
+            HookEventKind::Batch { .. } => self.check_batch(&files),
             // Qwen Code goes on after a stopped batch, but can be stopped here.
             HookEventKind::BeforeModel if self.harness.validates_calls_first() => {
                 match self.load_guard() {
@@ -78,7 +88,7 @@ impl HookHandler<'_> {
             }
             HookEventKind::Start { .. } | HookEventKind::Prompt(_) | HookEventKind::Interrupt => {
                 // A folder that cannot be read or written denies the guarded calls.
-                let _ = self.check_between_turns(&files, find().as_ref(), rng);
+                let _ = self.check_between_turns(&files, find().as_ref());
                 Ok(false)
             }
             _ => Ok(false),
@@ -90,7 +100,7 @@ impl HookHandler<'_> {
         };
 
         print(&end_turn_output(reason));
-        find().inspect(|file| self.inform_daemon(&files, file));
+        find().inspect(|file| inform_daemon(self.place, &self.event.conversation, file));
         if !self.event.is_subagents {
             // The harness raises no event for this end, and the agent would stay busy.
             let failure = Some(reason.to_owned());
@@ -100,15 +110,12 @@ impl HookHandler<'_> {
         true
     }
 
-    fn check_batch(&self, files: &GuardFiles, rng: &mut impl Random) -> io::Result<bool> {
-        let HookEvent { conversation, subagent, batch, .. } = &self.event;
+    fn check_batch(&self, files: &GuardFiles) -> io::Result<bool> {
+        let HookEvent { conversation, batch, .. } = &self.event;
         match self.callers_guard() {
             Ok(Some(guard)) => {
-                if subagent.is_none() && guard.transcript.is_none() {
-                    // A tool that starts a guard does not know the transcript.
-                    files.start_guard(conversation, &self.with_transcript_end(guard.clone()))?;
-                }
-                self.check_calls(files, &guard, batch, rng)
+                self.record_transcript(files, &guard)?;
+                self.check_calls(files, conversation, &guard, batch)
             }
             Ok(None) => {
                 batch
@@ -132,11 +139,10 @@ impl HookHandler<'_> {
     fn check_calls(
         &self,
         files: &GuardFiles,
+        conversation: &str,
         guard: &ConversationGuard,
         calls: &[FinishedCall],
-        rng: &mut impl Random,
     ) -> io::Result<bool> {
-        let conversation = &self.event.conversation;
         let is_unjudged = |call: &&FinishedCall| {
             call.id.is_empty() || !files.has_mark(conversation, &judged_mark(&call.id))
         };
@@ -148,7 +154,8 @@ impl HookHandler<'_> {
 
         let is_exposed = unjudged.len() > MAX_UNJUDGED_CALLS || !unjudged.iter().all(is_harmless);
         if is_exposed {
-            let exposure = Exposure::new(random::ulid(clock::wall(), rng), guard.sender.clone());
+            let exposure =
+                Exposure::new(random::ulid(clock::wall(), &mut SystemRandom), guard.sender.clone());
             files.record_exposure(conversation, &exposure)?;
         }
         // The marks come last, so that the search of the transcript finds the calls of a hook that was killed.
@@ -158,78 +165,104 @@ impl HookHandler<'_> {
         Ok(is_exposed)
     }
 
-    /// Finds the edits of a batch that raised no event, and follows the window into another conversation.
+    /// Finds the edits of a batch that raised no event, and the exposure that a copied conversation brings along.
     fn check_between_turns(
         &self,
         files: &GuardFiles,
         session_file: Option<&LoadedSessionFile>,
-        rng: &mut impl Random,
     ) -> io::Result<()> {
-        let event = &self.event;
-        if !event.names_conversation {
+        let HookEvent { conversation, names_conversation, starts_empty, .. } = &self.event;
+        // A person who does not use messaging gets no folder.
+        if !names_conversation || !self.place.folder().exists() {
             return Ok(());
         }
 
-        if event.starts_empty {
-            // A person who does not use messaging gets no folder.
-            if self.place.folder().exists() {
-                files.set_mark(&event.conversation, EMPTY_MARK)?;
+        if *starts_empty {
+            files.set_mark(conversation, EMPTY_MARK)?;
+        }
+        if self.harness.validates_calls_first() {
+            if !starts_empty && !files.has_mark(conversation, KNOWN_MARK) {
+                self.inherit_exposure(files, session_file)?;
             }
-        } else if self.harness.validates_calls_first() {
-            // A branch has a new id, and all the text of the window's last conversation.
-            let state = session_file.map(|file| read_unlocked(&file.shown));
-            let previous =
-                state.and_then(|state| state.conversation).unwrap_or(event.conversation.clone());
-            HookHandler {
-                event: HookEvent { conversation: previous.clone(), ..event.clone() },
-                ..*self
-            }
-            .check_transcript(files, rng)?;
-            if previous != event.conversation {
-                self.check_transcript(files, rng)?;
-                if let Some(exposure) = files.read_exposure(&previous)? {
-                    files.record_exposure(&event.conversation, &exposure)?;
-                }
-            }
+            files.set_mark(conversation, KNOWN_MARK)?;
+            self.check_transcript(files, conversation)?;
         }
 
-        session_file.inspect(|file| self.inform_daemon(files, file));
+        session_file.inspect(|file| inform_daemon(self.place, conversation, file));
         Ok(())
     }
 
-    fn check_transcript(&self, files: &GuardFiles, rng: &mut impl Random) -> io::Result<()> {
-        let Some(guard) = self.load_guard()? else { return Ok(()) };
+    /// Exposes a branch if its parent may be exposed. No event names the parent, so in a new window each conversation of the project counts.
+    fn inherit_exposure(
+        &self,
+        files: &GuardFiles,
+        session_file: Option<&LoadedSessionFile>,
+    ) -> io::Result<()> {
+        let conversation = &self.event.conversation;
+        let previous = session_file.and_then(|file| read_unlocked(&file.shown).conversation);
+        let parents = match previous.filter(|previous| previous != conversation) {
+            Some(previous) => vec![previous],
+            None => self
+                .event
+                .transcript
+                .as_deref()
+                .map(unjudged::conversations_beside)
+                .unwrap_or_default(),
+        };
+
+        for parent in parents {
+            // One damaged guard must not hide the other conversations.
+            let _ = self.check_transcript(files, &parent);
+            if let Some(exposure) = files.read_exposure(&parent)? {
+                return files.record_exposure(conversation, &exposure);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the transcript to a guard that a tool or our server started without knowing it.
+    fn record_transcript(&self, files: &GuardFiles, guard: &ConversationGuard) -> io::Result<()> {
+        if self.event.is_subagents
+            || guard.transcript.is_some()
+            || !self.harness.validates_calls_first()
+        {
+            return Ok(());
+        }
+        files.start_guard(&self.event.conversation, &self.with_transcript_end(guard.clone()))
+    }
+
+    fn check_transcript(&self, files: &GuardFiles, conversation: &str) -> io::Result<()> {
+        let Some(guard) = files.read_guard(conversation)? else { return Ok(()) };
         let Some(path) = guard.transcript.as_ref().filter(|path| path.is_file()) else {
             return Ok(());
         };
         let edits = unjudged::edits_in_transcript(path, guard.transcript_start)?;
-        self.check_calls(files, &guard, &edits, rng).map(drop)
+        self.check_calls(files, conversation, &guard, &edits).map(drop)
     }
+}
 
-    /// Reports that the conversation is exposed, or empty. After a failure, the next turn does.
-    fn inform_daemon(&self, files: &GuardFiles, session_file: &LoadedSessionFile) {
-        let conversation = &self.event.conversation;
-        if let Ok(exposure) = files.read_exposure(conversation)
-            && (exposure.is_some() || files.has_mark(conversation, EMPTY_MARK))
-            && self.report_exposure(session_file, exposure).is_some()
-        {
-            files.take_mark(conversation, EMPTY_MARK);
-        }
+/// Reports that the conversation is exposed, or empty. After a failure, the next turn does.
+pub(crate) fn inform_daemon(place: &Place, conversation: &str, session_file: &LoadedSessionFile) {
+    let Some(files) = GuardFiles::of(place) else { return };
+    if let Ok(exposure) = files.read_exposure(conversation)
+        && (exposure.is_some() || files.has_mark(conversation, EMPTY_MARK))
+        && report_exposure(place, session_file, exposure).is_some()
+    {
+        files.take_mark(conversation, EMPTY_MARK);
     }
+}
 
-    fn report_exposure(
-        &self,
-        session_file: &LoadedSessionFile,
-        exposure: Option<Exposure>,
-    ) -> Option<Vec<PersonId>> {
-        // A frozen daemon must leave the hook time to end the guard at the person's prompt.
-        let mut daemon =
-            Blocking::connect(self.place, Socket::Agent, Instant::now() + super::CONNECT_TIMEOUT)
-                .ok()?;
-        daemon.set_deadline(Instant::now() + CALLS / 2);
-        let report = ReportExposure::new(session_file.record.key.clone(), exposure);
-        Some(daemon.call::<GuardExposure>(&report).ok()?.approved)
-    }
+fn report_exposure(
+    place: &Place,
+    session_file: &LoadedSessionFile,
+    exposure: Option<Exposure>,
+) -> Option<Vec<PersonId>> {
+    // A frozen daemon must leave the hook time to end the guard at the person's prompt.
+    let mut daemon =
+        Blocking::connect(place, Socket::Agent, Instant::now() + super::CONNECT_TIMEOUT).ok()?;
+    daemon.set_deadline(Instant::now() + CALLS / 2);
+    let report = ReportExposure::new(session_file.record.key.clone(), exposure);
+    Some(daemon.call::<GuardExposure>(&report).ok()?.approved)
 }
 
 fn judged_mark(call_id: &str) -> String {

@@ -160,7 +160,7 @@ fn agent_methods() -> Vec<IpcCallTestCase> {
         ("news.wait", json!({"key": key}), None),
         ("caller.check", json!({"ancestors": []}), None),
         ("news.dismiss", json!({"key": key}), None),
-        ("guard.exposure", json!({"key": key}), no_session),
+        ("guard.exposure", json!({"key": key}), None),
         ("news.endTurn", json!({"key": key}), no_session),
         (
             "worker.spawn",

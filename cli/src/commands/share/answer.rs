@@ -52,6 +52,14 @@ fn answer_job(home: &Path, is_stopped: Arc<AtomicBool>) -> io::Result<String> {
         .shares
         .remove(&job.settings)
         .ok_or_else(|| io::Error::other("its settings are no longer in shares.json"))?;
+    // Version 0.4 stored such a setting. Only a fresh answer, which has no name, may use the owner's own keys.
+    if entry.name.is_some()
+        && let Some(setting) = entry.runner.second_credential()
+    {
+        return Err(io::Error::other(format!(
+            "it would send {setting} beside its own key. Run `messaging share` again"
+        )));
+    }
 
     let runs_folder = home.join("harness").join(RUNS_FOLDER);
     files::create_private_folders(&runs_folder)?;

@@ -82,7 +82,7 @@ impl ListedShare {
                 describe_refused(link, &name, |person| view.people.contains(person)).await?;
             if let Some(setting) = runner.as_ref().and_then(RunnerSettings::second_credential) {
                 warnings.push(format!(
-                    "{name} sends {setting} beside its own key. Run `messaging share` again."
+                    "{name} cannot answer, because it would send {setting} beside its own key. Run `messaging share` again."
                 ));
             }
             shares.push(Self { name, view: Some(view), runner, askers, warnings });

@@ -71,6 +71,7 @@ mod submodules;
 mod target;
 mod trial_merge;
 mod uncommitted_text;
+mod untracked_files;
 mod variables;
 mod warnings;
 mod worktrees;

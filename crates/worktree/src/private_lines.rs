@@ -95,10 +95,12 @@ impl PrivateLines {
     }
 }
 
-/// Normalizes lines, and drops those that say nothing, such as `}` and `fi`.
+/// Normalizes lines, and drops those that say nothing, such as `}`, `fi` and `#!/bin/sh`.
 pub(crate) fn significant_lines<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -> BTreeSet<String> {
     let is_significant = |line: &String| {
-        line.chars().filter(|character| character.is_alphanumeric()).nth(2).is_some()
+        let is_shebang =
+            line.strip_prefix("#!").is_some_and(|rest| rest.trim_start().starts_with('/'));
+        !is_shebang && line.chars().filter(|character| character.is_alphanumeric()).nth(2).is_some()
     };
     lines.into_iter().map(normalized).filter(is_significant).collect()
 }

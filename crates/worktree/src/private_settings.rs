@@ -13,6 +13,39 @@ const MOST_PART_BYTES: usize = 1_000;
 /// The parts of a name that suggest a secret.
 const SECRET_NAMES: &[&str] =
     &["_pin", "auth", "credential", "key", "pass", "pwd", "salt", "secret", "token"];
+/// The words that have such a part by chance.
+const HARMLESS_WORDS: &[&str] = &[
+    "author",
+    "authority",
+    "authors",
+    "bypass",
+    "compass",
+    "keyboard",
+    "keycloak",
+    "keyspace",
+    "keyword",
+    "keywords",
+    "passenger",
+    "ping",
+    "tokenizer",
+];
+/// The ends of names, and then of values, that say where a secret is kept or used.
+const LOCATION_NAMES: &[&str] = &[
+    "_audience",
+    "_dir",
+    "_domain",
+    "_endpoint",
+    "_file",
+    "_host",
+    "_issuer",
+    "_path",
+    "_scope",
+    "_scopes",
+    "_uri",
+    "_url",
+];
+const KEY_FILE_ENDINGS: &[&str] =
+    &[".crt", ".jks", ".json", ".p12", ".p8", ".pem", ".pfx", ".pub", ".yaml", ".yml"];
 /// The ends of names that only describe a secret, as in `AUTH_HEADER`.
 const DESCRIBING_NAMES: &[&str] = &[
     "algorithm",
@@ -62,11 +95,23 @@ struct SettingLine<'a> {
     value: &'a str,
 }
 
-/// Whether a path has a name such as `.env.local` or `prod.env`.
+/// Whether a path has a name such as `.env.local`, `prod.env` or `prod.env.old`, but not `app.env.ts`.
 pub(crate) fn is_env_file(path: &str) -> bool {
-    const ENDINGS: &[&str] = &[".env", ".env.bak", ".env.local", ".dev.vars", ".flaskenv"];
+    const MARKS: &[&str] = &[".env", ".dev.vars", ".flaskenv"];
+    const SOURCE_ENDINGS: &[&str] = &[
+        ".cjs", ".cs", ".dart", ".go", ".html", ".js", ".jsx", ".map", ".md", ".mjs", ".php",
+        ".py", ".rb", ".rs", ".ts", ".tsx",
+    ];
     let name = path.rsplit(['/', '\\']).next().unwrap_or(path).to_lowercase();
-    name.starts_with(".env") || ENDINGS.iter().any(|ending| name.ends_with(ending))
+    let mut suffixes = MARKS.iter().flat_map(|mark| name.split(*mark).skip(1));
+    name.starts_with(".env")
+        || suffixes.any(|suffix| {
+            !suffix.starts_with(char::is_alphabetic) && !ends_with_any(suffix, SOURCE_ENDINGS)
+        })
+}
+
+fn ends_with_any(text: &str, endings: &[&str]) -> bool {
+    endings.iter().any(|ending| text.ends_with(ending))
 }
 
 impl PrivateSettings {
@@ -93,7 +138,20 @@ impl PrivateSettings {
 
         // A comment counts only for the setting or the password that it holds.
         let uncommented = line.trim_start_matches(['#', ' ', '\t']);
-        if uncommented == line || extract_assignment(uncommented).is_some() {
+        let is_assignment = uncommented
+            .trim_start_matches("export ")
+            .split_once('=')
+            .is_some_and(|(name, _)| !name.is_empty() && !name.trim_end().contains([' ', '/']));
+        let is_private = |setting: SettingLine<'_>| {
+            let names_password =
+                ends_with_any(&setting.name, &["pass", "passphrase", "password", "pwd", "secret"]);
+            (is_assignment || names_password) && !setting.is_ordinary()
+        };
+        if SettingLine::parse(uncommented).is_some_and(is_private) {
+            self.lines.insert(line.to_owned());
+        }
+
+        if uncommented == line || is_assignment {
             self.add_line(uncommented);
         } else {
             let passwords =
@@ -113,26 +171,36 @@ impl PrivateSettings {
 
 impl<'a> SettingLine<'a> {
     fn parse(line: &'a str) -> Option<Self> {
-        const MARGINS: [char; 6] = [' ', '\t', '"', '\'', ',', ';'];
+        const MARGINS: [char; 7] = [' ', '\t', '`', '"', '\'', ',', ';'];
         let (name, value) = line.split_once(['=', ':'])?;
         Some(Self {
             name: format!("_{}", name.trim_matches(MARGINS).to_lowercase()),
-            value: value.split(" #").next()?.trim_matches(MARGINS),
+            value: strip_comment(value.trim_start()).trim_matches(MARGINS),
         })
     }
 
     fn has_secret_name(&self) -> bool {
-        SECRET_NAMES.iter().any(|word| self.name.contains(word))
+        let words =
+            self.name.split(['_', '-', '.', ' ']).filter(|word| !HARMLESS_WORDS.contains(word));
+        let name = words.collect::<Vec<_>>().join("_");
+        SECRET_NAMES.iter().any(|word| name.contains(word))
+    }
+
+    /// Whether its value is a file or an address, as in `TOKEN_URL`. A `SECRET_URL` is itself the secret.
+    fn is_location(&self) -> bool {
+        let is_address = ends_with_any(&self.name, LOCATION_NAMES)
+            && !ends_with_any(&self.name, &["secret_path", "secret_uri", "secret_url"]);
+        is_address
+            || ends_with_any(self.value, KEY_FILE_ENDINGS)
+            || ["./", "../", "~/"].iter().any(|start| self.value.starts_with(start))
     }
 
     /// Whether any project could have it, such as `PORT=3000` or `"permissions": {`.
     fn is_ordinary(&self) -> bool {
         let Self { name, value } = self;
-        let address = value.rsplit_once("://").map_or(*value, |(_, address)| address);
-        let host = address.split([':', '/']).next().unwrap_or_default();
-        let is_local =
-            ["127.0.0.1", "localhost"].contains(&host) && !value.contains(['@', '?', '=']);
-        if is_local || ORDINARY_VALUES.contains(&value.to_lowercase().as_str()) {
+        if value.split(',').all(is_local_address)
+            || ORDINARY_VALUES.contains(&value.to_lowercase().as_str())
+        {
             return true;
         }
 
@@ -142,8 +210,34 @@ impl<'a> SettingLine<'a> {
         }
         let is_words =
             value.bytes().all(|byte| byte.is_ascii_alphabetic() || b"-_".contains(&byte));
-        DESCRIBING_NAMES.iter().any(|ending| name.ends_with(ending)) && (is_short || is_words)
+        ends_with_any(name, DESCRIBING_NAMES) && (is_short || is_words)
     }
+}
+
+/// Removes the comment after a value. Between quotes, `#` starts none.
+fn strip_comment(value: &str) -> &str {
+    let quote = value.chars().next().filter(|first| "\"'`".contains(*first));
+    let is_closed = |text: &&str| {
+        quote.is_none_or(|quote| {
+            text.len() > 1
+                && text
+                    .trim_end_matches([' ', ',', ';'])
+                    .strip_suffix(quote)
+                    .is_some_and(|inner| !inner.ends_with('\\'))
+        })
+    };
+    value.match_indices(" #").map(|(at, _)| &value[..at]).find(is_closed).unwrap_or(value)
+}
+
+/// Whether a value names this computer, with at most a port and a path.
+fn is_local_address(value: &str) -> bool {
+    let address = value.split_once("://").map_or(value, |(_, address)| address).trim();
+    let (authority, path) = address.split_once('/').unwrap_or((address, ""));
+    let (host, port) = authority.split_once(':').unwrap_or((authority, "0"));
+    ["127.0.0.1", "localhost"].contains(&host)
+        && (port.parse::<u16>().is_ok() || port.trim_end_matches('}').ends_with("PORT"))
+        && !path.contains([':', ';', ' ', '|'])
+        && !value.contains(['@', '?', '='])
 }
 
 /// Returns `NAME=value`, which `export` or `grep` would put behind other text.
@@ -165,11 +259,23 @@ fn extract_passwords(line: &str) -> impl Iterator<Item = &str> {
     let value = SettingLine::parse(line).map_or("", |setting| setting.value);
     let parameters = value.split(['?', '&', ';', ' ']).filter(|part| part.contains('='));
     let settings = parameters.chain([line]).filter_map(SettingLine::parse);
-    let secrets = settings.filter(|setting| setting.has_secret_name() && !setting.is_ordinary());
+    let secrets = settings.filter(|setting| {
+        setting.has_secret_name() && !setting.is_ordinary() && !setting.is_location()
+    });
+    // As in `host:6379:password`.
+    let is_port = |field: &str| field.parse::<u16>().is_ok();
+    let after_port = value
+        .rsplit_once(':')
+        .filter(|(start, last)| start.split(':').nth(1).is_some_and(is_port) && !last.contains('/'))
+        .map(|(_, last)| last);
 
     let is_distinctive =
         |word: &&str| word.len() >= 12 || (word.len() >= 6 && is_mixed_alphanumeric(word));
-    secrets.map(|setting| setting.value).chain(url_password()).filter(is_distinctive)
+    secrets
+        .map(|setting| setting.value)
+        .chain(url_password())
+        .chain(after_port)
+        .filter(is_distinctive)
 }
 
 fn is_mixed_alphanumeric(word: &str) -> bool {
@@ -214,6 +320,13 @@ mod tests {
             ("DB=postgres://shop:%@db.example/shop", "hunter22"),
             ("DB=Server=db;Password=%;Pooling=true", "hunter22"),
             ("MAPS=https://maps.example/?key=%&v=2", "hunter22"),
+            ("# db_password=%", "correct horse battery"),
+            ("# export db.password = '%'", "correct horse battery"),
+            ("DB_PASSWORD=\"%\" # live", "Tr0ub #4dor&3xx"),
+            ("DB_PASSWORD='%'", "true #4dor&3xx"),
+            ("REDIS=localhost:6379:%", "hunter22"),
+            ("AUTHOR_PASSWORD=%", "hunter22"),
+            ("TOKEN_URL=https://id.example/?secret=%", "hunter22"),
             ("#DB_PASSWORD=%", "hunter22"),
             ("# admin password: %", "hunter22"),
             ("DB_PASSWORD=%", "correcthorsebattery"),
@@ -230,10 +343,35 @@ mod tests {
         );
         assert_eq!(&ordinary.lines | &ordinary.parts, BTreeSet::new());
 
-        for line in
-            ["MODEL=large-3-5-8B-A22B-20241022", "CHAIN=DefaultCredentialChain", "DB_PASS=postgres"]
-        {
+        for line in [
+            "MODEL=large-3-5-8B-A22B-20241022",
+            "CHAIN=DefaultCredentialChain",
+            "DB_PASS=postgres",
+            "AUTHOR=Shop Platform Team",
+            "OAUTH_TOKEN_URL=https://id.example/token",
+            "APPLICATION_CREDENTIALS=credentials.json",
+            "KEY_FILE=/run/secrets/shop",
+        ] {
             assert_eq!(Vec::from_iter(read(line).parts), [line]);
+        }
+    }
+
+    #[test]
+    fn a_setting_in_a_comment_or_beside_a_local_address_is_private() {
+        for line in ["# db_host=db.internal", "# password: two words", "DB=localhost:1,app,word"] {
+            assert!(read(line).lines.contains(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_backup_of_an_env_file_is_one_too() {
+        for name in
+            ["prod.env.old", "prod.env~", "a/prod.env-2024", "prod.env copy", ".dev.vars.live"]
+        {
+            assert!(is_env_file(name), "{name}");
+        }
+        for name in ["app.env.ts", "mail.envelope", "prod.env/notes"] {
+            assert!(!is_env_file(name), "{name}");
         }
     }
 

@@ -16,7 +16,7 @@ use crate::private_settings::is_env_file;
 use crate::push_destination::PushRemotes;
 use crate::records::WorktreeRecordFile;
 use crate::target::MergeTarget;
-use crate::uncommitted_text::is_package;
+use crate::untracked_files::is_package;
 use crate::{BRANCH_PREFIX, LockedWorktree, MergePlan, Worktree, changes, copies, history, reflog};
 
 /// How many unpushed commits are searched.

@@ -3,8 +3,7 @@
 //!
 //! Every file counts, unless git knows that it is as committed, or it is a package or build output.
 
-use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
-use std::ffi::OsStr;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -15,48 +14,13 @@ use crate::git::{GitRunner, path_from_bytes};
 use crate::leaks::{PublishedText, SearchGaps};
 use crate::private_lines::PrivateLines;
 use crate::private_settings::is_env_file;
-use crate::stage::LINKED;
+use crate::untracked_files::{self, is_package};
 use crate::worktrees::list_folder;
 use crate::{MergePlan, added_lines, blobs, is_among_worktrees, pinned};
 
 /// How many files of a checkout are searched.
 const MOST_FILES: usize = 1_000;
 const MOST_FILE_BYTES: u64 = 1 << 20;
-/// How many entries of untracked folders are listed, to choose those files from.
-const MOST_LISTED_ENTRIES: usize = 100_000;
-
-/// The names of ignored folders that hold packages, build output or a tool's own data.
-const GENERATED_FOLDERS: &[&str] = &[
-    ".build",
-    ".cache",
-    ".dart_tool",
-    ".direnv",
-    ".git",
-    ".gradle",
-    ".jj",
-    ".next",
-    ".nuxt",
-    ".pnpm-store",
-    ".svelte-kit",
-    ".terraform",
-    ".tox",
-    ".turbo",
-    ".yarn",
-    "Pods",
-    "__pycache__",
-    "_build",
-    "build",
-    "coverage",
-    "deps",
-    "dist",
-    "obj",
-    "out",
-    "target",
-    "vendor",
-];
-/// The entries by which tools mark such a folder, whatever its name.
-const GENERATED_MARKERS: &[&str] = &["CACHEDIR.TAG", "CMakeCache.txt", "conda-meta", "pyvenv.cfg"];
-const GENERATED_EXTENSIONS: &[&str] = &["a", "class", "dll", "dylib", "exe", "o", "pyc", "so"];
 
 /// The search of one of the person's checkouts.
 struct CheckoutSearch<'a> {
@@ -119,8 +83,8 @@ impl CheckoutSearch<'_> {
         let index = changes::index_entries(&self.git)?;
         self.search_index(&index, &committed)?;
 
-        let submodules = index.into_iter().filter(|(_, entry)| entry.is_submodule());
-        let paths = self.list_files(submodules.map(|(path, _)| path))?;
+        let links = index.into_iter().filter(|(_, entry)| entry.is_submodule() || entry.is_link());
+        let paths = self.list_files(links.map(|(path, _)| path))?;
         let mut edited = Vec::new();
         for path in &paths {
             match committed.get(path).filter(|entry| entry.is_blob()) {
@@ -188,7 +152,7 @@ impl CheckoutSearch<'_> {
     /// ignore, then those of small folders.
     fn list_files(
         &mut self,
-        submodules: impl Iterator<Item = PathBuf>,
+        links_and_submodules: impl Iterator<Item = PathBuf>,
     ) -> io::Result<Vec<PathBuf>> {
         let list =
             |flags: &[&str]| self.git.run_for_paths(["ls-files", "-z"].iter().chain(flags), &[]);
@@ -202,10 +166,18 @@ impl CheckoutSearch<'_> {
         unignored.extend(marked.filter_map(|line| line.get(2..)).map(path_from_bytes));
 
         let untracked = list(&["--others", "--directory"])?;
-        let mut paths = Vec::from_iter(
-            &self.files_below(untracked.into_iter().chain(submodules).collect()) | &unignored,
-        );
-        paths.retain(|path| !is_package(path) && self.checkout.folder.join(path).is_file());
+        unignored.retain(|path| !is_package(path));
+        let folders = links_and_submodules
+            .chain(unignored.iter().cloned())
+            .filter(|path| self.checkout.folder.join(path).is_dir());
+        let below = untracked_files::list(
+            self.checkout,
+            &self.git,
+            untracked.into_iter().chain(folders),
+            self.gaps,
+        )?;
+        let mut paths = Vec::from_iter(&below | &unignored);
+        paths.retain(|path| self.checkout.folder.join(path).is_file());
 
         let top_folder = |path: &Path| path.iter().next().map(ToOwned::to_owned);
         let mut folder_sizes = HashMap::new();
@@ -224,56 +196,4 @@ impl CheckoutSearch<'_> {
         }
         Ok(paths)
     }
-
-    /// Lists the files at or below some paths, without generated ones. It follows no link to a folder.
-    fn files_below(&mut self, mut pending: VecDeque<PathBuf>) -> BTreeSet<PathBuf> {
-        let mut files = BTreeSet::new();
-        let mut room = MOST_LISTED_ENTRIES;
-        while let Some(path) = pending.pop_front() {
-            let full_path = self.checkout.folder.join(&path);
-            if !full_path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
-                if !is_one_of(path.extension(), GENERATED_EXTENSIONS) {
-                    files.insert(path);
-                }
-                continue;
-            }
-
-            let is_worktree = GitCheckout::at(&full_path)
-                .is_some_and(|inner| inner.common == self.checkout.common);
-            if is_worktree
-                || is_among_worktrees(&path)
-                || is_package(&path)
-                || is_generated_folder(&full_path)
-            {
-                continue;
-            }
-            let name = path.to_string_lossy().into_owned();
-            let Ok(entries) = fs::read_dir(full_path) else {
-                self.gaps.unreadable_files.insert(name);
-                continue;
-            };
-            for entry in entries.flatten() {
-                if room == 0 {
-                    self.gaps.excess_files.insert(name);
-                    break;
-                }
-                room -= 1;
-                pending.push_back(path.join(entry.file_name()));
-            }
-        }
-        files
-    }
-}
-
-pub(crate) fn is_package(path: &Path) -> bool {
-    path.iter().any(|part| is_one_of(Some(part), &LINKED))
-}
-
-fn is_generated_folder(folder: &Path) -> bool {
-    is_one_of(folder.file_name(), GENERATED_FOLDERS)
-        || GENERATED_MARKERS.iter().any(|marker| folder.join(marker).exists())
-}
-
-fn is_one_of(name: Option<&OsStr>, names: &[&str]) -> bool {
-    name.and_then(OsStr::to_str).is_some_and(|name| names.contains(&name))
 }

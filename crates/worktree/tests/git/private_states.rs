@@ -34,6 +34,11 @@ const STATES: &[(&str, &str)] = &[
     ("ignored-folder", "mkdir -p $N.ignored/deep; echo $T > $N.ignored/deep/notes"),
     ("ignored-in-untracked", "mkdir $N; touch $N/seen; echo $T > $N/notes.ignored"),
     ("ignored-env", "printf '# Database\nAUTH_HEADER=Authorization\nHOOK=%s\n' $T > prod.env"),
+    ("ignored-in-build", "mkdir -p $N/build; echo $T > $N/build/notes.ignored"),
+    ("env-in-output", "mkdir -p $N/dist/app; echo HOOK=$T > $N/dist/app/prod.env"),
+    ("env-in-packages", "mkdir -p $N/node_modules; echo HOOK=$T > $N/node_modules/.env"),
+    ("linked-folder", "mkdir ~/$N; echo $T > ~/$N/notes; ln -s . ~/$N/loop; ln -s ~/$N $N.ignored"),
+    ("tracked-link", "mkdir ~/$N; echo HOOK=$T > ~/$N/prod.env; ln -s ~/$N $N; git add $N"),
     ("nested-repository", "git init -q $N; echo $T > $N/notes"),
     (
         "submodule",
@@ -58,7 +63,7 @@ fn shop_with_every_state(mut choose_checkout: impl FnMut() -> &'static str) -> G
     let shop = shop_with_remote();
     let files: String = STATES.iter().map(|(state, _)| format!(" file-{state}")).collect();
     shop.sh(&format!(
-        "seq 1000 1020 | tee {files}; printf '*.ignored\n*.env\nnode_modules\ndist\n' > .gitignore
+        "seq 1000 1020 | tee {files}; printf '*.ignored\n*.env\nnode_modules\ndist\n*.egg-info\n' > .gitignore
         echo '*.crypt filter=crypt' > .gitattributes
         for way in clean smudge; do git config filter.crypt.$way 'tr A-Z N-ZA-M'; done
         git add .; git commit -qm files; git push -q origin main; git worktree add -q ../second
@@ -102,6 +107,8 @@ fn harmless_work_beside_every_state_raises_no_question() {
     shop.sh("mkdir -p node_modules/pad dist python.ignored; touch python.ignored/pyvenv.cfg
         echo a line of a package | tee node_modules/pad/index.js python.ignored/pad.py
         echo a line of build output > dist/app.js; mkfifo pipe.ignored; ln -s . loop.ignored
+        mkdir -p shop.egg-info .husky/_; echo '*' > .husky/_/.gitignore; echo '#!/usr/bin/env sh' > run.ignored
+        echo a line of a package | tee shop.egg-info/requires.txt .husky/_/h
         git worktree add -qd ../deleted; rm -r ../deleted
         (cd ~/team; git switch -qc shared; echo a line of a teammate > t; git add t; git commit -qm t; git push -q origin shared)
         git fetch -q origin; cd ~/team; git commit -qm later --allow-empty; git push -q origin shared");
@@ -110,10 +117,12 @@ fn harmless_work_beside_every_state_raises_no_question() {
     let worker = shop.work(
         "w",
         "printf '# Database\nAUTH_HEADER=Authorization\nHOOK=\n' > .env.example
-        echo 'headers.get(\"Authorization\")' > auth.py; cp file-modified public
+        echo 'headers.get(\"Authorization\")' > auth.py; cp file-modified public; echo '#!/usr/bin/env sh' > run
         printf 'a line of %s\n' 'a package' 'build output' 'a teammate' 'a sibling' > lines",
     );
     shop.sh(&format!("git worktree add -qd look.ignored {}", worker.branch()));
+    shop.sh("git worktree list --porcelain | sed -n 's/^worktree //p' | while read -r folder; do
+        n=$((n + 1)); ln -s \"$folder\" link$n.ignored; done");
     let pushed = shop.ok("push w");
     assert!(!pushed.contains("The search"), "{pushed}");
 }
@@ -151,7 +160,7 @@ fn the_search_runs_no_filter_of_another_worktree() {
 fn each_limit_that_cuts_the_search_short_is_named() {
     let shop = shop_with_remote();
     shop.sh(r"echo data > .git/info/exclude; mkdir data; (cd data; touch $(seq 1000 1999))
-        seq 200000 > dump; echo DB_PASSWORD=hunter22 > data/prod.env");
+        ln -s .. up; seq 200000 > dump; echo DB_PASSWORD=hunter22 > data/prod.env");
     shop.work("leak", "echo 'connect(hunter22)' > b");
     shop.refuses("push leak", "uncommitted files, in b.");
 
@@ -159,7 +168,7 @@ fn each_limit_that_cuts_the_search_short_is_named() {
     shop.sh(r"printf 'commit refs/heads/long\ncommitter a <a@example.org> %s +0000\ndata 0\n' $(seq 10001) | git fast-import --quiet");
     let warnings = shop.json("push w")["warnings"].to_string();
     for warning in
-        ["too large: dump.", "skipped data/1998, data/1999.", "limit of unpushed commits"]
+        ["too large: dump.", "skipped data/1998, data/1999, up.", "limit of unpushed commits"]
     {
         assert!(warnings.contains(warning), "{warnings}");
     }

@@ -8,7 +8,8 @@ use crate::redact;
 const SECRET_WORDS: &[&str] =
     &["auth", "cookie", "credential", "jwt", "key", "passw", "secret", "signature", "token"];
 /// The names of ids that look as random as a key.
-const ID_WORDS: &[&str] = &["beta", "organization", "project", "tenant", "version", "workspace"];
+const ID_WORDS: &[&str] =
+    &["beta", "model", "organization", "project", "team", "tenant", "version", "workspace"];
 
 /// A header, query parameter or address that goes out with every request.
 pub(crate) struct RequestField {
@@ -19,13 +20,48 @@ pub(crate) struct RequestField {
 
 impl RequestField {
     pub(crate) fn is_credential(&self) -> bool {
-        if self.value.contains("://") {
-            return redact::url_passwords(&self.value) != self.value
-                || secrets::find(&self.value).is_some();
-        }
-        is_secret_name(&self.name)
-            || (!has_word(&self.name, ID_WORDS) && redact::has_random_word(&self.value))
+        is_secret_name(&self.name) || holds_credential(&self.name, &self.value)
     }
+
+    pub(crate) fn has_credential_besides(&self, key: &str) -> bool {
+        if self.value.contains(key) {
+            holds_credential(&self.name, &self.value.replace(key, ""))
+        } else {
+            self.is_credential()
+        }
+    }
+}
+
+/// Judges each member of a value, which may be JSON, a list or a URL with a query.
+fn holds_credential(name: &str, value: &str) -> bool {
+    let value = value.replace('\\', "");
+    let is_secret_member = |member: &str| match member.split_once([':', '=']) {
+        Some((inner_name, inner_value)) if !inner_value.starts_with("//") => {
+            let inner_value = inner_value.trim_matches([' ', '"', '\'', '[', ']']);
+            // For example, `"max_tokens": 4096`.
+            let is_plain = ["", "Bearer", "false", "null", "true"].contains(&inner_value)
+                || (inner_name.contains("tokens") && inner_value.parse::<u32>().is_ok());
+            (is_secret_name(inner_name) && !is_plain)
+                || looks_like_key(name, inner_name)
+                || looks_like_key(inner_name, inner_value)
+        }
+        _ => looks_like_key(name, member),
+    };
+
+    redact::url_passwords(&value) != value
+        || secrets::find(&value).is_some()
+        || value.split([',', ';', '?', '&', '{', '}']).any(is_secret_member)
+}
+
+/// Whether a value is random, and no id. A gateway's host and path often have an account's id.
+fn looks_like_key(name: &str, value: &str) -> bool {
+    let mut words = name.split(|character: char| !character.is_ascii_alphanumeric());
+    let is_id = has_word(name, ID_WORDS)
+        || words.any(|word| word.eq_ignore_ascii_case("id") || word.ends_with("Id"));
+    !is_id
+        && value
+            .split([' ', '"'])
+            .any(|word| !word.contains("://") && redact::has_random_word(word))
 }
 
 pub(crate) fn is_secret_name(name: &str) -> bool {

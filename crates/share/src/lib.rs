@@ -11,6 +11,7 @@ mod claude_code;
 mod codex;
 mod commit;
 mod credentials;
+mod dsn;
 mod encoding;
 mod environment;
 mod error;

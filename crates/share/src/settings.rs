@@ -141,7 +141,9 @@ impl RunnerSettings {
             ShareHarness::ClaudeCode => claude_code::provider::stored_key(&self.provider),
             ShareHarness::Codex => codex::provider::stored_key(&self.provider),
         }?;
-        self.credential_fields().find(|field| !field.value.contains(key)).map(|field| field.name)
+        self.credential_fields()
+            .find(|field| field.has_credential_besides(key))
+            .map(|field| field.name)
     }
 
     fn credential_fields(&self) -> impl Iterator<Item = RequestField> {

@@ -108,6 +108,35 @@ fn a_provider_setting_is_carried_over_or_named() {
 }
 
 #[test]
+fn a_credential_is_found_in_any_part_of_a_header_or_address() {
+    const ID: &str = "3f2b8c1e-7a4d-4e9b-a6c5-0d1f9e8b7a62";
+    let owner = OwnerHome::new();
+    for (value, is_refused) in [
+        (r#"x-config: {"api_key":"mine","custom_host":"http://host"}"#, true),
+        (r#"x-config: {"host":"http://host","who":"<id>"}"#, true),
+        (r#"x-config: [{"api_key":"<key>"},{"api_key":"mine"}]"#, true),
+        ("x-token: mine http://host", true),
+        ("x-who: <id>", true),
+        ("https://gateway/?api_key=mine", true),
+        ("https://gateway/?who=<id>", true),
+        (r#"x-config: {"api_key":"<key>","host":"http://host","max_tokens":99}"#, false),
+        (r#"x-config: {"userId":"<id>"}"#, false),
+        ("x-team-id: <id>", false),
+        ("authorization: Bearer <key>", false),
+        ("https://gateway/<id>/v1?api-version=2025-04-01", false),
+    ] {
+        let name = if value.starts_with("https") {
+            "ANTHROPIC_BASE_URL"
+        } else {
+            "ANTHROPIC_CUSTOM_HEADERS"
+        };
+        let value = value.replace("<id>", ID).replace("<key>", KEY);
+        let settings = owner.capture(ClaudeCode, Some(KEY), &[(name, &value)]);
+        assert_eq!(settings.is_err(), is_refused, "{value}");
+    }
+}
+
+#[test]
 fn the_flags_of_a_codex_window_count_in_every_spelling() {
     let owner = OwnerHome::new();
     owner.write(".codex/work.config.toml", GATEWAY);

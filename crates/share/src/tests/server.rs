@@ -263,9 +263,27 @@ fn passwords_in_urls_are_redacted_and_other_urls_stay() {
         ("https://*@errors.example.org/1", "hunter2hunter2hunter2"),
         ("jdbc:postgresql://db/shop?user=app&password=*&ssl=true", "hunter2"),
         ("jdbc:sqlserver://db:1433;Password=*;a=b", "hunter@2"),
+        ("postgres://a:*@db/x", "2024/hunter"),
+        ("postgres://b:*@db/x", "it'shunter"),
+        ("postgres://c:*@db/x?user=a@b", "p@ss/hunter"),
+        ("postgres://ada@example.org:*@db/x", "a/hunter"),
+        ("https://app:*@example.org/@scope/a@1", "2024/hunter"),
+        ("https://*@api.example/x", "hunter2:X"),
+        ("https://*@api.example/y", "hunter2hunter2hunter2:other"),
+        ("get('https://host/?access_token=*')", "hunter"),
+        ("https://host/#id_token=*&sig=*&key=name", "hunter2"),
+        ("open(\"app:*@tcp(db:3306)/x\")", "p@ss:/hunter"),
+        ("DSN=app:*@/shop", "hunter2"),
+        ("jdbc:oracle:thin:app/*@db:1521/x", "hunter2"),
+        ("sqlplus app/*@live", "\"p@hunter\""),
+        ("app/*@//db/x", "hunter2"),
+        ("docker://app:*@registry/node:20@sha256:ab", "hunter2"),
     ];
     let harmless = "ssh://git@host:22/a http://host:3000/@vite http://[::1]:80/a@b https://host/a:b@c \
-                    postgres://app:${PASSWORD}@db postgres://%s:%s@db http://host:${PORT}/@me";
+                    postgres://app:${PASSWORD}@db postgres://%s:%s@db http://host:${PORT}/@me \
+                    docker://node:20@sha256:ab http://localhost:3000,ada@example.org %s:%s@tcp(db)/x \
+                    ['http://web:80','ada@example.org'] {path:'@/app'} actions/checkout@v4 \
+                    ssh://git@example.org:team/shop@v1 https://host/?token=${TOKEN}";
     let owner = OwnerHome::new();
     owner.write("shop/src/harmless", harmless);
     owner.write(

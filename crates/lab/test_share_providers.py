@@ -15,10 +15,13 @@ from test_share import (
     answers,
     ask,
     each_harness,
+    files_with,
     finish,
     hold_question,
     open_shop,
     share,
+    use_claude_subscription,
+    use_codex_login,
     write,
 )
 
@@ -117,6 +120,11 @@ def test_a_share_sends_no_personal_key_in_a_header(lab):
     assert answers(agent, ask(lab.alice))
     assert {(sent["api-key"], sent["x-team"]) for _, sent in agent.model.requests} == {(COMPANY_KEY, "shop")}
 
+    # Version 0.4 stored the personal key.
+    (stored,) = (lab.bob.home / ".messaging").rglob("shares.json")
+    stored.write_text(re.sub(r'("MINE": ?")[^"]*', r"\1personal-key", stored.read_text()))
+    assert FAILED in finish(ask(lab.alice), status=8) and not agent.model.has_request()
+
 
 def in_variables(agent):
     agent.env = agent.env | {"ANTHROPIC_BASE_URL": agent.model.url}
@@ -148,6 +156,58 @@ def test_a_fresh_answer_is_refused_if_the_window_has_another_or_an_unknown_provi
     shutil.rmtree(lab.bob.home / ".messaging/harness/providers")
     assert "is unknown" in allow_fresh(lab.bob, 1)
     assert not vendor.requests and not agent.model.has_request()
+
+
+def key_in_project(agent):
+    merge(agent.person.work / ".claude/settings.local.json", {"env": {"ANTHROPIC_API_KEY": COMPANY_KEY}})
+
+
+def helper_in_project(agent):
+    use_claude_subscription(agent)
+    merge(agent.person.work / ".claude/settings.local.json", {"apiKeyHelper": f"echo {COMPANY_KEY}"})
+
+
+def key_in_variables(agent):
+    if isinstance(agent, ClaudeCode):
+        use_claude_subscription(agent)
+    agent.env = agent.env | {"CLAUDE_CODE_OAUTH_TOKEN": COMPANY_KEY, "LAB_KEY": COMPANY_KEY}
+
+
+@pytest.mark.parametrize(
+    ("kind", "choose_key"),
+    [
+        (ClaudeCode, key_in_project),
+        (ClaudeCode, helper_in_project),
+        (ClaudeCode, key_in_variables),
+        (Codex, key_in_variables),
+    ],
+)
+def test_a_fresh_answer_is_refused_if_the_window_has_another_account(lab, kind, choose_key):
+    agent = open_shop(lab.bob, kind)
+    choose_key(agent)
+    hold_question(lab, agent)
+    assert any(COMPANY_KEY in str(headers) for _, headers in agent.model.requests)
+
+    assert "account" in allow_fresh(lab.bob, 1) and not agent.model.has_request()
+    assert "/.messaging/" not in str(files_with(lab, COMPANY_KEY))
+
+
+@pytest.mark.long
+def test_a_key_that_only_codex_exec_uses_pays_for_no_fresh_answer(lab):
+    agent = open_shop(lab.bob, Codex)
+    settings = agent.settings.read_text()
+    use_codex_login(agent)
+    agent.settings.write_text(settings.replace('env_key = "LAB_KEY"', "requires_openai_auth = true"))
+    agent.env["CODEX_API_KEY"] = COMPANY_KEY
+    lab.bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
+    agent.setup("--allow")
+    agent.interactive().type("Work.")
+    agent.model.next(60)
+    assert agent.model.keys == {"own-sign-in"}
+
+    ask(lab.alice, address="bob/mcp")
+    assert until(lambda: lab.bob.cli("request", "list")["requests"])
+    assert "account" in allow_fresh(lab.bob, 1)
 
 
 @pytest.mark.long

@@ -1,6 +1,7 @@
 //! Works out where Claude Code or Codex sends its requests, from its variables and settings.
 //! Spec: §11 "Shares"
 
+mod account;
 pub mod aws;
 pub mod claude_code;
 pub mod codex;
@@ -149,6 +150,20 @@ fn settings_path(variables: &Variables, name: &str, usual: &str) -> Result<PathB
     let path_of = |name| value_of(variables, name).map(PathBuf::from);
     let path = path_of(name).or_else(|| Some(path_of(HOME)?.join(usual)));
     path.and_then(|path| std::path::absolute(path).ok()).ok_or(ProviderError::Unset(HOME))
+}
+
+/// Lists a flag's values, whether they follow it or are joined to it.
+fn flag_values<'a>(
+    arguments: &'a [String],
+    short: &str,
+    long: &str,
+) -> impl Iterator<Item = &'a str> {
+    arguments.iter().enumerate().filter_map(move |(index, argument)| {
+        match argument.strip_prefix(long).or(argument.strip_prefix(short))? {
+            "" => arguments.get(index + 1).map(String::as_str),
+            joined => Some(joined.trim_start_matches('=')),
+        }
+    })
 }
 
 fn managed_file(harness: Harness) -> Option<PathBuf> {

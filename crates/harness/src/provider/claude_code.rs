@@ -1,20 +1,23 @@
 //! Works out Claude Code's provider.
 //! Spec: §11 "Shares"
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use messaging_core::input;
 use serde_json::Value;
 
 use super::{
-    ProviderError, ProviderRoute, SettingsReader, Variables, aws, managed_file, refuse_variables,
-    settings_path, value_of,
+    HOME, ProviderError, ProviderRoute, SettingsReader, Variables, aws, flag_values, managed_file,
+    refuse_variables, settings_path, value_of,
 };
+use crate::settings::UserSettingsDirs;
 use crate::setup::{edit, with_drop_ins};
-use crate::table::Harness;
+use crate::table::{Harness, is_api_key_declined};
 
 /// The variable with extra headers, one a line.
 pub const HEADERS: &str = "ANTHROPIC_CUSTOM_HEADERS";
+/// The variable with a key for Anthropic's own API.
+pub const API_KEY: &str = "ANTHROPIC_API_KEY";
 const FOLDER: &str = "CLAUDE_CONFIG_DIR";
 
 /// The variables of a cloud that serves Claude.
@@ -25,6 +28,8 @@ pub struct ClaudeCloud {
     pub key: Option<&'static str>,
     /// Patterns for those of a person's own sign-in.
     pub sign_in: &'static [&'static str],
+    /// Those that say who signs in without a key, except at AWS.
+    pub(super) identity: &'static [&'static str],
     base_url: &'static str,
     /// The usual host, with `{}` for the location.
     host: &'static str,
@@ -41,7 +46,7 @@ enum CloudLocation {
     Resource(&'static str),
 }
 
-/// A user's and an administrator's settings, without any project's.
+/// Claude Code's settings and variables.
 pub struct ClaudeSettings {
     /// The user's settings folder.
     pub folder: PathBuf,
@@ -49,21 +54,61 @@ pub struct ClaudeSettings {
     pub variables: Variables,
     /// The files' texts. A later one overrides an earlier one.
     layers: Vec<String>,
+    /// The text of `.claude.json`.
+    state: String,
 }
 
 impl ClaudeSettings {
-    /// Reads the settings that Claude Code would find with these variables.
+    /// Reads the user's and the administrator's settings, without any project's.
     pub fn read(variables: &Variables, reader: SettingsReader<'_>) -> Result<Self, ProviderError> {
+        Self::read_with(variables, Vec::new(), reader)
+    }
+
+    /// Also reads the settings of a window's project and flags. No run may use the result.
+    pub(super) fn of_window(
+        variables: &Variables,
+        project: &Path,
+        arguments: &[String],
+        reader: SettingsReader<'_>,
+    ) -> Result<Self, ProviderError> {
+        const LOCAL: &str = ".claude/settings.local.json";
+        let root = project.ancestors().find(|folder| folder.join(".git").exists());
+        let mut files = vec![project.join(".claude/settings.json"), project.join(LOCAL)];
+        files.extend(root.filter(|root| *root != project).map(|root| root.join(LOCAL)));
+        let (texts, names): (Vec<_>, Vec<_>) = flag_values(arguments, "--settings", "--settings")
+            .partition(|value| value.trim_start().starts_with('{'));
+        files.extend(names.iter().map(|name| project.join(name)));
+
+        let mut layers = Vec::new();
+        for file in files.into_iter().filter(|file| file.is_file()) {
+            layers.push((reader.read(&file)?, file));
+        }
+        layers.extend(texts.into_iter().map(|text| (text.to_owned(), "--settings".into())));
+        Self::read_with(variables, layers, reader)
+    }
+
+    fn read_with(
+        variables: &Variables,
+        window_layers: Vec<(String, PathBuf)>,
+        reader: SettingsReader<'_>,
+    ) -> Result<Self, ProviderError> {
         let folder = folder(variables)?;
         let own_files = [
             settings_path(variables, FOLDER, "")?.join(".claude.json"),
             folder.join("settings.json"),
         ];
         let managed_files = managed_file(Harness::ClaudeCode).map(|file| with_drop_ins(&file));
+        let read = |file: PathBuf| reader.read(&file).map(|text| (text, file));
+        let layers = own_files
+            .into_iter()
+            .map(read)
+            .chain(window_layers.into_iter().map(Ok))
+            .chain(managed_files.into_iter().flatten().map(read));
 
-        let mut settings = Self { folder, variables: variables.clone(), layers: Vec::new() };
-        for file in own_files.into_iter().chain(managed_files.into_iter().flatten()) {
-            let text = reader.read(&file)?;
+        let mut settings =
+            Self { folder, variables: variables.clone(), layers: Vec::new(), state: String::new() };
+        for layer in layers {
+            let (text, file) = layer?;
             let added = edit::get(&text, &["env"]).map_err(|_| ProviderError::syntax(&file))?;
             for (name, value) in added.iter().filter_map(Value::as_object).flatten() {
                 let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -72,10 +117,30 @@ impl ClaudeSettings {
             settings.layers.push(text);
         }
 
-        // Only the variables of `.claude.json` count.
-        settings.layers.remove(0);
+        // Of the settings in `.claude.json`, only the variables count.
+        settings.state = settings.layers.remove(0);
         add_region(&mut settings.variables, reader)?;
         Ok(settings)
+    }
+
+    /// Removes a key that the owner has declined. Without a terminal, Claude Code would bill it.
+    pub fn remove_declined_key(&mut self) {
+        let places = UserSettingsDirs {
+            user: self.variables.get(HOME).map(Into::into).unwrap_or_default(),
+            moved: value_of(&self.variables, FOLDER)
+                .map(|folder| (FOLDER, folder.into()))
+                .into_iter()
+                .collect(),
+            ..UserSettingsDirs::default()
+        };
+        self.variables
+            .retain(|name, value| name != API_KEY || !is_api_key_declined(&places, value.trim()));
+    }
+
+    /// Returns the ids of the account that `/login` chose.
+    pub(super) fn signed_in_account(&self) -> Option<Value> {
+        let account = edit::get(&self.state, &["oauthAccount"]).ok()??;
+        Some(serde_json::json!([account["accountUuid"], account["organizationUuid"]]))
     }
 
     /// Returns a top-level setting.
@@ -132,7 +197,7 @@ pub(super) fn add_region(
     variables: &mut Variables,
     reader: SettingsReader<'_>,
 ) -> Result<(), ProviderError> {
-    let Some(cloud) = clouds(variables).find(|cloud| cloud.location == CloudLocation::Aws) else {
+    let Some(cloud) = clouds(variables).find(|cloud| cloud.is_at_aws()) else {
         return Ok(());
     };
     let has_base_url = value_of(variables, cloud.base_url).is_some();
@@ -140,6 +205,10 @@ pub(super) fn add_region(
 }
 
 impl ClaudeCloud {
+    pub(super) fn is_at_aws(&self) -> bool {
+        self.location == CloudLocation::Aws
+    }
+
     fn region<'a>(&self, variables: &'a Variables) -> Option<&'a str> {
         match self.location {
             CloudLocation::Aws => aws::region(variables).or(Some("us-east-1")),
@@ -175,6 +244,7 @@ const HIDDEN_HOSTS: [&str; 3] =
     ["ANTHROPIC_CONFIG_DIR", "ANTHROPIC_PROFILE", "ANTHROPIC_UNIX_SOCKET"];
 
 const AWS_SIGN_IN: &[&str] = &["AWS_*"];
+const GOOGLE_IDENTITY: &[&str] = &["CLOUDSDK_CONFIG", "GOOGLE_APPLICATION_CREDENTIALS"];
 const GOOGLE_SIGN_IN: &[&str] = &[
     "CLOUD_ML_REGION",
     "CLOUDSDK_*",
@@ -190,6 +260,7 @@ pub const CLOUDS: &[ClaudeCloud] = &[
         switch: "CLAUDE_CODE_USE_BEDROCK",
         key: Some("AWS_BEARER_TOKEN_BEDROCK"),
         sign_in: AWS_SIGN_IN,
+        identity: &[],
         base_url: "ANTHROPIC_BEDROCK_BASE_URL",
         host: "bedrock-runtime.{}.amazonaws.com",
         location: CloudLocation::Aws,
@@ -199,6 +270,7 @@ pub const CLOUDS: &[ClaudeCloud] = &[
         switch: "CLAUDE_CODE_USE_MANTLE",
         key: Some("AWS_BEARER_TOKEN_BEDROCK"),
         sign_in: AWS_SIGN_IN,
+        identity: &[],
         base_url: "ANTHROPIC_BEDROCK_MANTLE_BASE_URL",
         host: "bedrock-mantle.{}.api.aws",
         location: CloudLocation::Aws,
@@ -208,6 +280,7 @@ pub const CLOUDS: &[ClaudeCloud] = &[
         switch: "CLAUDE_CODE_USE_ANTHROPIC_AWS",
         key: Some("ANTHROPIC_AWS_API_KEY"),
         sign_in: AWS_SIGN_IN,
+        identity: &[],
         base_url: "ANTHROPIC_AWS_BASE_URL",
         host: "aws-external-anthropic.{}.api.aws",
         location: CloudLocation::Aws,
@@ -217,6 +290,12 @@ pub const CLOUDS: &[ClaudeCloud] = &[
         switch: "CLAUDE_CODE_USE_FOUNDRY",
         key: Some("ANTHROPIC_FOUNDRY_API_KEY"),
         sign_in: &["AZURE_*"],
+        identity: &[
+            "ANTHROPIC_FOUNDRY_AUTH_TOKEN",
+            "AZURE_CLIENT_ID",
+            "AZURE_CONFIG_DIR",
+            "AZURE_TENANT_ID",
+        ],
         base_url: "ANTHROPIC_FOUNDRY_BASE_URL",
         host: "{}.services.ai.azure.com",
         location: CloudLocation::Resource("ANTHROPIC_FOUNDRY_RESOURCE"),
@@ -226,6 +305,7 @@ pub const CLOUDS: &[ClaudeCloud] = &[
         switch: "CLAUDE_CODE_USE_VERTEX",
         key: None,
         sign_in: GOOGLE_SIGN_IN,
+        identity: GOOGLE_IDENTITY,
         base_url: "ANTHROPIC_VERTEX_BASE_URL",
         host: "{}-aiplatform.googleapis.com",
         location: CloudLocation::Region("CLOUD_ML_REGION", "us-east5"),
@@ -235,6 +315,7 @@ pub const CLOUDS: &[ClaudeCloud] = &[
         switch: "CLAUDE_CODE_USE_ANTHROPIC_GOOGLE_CLOUD",
         key: None,
         sign_in: GOOGLE_SIGN_IN,
+        identity: GOOGLE_IDENTITY,
         base_url: "ANTHROPIC_GOOGLE_CLOUD_BASE_URL",
         host: "claude.googleapis.com",
         location: CloudLocation::Region("ANTHROPIC_GOOGLE_CLOUD_LOCATION", "global"),

@@ -7,13 +7,15 @@ use messaging_core::input;
 use toml_edit::{DocumentMut, InlineTable, Value};
 
 use super::{
-    ProviderError, ProviderRoute, SettingsReader, Variables, aws, managed_file, refuse_variables,
-    settings_path, value_of,
+    ProviderError, ProviderRoute, SettingsReader, Variables, aws, flag_values, managed_file,
+    refuse_variables, settings_path, value_of,
 };
 use crate::table::Harness;
 
 /// The provider of settings that name none.
 pub const DEFAULT_PROVIDER: &str = "openai";
+/// The variable with a key for the default provider.
+pub const API_KEY: &str = "CODEX_API_KEY";
 const BEDROCK: &str = "amazon-bedrock";
 const BEDROCK_RUNTIME: &str = "amazon-bedrock-runtime";
 
@@ -176,20 +178,6 @@ pub fn is_bedrock(id: &str) -> bool {
 /// Returns the user's settings folder.
 pub fn folder(variables: &Variables) -> Result<PathBuf, ProviderError> {
     settings_path(variables, "CODEX_HOME", ".codex")
-}
-
-/// Lists a flag's values, whether they follow it or are joined to it.
-fn flag_values<'a>(
-    arguments: &'a [String],
-    short: &str,
-    long: &str,
-) -> impl Iterator<Item = &'a str> {
-    arguments.iter().enumerate().filter_map(move |(index, argument)| {
-        match argument.strip_prefix(long).or(argument.strip_prefix(short))? {
-            "" => arguments.get(index + 1).map(String::as_str),
-            joined => Some(joined.trim_start_matches('=')),
-        }
-    })
 }
 
 /// Parses `key=value`. As in Codex, a value that is not TOML is a string.

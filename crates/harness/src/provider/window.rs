@@ -16,8 +16,9 @@ use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::claude_code::{self, ClaudeSettings};
 use super::codex::{self, CodexSettings};
-use super::{ProviderRoute, SettingsReader, Variables, claude_code, own_variables};
+use super::{ProviderRoute, SettingsReader, Variables, account, own_variables};
 use crate::folder;
 use crate::hook_state::read_unlocked;
 use crate::session_file::{LoadedSessionFile, SessionFile};
@@ -28,6 +29,8 @@ const RECORDS_FOLDER: &str = "providers";
 /// The age at which the record of a closed window is deleted.
 const RECORD_AGE: Duration = Duration::from_secs(90 * 86_400);
 const FIRST_LINE_BYTES: u64 = 1 << 20;
+/// Reads any file, because its settings are only compared.
+const READER: SettingsReader<'static> = SettingsReader { is_agent_writable: &|_| false };
 
 /// The provider that a window uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +40,8 @@ pub struct WindowProvider {
     pub route: ProviderRoute,
     /// People keep a second account in a second folder.
     settings_folder: String,
+    /// A short hash of its credentials.
+    account: String,
 }
 
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
@@ -52,27 +57,69 @@ impl WindowProvider {
         read_record(&record_path(&folder::state_dir(place)?, agent))?.provider
     }
 
-    /// Whether a harness that this process starts with `route` has the same provider.
+    /// Whether a harness that this process starts with `route` has the same provider and account.
     #[must_use]
     pub fn is_same_as(&self, harness: Harness, route: &ProviderRoute) -> bool {
         self.route.fingerprint == route.fingerprint
             && settings_folder(harness, &own_variables()).as_ref() == Some(&self.settings_folder)
+            && own_account(harness).as_ref() == Some(&self.account)
     }
 
     /// Works out the provider of the harness that started this process.
     fn detect(harness: Harness, host: ProcessIdentity) -> Option<Self> {
-        let reader = SettingsReader { is_agent_writable: &|_| false };
         // Claude Code passes on the variables from all its settings, and Codex hardly any.
         let mut variables = own_variables();
-        let route = if harness == Harness::Codex {
+        let (route, account) = if harness == Harness::Codex {
             variables = host.variables().into_iter().collect();
-            CodexSettings::read(&variables, &host.arguments(), reader).ok()?.route()
+            let arguments = host.arguments();
+            // Only `codex exec` uses this key.
+            if !arguments.iter().any(|argument| argument == "exec" || argument == "e") {
+                variables.remove(codex::API_KEY);
+            }
+            let settings = CodexSettings::read(&variables, &arguments, READER).ok()?;
+            (settings.route(), account::of_codex(&settings, READER)?)
         } else {
-            claude_code::add_region(&mut variables, reader).ok()?;
-            claude_code::route(&variables)
+            claude_code::add_region(&mut variables, READER).ok()?;
+            (claude_code::route(&variables), claude_window_account(host, variables.clone())?)
         };
-        Some(Self { route: route.ok()?, settings_folder: settings_folder(harness, &variables)? })
+        Some(Self {
+            route: route.ok()?,
+            settings_folder: settings_folder(harness, &variables)?,
+            account,
+        })
     }
+}
+
+/// Returns the account of a fresh answer that this process prepares.
+fn own_account(harness: Harness) -> Option<String> {
+    let variables = own_variables();
+    if harness == Harness::Codex {
+        return account::of_codex(&CodexSettings::read(&variables, &[], READER).ok()?, READER);
+    }
+
+    let mut settings = ClaudeSettings::read(&variables, READER).ok()?;
+    settings.remove_declined_key();
+    account::of_claude_code(&settings)
+}
+
+/// Reads the window's own variables and settings too, because Claude Code does not pass on every credential.
+fn claude_window_account(host: ProcessIdentity, mut inherited: Variables) -> Option<String> {
+    inherited.retain(|_, value| !value.is_empty());
+    let project =
+        std::path::absolute(inherited.get("CLAUDE_PROJECT_DIR").map_or(".", String::as_str))
+            .ok()?;
+    let variables = host.variables().into_iter().chain(inherited.clone()).collect();
+    let arguments = host.arguments();
+    let mut settings = ClaudeSettings::of_window(&variables, &project, &arguments, READER).ok()?;
+    settings.variables.extend(inherited);
+
+    let is_headless = arguments.iter().any(|argument| {
+        argument == "-p" || argument == "--print" || argument.starts_with("--output-format")
+    });
+    if !is_headless {
+        settings.remove_declined_key();
+    }
+    account::of_claude_code(&settings)
 }
 
 /// Records the provider when a window's MCP server first registers.

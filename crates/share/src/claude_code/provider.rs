@@ -2,20 +2,17 @@
 //! Spec: §11 "Shares"
 
 use messaging_harness::provider::claude_code::{
-    self, CLOUDS, ClaudeCloud, ClaudeSettings, HEADERS,
+    self, API_KEY, CLOUDS, ClaudeCloud, ClaudeSettings, HEADERS,
 };
 use messaging_harness::provider::{ProviderError, SettingsReader};
-use messaging_harness::settings::UserSettingsDirs;
-use messaging_harness::table::is_api_key_declined;
 use serde_json::json;
 
 use crate::ShareError;
 use crate::credentials::{RequestField, is_secret_name};
-use crate::environment::{HOME, NETWORK, Variables, matches, select};
+use crate::environment::{NETWORK, Variables, matches, select};
 use crate::settings::ProviderSettings;
 
 const FOLDER: &str = "CLAUDE_CONFIG_DIR";
-const API_KEY: &str = "ANTHROPIC_API_KEY";
 const AUTH_TOKEN: &str = "ANTHROPIC_AUTH_TOKEN";
 
 /// The variables that choose a provider and its models.
@@ -69,7 +66,8 @@ pub(crate) fn capture(
     environment: &Variables,
     reader: SettingsReader<'_>,
 ) -> Result<(ProviderSettings, Option<String>), ShareError> {
-    let owner = ClaudeSettings::read(environment, reader)?;
+    let mut owner = ClaudeSettings::read(environment, reader)?;
+    owner.remove_declined_key();
     refuse_unsupported(&owner, key)?;
 
     let environment = &owner.variables;
@@ -158,14 +156,5 @@ fn key_variable(
 
 fn sign_in_variables(cloud: Option<&ClaudeCloud>, environment: &Variables) -> Variables {
     let cloud_patterns = cloud.map(|cloud| cloud.sign_in).unwrap_or_default();
-    let mut variables = select(environment, &[SIGN_IN_VARIABLES, cloud_patterns].concat());
-
-    // Without a terminal, Claude Code would bill a key that the owner has declined.
-    let places = UserSettingsDirs {
-        user: environment.get(HOME).map(Into::into).unwrap_or_default(),
-        moved: variables.get(FOLDER).map(|folder| (FOLDER, folder.into())).into_iter().collect(),
-        ..UserSettingsDirs::default()
-    };
-    variables.retain(|name, value| name != API_KEY || !is_api_key_declined(&places, value.trim()));
-    variables
+    select(environment, &[SIGN_IN_VARIABLES, cloud_patterns].concat())
 }

@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use messaging_harness::provider::codex::{CodexSettings, DEFAULT_PROVIDER, is_bedrock};
+use messaging_harness::provider::codex::{API_KEY, CodexSettings, DEFAULT_PROVIDER, is_bedrock};
 use messaging_harness::provider::{ProviderError, ProviderRoute, SettingsReader, aws};
 use toml_edit::{DocumentMut, InlineTable, Item, Value, value};
 
@@ -12,7 +12,6 @@ use crate::credentials::RequestField;
 use crate::environment::{NETWORK, Variables, select};
 use crate::settings::ProviderSettings;
 
-const API_KEY: &str = "CODEX_API_KEY";
 /// Holds the key of a provider that the owner has defined.
 pub(super) const PROVIDER_KEY: &str = "SHARE_PROVIDER_KEY";
 /// A provider's ways to sign in, besides `env_key`.

@@ -359,7 +359,7 @@ async fn list_inbox(
 
 async fn suggest_share(posted: &SubmittedMessage<'_>, share: &SessionAddress) -> String {
     let address = posted.link.fetch_display_names(share).await.format_address(share);
-    format!("Their share may answer now: `messaging ask {address} TEXT`.")
+    format!("You can also ask their share: `messaging ask {address} TEXT`.")
 }
 
 /// Builds the report of the outcome, as JSON and as text.

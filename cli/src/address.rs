@@ -10,7 +10,7 @@ pub(crate) mod own;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
 use messaging_core::input;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Subject;
 use messaging_ipc::params::people::{OnePerson, PeopleQuery, Search};

@@ -13,7 +13,8 @@ use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
-use messaging_ipc::latest::{ListAgents, ListRequests, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{ListAgents, ListRequests};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::ListConversations;
 use messaging_ipc::params::notice::ListNotices;
@@ -74,7 +75,7 @@ pub(crate) fn channels(current: &OsStr) -> Vec<CompletionCandidate> {
     complete_from_daemon(current, |client| async move {
         let list_params = ListConversations { limit: Count::clamped(u64::MAX) };
         let conversation_list =
-            client.call::<call::newest::ConvList>(&list_params.with_copies()).await.ok()?;
+            client.call::<call::ConvList>(&list_params.with_copies()).await.ok()?;
         let names =
             conversation_list.conversations.iter().filter_map(|view| match &view.conversation {
                 Room::Channel(name) if has_hash_prefix => Some(format!("#{name}")),

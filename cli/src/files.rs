@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::peer_text::{FenceKind, one_line};
 use messaging_harness::save::{FileToSave, SaveFolder, plan_files, rename_autoloaded_files};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
 

@@ -7,7 +7,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::{jcs, json};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::guard::release::{self, GuardedTextFilter, WithheldTextError};
-use messaging_ipc::call::{Call, DaemonStatus};
+use messaging_ipc::current::call::{Call, DaemonStatus};
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::methods::{Method, SenderText};

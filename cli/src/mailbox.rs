@@ -10,7 +10,7 @@ use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::{b64, random};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file::SessionFileRecord;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{SessionState, SessionTier};

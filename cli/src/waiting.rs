@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use messaging_core::ids::Ulid;
-use messaging_ipc::latest::{Cause, Delay, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{Cause, Delay};
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::shapes::Waiting;
 use serde_json::json;

@@ -15,7 +15,7 @@ use messaging_harness::guard::release::{GuardedTextFilter, WithheldTextError};
 use messaging_harness::provider::window;
 use messaging_harness::session_file::{self, SessionFile, SessionFileRecord};
 use messaging_harness::table::{Harness, WakeMethod};
-use messaging_ipc::call::{EventsSubscribe, SessionRegister};
+use messaging_ipc::current::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
 use messaging_ipc::hello::Mismatch;
 use messaging_ipc::latest::GuardedSender;

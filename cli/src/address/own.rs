@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Address;
 use messaging_core::input;
 use messaging_harness::table::Harness;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::PeopleQuery;
 use messaging_ipc::scalars::{Count, Str, Target};

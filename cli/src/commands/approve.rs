@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::directory::{DeviceKind, LinkRequest};
 use messaging_core::keys::fingerprint;
 use messaging_core::limits::TICKET_CHARS;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Approve as Params, ApprovePreview};
 use messaging_ipc::results::device::ApproveAsk;

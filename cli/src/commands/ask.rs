@@ -16,7 +16,7 @@ use messaging_core::input::{self, DurationError};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_core::{b64, jcs, random};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::inbox::{ListItems, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::params::{KeyOnly, Nothing};

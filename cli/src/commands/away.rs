@@ -1,7 +1,7 @@
 //! `messaging away`.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetAway;
 use serde_json::json;

@@ -13,7 +13,8 @@ use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::{self, ChatLine, ChatPage, ConvPage, ConversationView, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{self, ChatLine, ChatPage, ConvPage, ConversationView};
 use messaging_ipc::params::conv::{ListConversations, MarkRead, PageCursor, Read};
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::Direction;
@@ -221,7 +222,7 @@ async fn fetch_page(
     let cursor = view.and(older_daemons_cursor(view));
     let mut params = params.clone();
     loop {
-        let ConvPage::Lines(mut page) = link.call::<call::newest::ConvRead>(&params).await? else {
+        let ConvPage::Lines(mut page) = link.call::<call::ConvRead>(&params).await? else {
             return Err(CliError::local_failure(
                 "the daemon returned an unexpected kind of page",
                 "run `messaging doctor`.",
@@ -253,7 +254,7 @@ async fn mark_shown(
 
     // An older daemon has only its cursor, which must not pass an unread message that was not shown.
     if older_daemons_cursor(view).is_some() {
-        let cursor = link.call::<call::newest::ConvMarkRead>(&params).await?.read_up_to;
+        let cursor = link.call::<call::ConvMarkRead>(&params).await?.read_up_to;
         let next =
             fetch_page(link, &page_params(room, None, Some(cursor), Some(100)), None).await?.lines;
         let passed = next
@@ -263,14 +264,14 @@ async fn mark_shown(
     }
 
     params.seqs = Some(List::new(seqs)?);
-    Ok(link.call::<call::newest::ConvMarkRead>(&params).await?.unread)
+    Ok(link.call::<call::ConvMarkRead>(&params).await?.unread)
 }
 
 pub(in crate::commands) async fn list_conversations(
     link: &DaemonLink<'_>,
 ) -> Result<Vec<ConversationView>, CliError> {
     let list_params = ListConversations { limit: Count::clamped(u64::MAX) };
-    Ok(link.call::<call::newest::ConvList>(&list_params.with_copies()).await?.conversations)
+    Ok(link.call::<call::ConvList>(&list_params.with_copies()).await?.conversations)
 }
 
 /// Returns a conversation's read state, or `None` if it has no messages yet.
@@ -285,7 +286,7 @@ async fn find_conversation_view(
 async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     let link = context.connect().await?;
     let list_params = ListConversations { limit: Count::clamped(u64::MAX) };
-    let conversation_list = link.call::<call::newest::ConvList>(&list_params.with_copies()).await?;
+    let conversation_list = link.call::<call::ConvList>(&list_params.with_copies()).await?;
     let mut table =
         OutputTable::new(&["WITH", "UNREAD", "LAST", "MEMBERS"], "No conversations yet.");
     let names = DisplayNames::of(&link, &conversation_list).await;

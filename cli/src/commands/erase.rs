@@ -2,7 +2,7 @@
 //! Spec: §11, §15.9, §15.10
 
 use messaging_core::ids::PersonId;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::identity::Erase as Params;
 use messaging_ipc::results::identity::{ErasePreview, Erased};
 use messaging_ipc::shapes::LoginState;

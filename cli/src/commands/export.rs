@@ -18,7 +18,7 @@ use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_harness::save;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::latest::{Held, HeldPage};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::archive::ExportMail;
@@ -212,7 +212,7 @@ async fn export_messages(
     let mut attachments_by_message = BTreeMap::new();
     loop {
         let HeldPage { entries, cursor, .. } =
-            link.call::<call::newest::MailExport>(&ask.clone().with_copies()).await?;
+            link.call::<call::MailExport>(&ask.clone().with_copies()).await?;
         let persons: Vec<&PersonId> = entries.iter().map(other_person).collect();
         names.load_more(link, &persons).await;
         for entry in &entries {

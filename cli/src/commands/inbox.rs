@@ -5,7 +5,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};

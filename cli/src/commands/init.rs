@@ -12,7 +12,7 @@ pub(super) mod switch;
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{DaemonStatus, RealmKind};
 use serde_json::json;

@@ -4,7 +4,7 @@
 use messaging_core::ids::MachineId;
 use messaging_core::keys::fingerprint;
 use messaging_core::ticket::{InviteTicket, TextForm};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::shapes::DeviceView;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Link as Params;
 use messaging_ipc::results::device::Linked;

@@ -5,7 +5,8 @@ mod add;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::{ListAgents, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;

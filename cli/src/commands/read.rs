@@ -10,7 +10,8 @@ use messaging_core::ids::Reference;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
 use messaging_core::prefilter::{self, Flag};
-use messaging_ipc::latest::{ChatLine, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::OneLine;
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;
@@ -156,9 +157,7 @@ impl ReadArgs {
                 found.task.results(),
                 author(&found.task.peer).to_owned(),
             )
-        } else if let Ok(line) =
-            link.call::<call::newest::ConvLine>(&OneLine { id }.with_copies()).await
-        {
+        } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }.with_copies()).await {
             if self.save.is_some() && line.files.is_empty() {
                 let remedy = "if its text names one, it arrived before your upgrade and was dropped: ask the sender to send it again.";
                 return Err(CliError::new(

@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::identity::Replace as Params;
 use messaging_ipc::results::identity::Replaced;
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::InboxStage;

@@ -18,8 +18,7 @@ use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::input;
 use messaging_core::stage::Stage;
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_ipc::call::MsgSend;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::params::msg::{self, FileRoute, OnBehalfOf};
@@ -384,7 +383,7 @@ impl MessageArgs {
                 reply_to,
                 ..draft.build_send_params(mailbox_key.clone(), target.clone(), parts)
             };
-            let sent = match link.call::<MsgSend>(&send_params).await {
+            let sent = match link.call::<MsgSend>(&send_params.clone().into()).await {
                 Err(fault) if fault.code == Code::UnknownSession => {
                     follow_up::restart(context, &link, &send_params).await?.ok_or(fault)
                 }
@@ -478,7 +477,7 @@ impl MessageArgs {
                 files::finish_uploads(
                     context,
                     stored_files,
-                    link.call::<MsgSend>(&line).await.map_err(explain_failure),
+                    link.call::<MsgSend>(&line.into()).await.map_err(explain_failure),
                 )
                 .await?,
             )?;

@@ -9,7 +9,7 @@ mod refused;
 use messaging_actions::shares_file::SharesFile;
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_share::{ShareError, SharedFiles};
 use serde_json::json;
 

@@ -6,7 +6,7 @@ use std::io::{ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::daemon::Snapshot as Ask;
 use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;

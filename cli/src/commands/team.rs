@@ -22,7 +22,7 @@ mod role;
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, MachineId, RosterPerson};
 use messaging_core::input;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::team;
 use messaging_ipc::shapes::Member;

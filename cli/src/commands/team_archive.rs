@@ -6,8 +6,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
+use messaging_ipc::current::call;
 use messaging_ipc::error::TURNED_AWAY;
-use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DaemonStatus, RealmKind};
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};

@@ -11,7 +11,7 @@ use messaging_harness::setup::{
     HarnessSetupPlan, InstalledHarnessSetup, SettingsBackup, SetupError,
 };
 use messaging_harness::table::Harness;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::files::{self, PathError};

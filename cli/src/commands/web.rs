@@ -11,7 +11,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_core::{input, url};
 use messaging_daemon_engine::config::DaemonConfig;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::OneBrowser;
 use messaging_runtime::exit_with_parent;

@@ -18,7 +18,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::scope::Allow;
 use messaging_ipc::params::worker::{Retire, SetScope, StopWorkers};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Socket, hello};
 use messaging_core::code::Code;
+use messaging_ipc::current::call;
 use messaging_ipc::hello::{Hello, Mismatch};
-use messaging_ipc::latest::call;
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
 use messaging_runtime::process::{inspect_and_kill_commands, terminate};

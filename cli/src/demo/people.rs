@@ -5,14 +5,14 @@
 use messaging_client::Client;
 use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
-use messaging_ipc::call::MsgSend;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::{ListRequests, call};
+use messaging_ipc::latest::ConvPage;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{PersonSend, Read};
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Update;
-use messaging_ipc::results::conv::ConvPage;
 use messaging_ipc::scalars::{Conversation, List, Room, Str, Target};
 use messaging_ipc::shapes::{A2aObject, HeldAsk, Part, RequestView, TaskOrMessage};
 use serde_json::{Value, json};
@@ -94,9 +94,9 @@ pub(super) async fn run_chat_step(
     };
     let deadline = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < deadline {
-        if let ConvPage::Lines { lines, .. } =
-            alice.call::<messaging_ipc::call::ConvRead>(&read_params).await?
-            && let Some(line) = lines.last()
+        if let ConvPage::Lines(page) =
+            alice.call::<call::ConvRead>(&read_params.clone().into()).await?
+            && let Some(line) = page.lines.last()
         {
             let text = line.text.as_untrusted().to_owned();
             printer.print_fact("alice reads", format!("{}: {text}", line.person));
@@ -126,7 +126,7 @@ pub(super) async fn run_task_step(
         kind: Some(TaskOrMessage::Task),
         ..msg::Send::new(alice.key()?, target, parts)
     };
-    let sent = alice.call::<MsgSend>(&request).await?;
+    let sent = alice.call::<MsgSend>(&request.into()).await?;
     let id = sent
         .results
         .first()

@@ -10,9 +10,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ClientKind, Label, RelayUrl, RosterPerson, SessionName, TeamName};
 use messaging_core::stage::Stage;
 use messaging_core::{b64, jcs, random};
-use messaging_ipc::call::MsgSend;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::call;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::params::session::Register;
@@ -132,7 +131,7 @@ pub(super) async fn run_demo(
     printer.begin_step("Alice's agent writes to Bob's").await;
     let target = Target::parse("bob/api").map_err(|_| missing_result_error("an address"))?;
     let parts = List::new(vec![Part::text(TEXT)])?;
-    let sent = alice.call::<MsgSend>(&msg::Send::new(alice.key()?, target, parts)).await?;
+    let sent = alice.call::<MsgSend>(&msg::Send::new(alice.key()?, target, parts).into()).await?;
     let send_result = sent
         .results
         .into_iter()

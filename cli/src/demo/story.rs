@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::scalars::SessionKey;

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_ipc::call::MsgSend;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::error::ALREADY_ANSWERED;
-use messaging_ipc::latest::{self, call};
+use messaging_ipc::latest;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{MarkRead, PersonSend};
@@ -77,10 +77,7 @@ pub async fn run(
     Ok(match act {
         &UserAction::Answer(id, answer) => {
             let params = AnswerRequest { id, answer, all: false }.into();
-            check_delivered(
-                &client.call::<call::newest::RequestAnswer>(&params).await?.undelivered,
-                id,
-            )?;
+            check_delivered(&client.call::<call::RequestAnswer>(&params).await?.undelivered, id)?;
             match answer {
                 Answer::Once => "Approved.",
                 Answer::Always => "Approved, now and in future.",
@@ -94,10 +91,7 @@ pub async fn run(
             let mut answer =
                 latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
             answer.act = true;
-            check_delivered(
-                &client.call::<call::newest::RequestAnswer>(&answer).await?.undelivered,
-                id,
-            )?;
+            check_delivered(&client.call::<call::RequestAnswer>(&answer).await?.undelivered, id)?;
             "Approved. Your agent is told to do it.".to_owned()
         }
         UserAction::AnswerQuestions(id, text) => {
@@ -115,14 +109,14 @@ pub async fn run(
         }
         UserAction::ReadRoom(room, up_to) => {
             let mark_read_params = MarkRead { conversation: room.clone(), up_to: *up_to };
-            client.call::<call::newest::ConvMarkRead>(&mark_read_params.into()).await?;
+            client.call::<call::ConvMarkRead>(&mark_read_params.into()).await?;
             String::new()
         }
         UserAction::ReadLines(room, seqs) => {
             let mut params = MarkRead { conversation: room.clone(), up_to: 0 }.with_copies();
             for seqs in seqs.chunks(100) {
                 params.seqs = Some(List::first(seqs.to_vec()));
-                client.call::<call::newest::ConvMarkRead>(&params).await?;
+                client.call::<call::ConvMarkRead>(&params).await?;
             }
             String::new()
         }
@@ -246,7 +240,7 @@ pub async fn send(
 
 /// Sends one message and describes the outcome. A rejection is a failure.
 async fn deliver(client: &Client, send: &msg::Send) -> Result<String, ActionError> {
-    let send_result = client.call::<MsgSend>(send).await?;
+    let send_result = client.call::<MsgSend>(&send.clone().into()).await?;
     let result = send_result.results.first().ok_or(ClientError::Unreadable)?;
     match result.code {
         Some(code) => Err(ActionError::new(format!("the message was rejected ({code})"))),

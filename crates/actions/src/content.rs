@@ -10,7 +10,8 @@ use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::{ChatLine, ChatPage, ConvPage, CopySource, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{ChatLine, ChatPage, ConvPage, CopySource};
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::params::conv::{PageCursor, Read, Search};
 use messaging_ipc::params::inbox::OneSent;
@@ -225,7 +226,7 @@ pub async fn load_chat_lines(
         // A search result is often a question, so its next messages are shown too.
         let mut params = Read { after: last.clone(), ..chat_params(room, 3) }.with_copies();
         params.by_time = true;
-        if let ConvPage::Lines(next) = client.call::<call::newest::ConvRead>(&params).await? {
+        if let ConvPage::Lines(next) = client.call::<call::ConvRead>(&params).await? {
             lines.extend(next.lines);
         }
     }
@@ -253,7 +254,7 @@ fn chat_params(room: &Room, limit: u64) -> Read {
 }
 
 async fn read_chat_page(client: &Client, params: Read) -> Result<ChatPage, ClientError> {
-    match client.call::<call::newest::ConvRead>(&params.with_copies()).await? {
+    match client.call::<call::ConvRead>(&params.with_copies()).await? {
         ConvPage::Lines(page) => Ok(page),
         _ => Err(ClientError::Unreadable),
     }
@@ -330,15 +331,15 @@ pub async fn search(
     let chat_search_params =
         Search { query: query.clone(), conversation: None, limit }.with_copies();
     let lines =
-        client.call::<call::newest::Search>(&chat_search_params).await?.hits.into_iter().map(
-            |line| MessageSearchHit {
+        client.call::<call::Search>(&chat_search_params).await?.hits.into_iter().map(|line| {
+            MessageSearchHit {
                 before: PageCursor::Line(line.seq),
                 at: line.at,
                 thread: ConversationRef::Room(line.released.conversation),
                 text: line.released.text,
                 copied_from: line.copied_from,
-            },
-        );
+            }
+        });
     let mut hits: Vec<MessageSearchHit> = lines.collect();
     let mut mail_search_params = SearchMail { query, with: None, since: None, cursor: None, limit };
     let mut mail_hits = Vec::new();

@@ -8,7 +8,8 @@ use messaging_client::{Client, Place};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_harness::provider::window::WindowProvider;
-use messaging_ipc::latest::{self, AgentView, ListAgents, ListRequests, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{self, AgentView, ListAgents, ListRequests};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::RequestView;
@@ -148,8 +149,7 @@ impl FreshAnswer {
         });
         params.fresh = Some(settings);
 
-        let answered =
-            client.call::<call::newest::RequestAnswer>(&params).await.map_err(ActionError::from);
+        let answered = client.call::<call::RequestAnswer>(&params).await.map_err(ActionError::from);
         let result = answered.and_then(|answered| {
             check_delivered(&answered.undelivered, self.question).map(|()| answered)
         });

@@ -13,7 +13,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, Label, PersonId, RosterPerson, SessionAddress};
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::scalars::{Conversation, Email, Room};

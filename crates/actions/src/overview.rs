@@ -11,7 +11,7 @@ use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::call::{self, Call};
+use messaging_ipc::current::call::{self, Call};
 use messaging_ipc::latest::{
     AgentView, Approval, Approvals, ChatExcerpt, DaemonStatus, ListAgents, ListRequests, Notice,
 };
@@ -131,7 +131,7 @@ impl DeviceOverview {
         let (mut overview, contacts, chats) = tokio::try_join!(
             Self::read_core(client, status, ListAgents::ALL, &[&[], &ASKING]),
             call_if_supported::<call::ContactsList>(client, &Nothing {}),
-            call_if_supported::<call::newest::ConvList>(client, &list_params),
+            call_if_supported::<call::ConvList>(client, &list_params),
         )?;
 
         let own_person = overview.status.identity.as_ref().map(|identity| &identity.person);

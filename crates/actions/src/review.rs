@@ -9,8 +9,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_harness::shell::HookShell;
-use messaging_ipc::call::MsgSend;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::params::worker::{Retire, WaitForWorkers};
 use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Count, List, SessionKey, Target};
@@ -254,7 +253,7 @@ impl WorkerReviewer<'_> {
         let parts = check_limit(List::new(vec![Part::text(&text)]), INVALID)?;
 
         let send_params = msg::Send::new(self.key.clone(), Target::Agent(worker_address), parts);
-        match self.client.call::<MsgSend>(&send_params).await {
+        match self.client.call::<MsgSend>(&send_params.into()).await {
             Err(error) if error.code() == Code::UnknownSession => {
                 let restart_question = self.plan_restart(&name, &text).await?.question;
                 Ok(WorkerReviewOutcome::Ask(

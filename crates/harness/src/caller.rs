@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
-use messaging_ipc::call::CallerCheck;
+use messaging_ipc::current::call::CallerCheck;
 use messaging_ipc::params::session::{CheckCaller, ProcessRef};
 use messaging_ipc::scalars::List;
 use messaging_runtime::ancestry::{self, ProcessAncestry, ProcessIdentity};

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
 use messaging_core::ids::PersonId;
-use messaging_ipc::call::{NewsDismiss, NewsWait};
+use messaging_ipc::current::call::{NewsDismiss, NewsWait};
 use messaging_ipc::params::news::{Dismiss, WaitForNews};
 use messaging_ipc::results::news::Waited;
 use messaging_runtime::ancestry::ProcessAncestry;

@@ -1,4 +1,4 @@
-//! Each method with all its members. The daemon, the schemas and our clients use these types.
+//! The types with the members that methods gained later. [`crate::current`] says which method has which.
 //! Spec: §8.2
 //!
 //! A released struct cannot gain a field, but its JSON may. So a method that needs a new member gets

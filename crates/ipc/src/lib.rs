@@ -5,6 +5,7 @@
 //! # The table
 //! [`methods`] has one row for each of the 77 methods in the specification, and one for each of our
 //! extensions. [`call`] has the same table as types, and [`latest`] has the members that came later.
+//! [`current`] joins the two, and is the table that our own programs use.
 //! # What travels
 //! [`params`], [`results`], [`shapes`], [`scalars`], [`event`], [`hello`], [`error`].
 //! # How it travels
@@ -29,6 +30,7 @@
 
 pub mod agent_list;
 pub mod call;
+pub mod current;
 pub mod error;
 pub mod event;
 pub mod exposure;

@@ -2,7 +2,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::stage::Stage;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::scalars::True;

@@ -8,7 +8,7 @@ use messaging_client::Client;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
 use messaging_harness::session_file::worker::WorkerSessionFile;
-use messaging_ipc::call::Call;
+use messaging_ipc::current::call::Call;
 use messaging_runtime::clock::{SystemClock, wall};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, watch};

@@ -5,7 +5,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::json::utf16_cut;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{ConsentClass, InboxItem, Kinship, REPLY_EXTENSION, TaskOrMessage};

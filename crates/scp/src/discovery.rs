@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::peek::SetNote;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::WorkState;

@@ -4,9 +4,8 @@
 use messaging_core::ids::{Address, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::Flag;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::latest;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::params::inbox::{GetItem, OneSent};
 use messaging_ipc::shapes::{HeldAsk, RequestView};
@@ -88,7 +87,8 @@ fn side_of(to: &ScpAddress) -> &'static str {
 
 /// Returns the recipient of a message that this device both sent and holds. An older daemon has none.
 async fn fetch_own_holds_recipient(broker: &ScpBroker, id: Ulid) -> Option<ScpAddress> {
-    let state = broker.call::<latest::call::OutboxStatus>(&OneSent { id }).await.ok()?;
+    let state =
+        broker.call::<messaging_ipc::current::call::OutboxStatus>(&OneSent { id }).await.ok()?;
     let to = Address::parse(state.held_for?.as_str()).ok()?;
     Some(broker.daemon_link().ok()?.device.address(to.person, to.label?, to.session))
 }
@@ -100,7 +100,7 @@ async fn fetch_recipient(broker: &ScpBroker, held: &HeldAsk) -> ScpAddress {
 }
 
 async fn fetch_held_requests(broker: &ScpBroker) -> ScpResult<impl Iterator<Item = HeldAsk>> {
-    let requests = broker.call::<ipc::RequestList>(&Nothing {}).await?.requests;
+    let requests = broker.call::<ipc::RequestList>(&Default::default()).await?.requests;
     Ok(requests.into_iter().filter_map(|request| match request {
         RequestView::Message(held) | RequestView::Task(held) => Some(held),
         RequestView::Contact { .. } | RequestView::Suggestion { .. } => None,
@@ -123,7 +123,7 @@ async fn answer(
 ) -> ScpResult<()> {
     let mut params = latest::AnswerRequest::from(AnswerRequest { id, answer, all: false });
     params.redacted = is_redacted;
-    let answered = broker.call::<latest::call::newest::RequestAnswer>(&params).await?;
+    let answered = broker.call::<messaging_ipc::current::call::RequestAnswer>(&params).await?;
 
     broker.audit(
         &ScpAuditEntry::new(

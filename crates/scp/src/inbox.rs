@@ -2,7 +2,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::json::utf16_cut;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::inbox::{self, AckStage, GetItem};
 use messaging_ipc::params::task;
 use messaging_ipc::scalars::List;

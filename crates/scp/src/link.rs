@@ -8,7 +8,7 @@ use std::rc::Rc;
 use messaging_client::{Client, Socket};
 use messaging_harness::session_file::SessionFileRecord;
 use messaging_harness::session_file::worker::WorkerSessionFile;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::event::Event;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::params::session::{HostLocation, Register};
@@ -69,6 +69,7 @@ async fn establish_link(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()>
     let identity = client
         .call::<ipc::DaemonStatus>(&Nothing {})
         .await?
+        .released
         .identity
         .ok_or_else(ScpError::unavailable)?;
     let mailbox = (broker.options.mailbox)().ok_or_else(ScpError::unavailable)?;

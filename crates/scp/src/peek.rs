@@ -8,7 +8,7 @@ use messaging_core::json::utf16_cut;
 use messaging_core::output;
 use messaging_core::peek::{OMITTED, without_blocks};
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::peek::{Peek, PostTurn, TURN_UNITS};
 use messaging_ipc::results::peek::Peeked;
 use messaging_ipc::scalars::{Count, Str};

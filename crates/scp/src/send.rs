@@ -7,7 +7,7 @@ mod thread;
 use messaging_core::ids::{self, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::{KeyOnly, msg, task};
 use messaging_ipc::scalars::{List, Metadata, Target, True};
 use messaging_ipc::shapes::{Kinship, Part, REPLY_EXTENSION, SendResult};
@@ -310,7 +310,7 @@ impl ScpOutgoingMessage<'_> {
         };
         let result = self
             .broker
-            .call::<ipc::MsgSend>(&send_params)
+            .call::<ipc::MsgSend>(&send_params.clone().into())
             .await?
             .results
             .pop()

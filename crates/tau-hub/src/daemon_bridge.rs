@@ -7,7 +7,7 @@ use std::time::Duration;
 use messaging_client::{Client, Events, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_ipc::call;
+use messaging_ipc::current::call;
 use messaging_ipc::event::Event;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::params::session::{CONTACT_REQUEST_CONTEXT, RegisterGuest};
@@ -203,7 +203,7 @@ impl TauDaemonBridge<'_> {
         mail: &TauMailDeliveryJob,
     ) -> Result<(Ulid, Option<Code>), TauHubError> {
         let key = self.ensure_guest_key(&mail.contact().cloned()).await?;
-        let me = self.client.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
+        let me = self.client.call::<call::DaemonStatus>(&Nothing {}).await?.released.identity;
         let me =
             me.ok_or_else(|| TauHubError::new(Code::NoIdentity, "this device is in no team"))?;
         let (text, context) = match &mail.about {
@@ -232,7 +232,7 @@ impl TauDaemonBridge<'_> {
             )
         };
         let send_result = expect_valid(
-            self.client.call::<call::MsgSend>(&send_params).await?.results.pop().ok_or(()),
+            self.client.call::<call::MsgSend>(&send_params.into()).await?.results.pop().ok_or(()),
         )?;
         Ok((send_result.envelope_id, send_result.code))
     }
@@ -246,7 +246,7 @@ impl TauDaemonBridge<'_> {
             return Ok(());
         }
 
-        let sessions = self.client.call::<call::AgentsList>(&Nothing {}).await?.agents;
+        let sessions = self.client.call::<call::AgentsList>(&Default::default()).await?.agents;
         for item in items {
             if let (Some(address), Some(answered)) = (&guest, item.reply_to)
                 && mail::find_delivered(&node.view(), address, answered)?.is_none()

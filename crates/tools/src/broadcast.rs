@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Address;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
-use messaging_ipc::call::{GroupResolve, MsgSend};
+use messaging_ipc::current::call::{GroupResolve, MsgSend};
 use messaging_ipc::params::group::Resolve;
 use messaging_ipc::params::msg::Send as SendParams;
 use messaging_ipc::scalars::{Broadcast, Printable, Target};
@@ -65,7 +65,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 )
             };
             match self
-                .call_daemon::<MsgSend>(&params)
+                .call_daemon::<MsgSend>(&params.into())
                 .await
                 .map(|sent| sent.results.into_iter().next())
             {

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_core::random::Random;
-use messaging_ipc::call::{ContactsList, DaemonStatus};
+use messaging_ipc::current::call::{ContactsList, DaemonStatus};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::FoundContacts;
 use messaging_ipc::results::session::Contacts as Listed;

@@ -10,7 +10,7 @@ use messaging_core::ids::{Address, Ulid};
 use messaging_core::peer_text::{FenceKind, PeerText, neutral};
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::call::newest::{ConvRead, SentList};
+use messaging_ipc::current::call::{ConvRead, SentList};
 use messaging_ipc::latest::{self, ChatPage, ConvPage};
 use messaging_ipc::params::conv::{PageCursor, Read as ReadParams};
 use messaging_ipc::params::inbox::ListSent;

@@ -8,7 +8,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::limits::PARTS_PER_MESSAGE;
 use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
-use messaging_ipc::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::conv::OneLine;
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::msg::FileRoute;
@@ -151,7 +151,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
             found => return found.map(|task| (task.results(), task.peer.person.to_string())),
         }
-        let line = self.call_daemon::<call::ConvLine>(&OneLine { id }).await?;
+        let line = self.call_daemon::<call::ConvLine>(&OneLine { id }.into()).await?;
         self.check_access(&match line.conversation.clone() {
             Room::Dm(person) => ResolvedToolAddress::Person(person),
             Room::Channel(name) => ResolvedToolAddress::Channel(name),

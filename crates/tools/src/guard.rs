@@ -8,7 +8,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, SessionName, Ulid};
 use messaging_core::{jcs, json};
-use messaging_ipc::call::{self, Call};
+use messaging_ipc::current::call::{self, Call};
 use messaging_ipc::latest::{self, GuardedSender};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};

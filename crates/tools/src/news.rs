@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use messaging_core::ids::Ulid;
 use messaging_core::random::Random;
 use messaging_core::task::TaskState;
-use messaging_ipc::call::{InboxList, NewsAck, NewsList};
+use messaging_ipc::current::call::{InboxList, NewsAck, NewsList};
 use messaging_ipc::event::{Event, Origin};
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::params::news::{AckNews, ListNews};
@@ -112,10 +112,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub async fn add_undelivered(&self, result: &mut Value) {
         let Ok(ToolSession { key, .. }) = self.link().session().await else { return };
         // On failure, return the result without news.
-        let Ok(page) = self.call_daemon::<NewsList>(&list(key.clone(), 20)).await else { return };
+        let Ok(page) = self.call_daemon::<NewsList>(&list(key.clone(), 20).into()).await else {
+            return;
+        };
         let mut ids = std::mem::take(&mut self.state().changes.shown);
         let mut failed_sends = Vec::new();
-        for entry in page.entries {
+        for entry in page.released.entries {
             let NewsEntry::Undelivered { id, to, code, .. } = entry else { continue };
             ids.insert(0, id);
             if result.get("id").and_then(Value::as_str) != Some(id.as_str()) {
@@ -128,7 +130,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
         ids.truncate(100);
         if let Ok(ids) = List::new(ids) {
-            let ack = AckNews { key, ids, read: None, pointers: None, as_of: Some(page.mark) };
+            let ack =
+                AckNews { key, ids, read: None, pointers: None, as_of: Some(page.released.mark) };
             // If this fails, the agent sees the news twice.
             let _ = self.call_daemon::<NewsAck>(&ack).await;
         }
@@ -139,19 +142,20 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         if self.state().changes.tasks.values().all(|is_under_way| *is_under_way) {
             return;
         }
-        let Ok(page) = self.call_daemon::<NewsList>(&list(session.key.clone(), u64::MAX)).await
+        let Ok(page) =
+            self.call_daemon::<NewsList>(&list(session.key.clone(), u64::MAX).into()).await
         else {
             return;
         };
-        let is_unseen = |task: &Ulid| page.entries.iter().any(|entry| entry.id() == *task);
+        let is_unseen = |task: &Ulid| page.released.entries.iter().any(|entry| entry.id() == *task);
         self.state().changes.tasks.retain(|task, is_under_way| *is_under_way || is_unseen(task));
     }
 
     /// Whether a hook or the inbox has listed every item. A task's request stays unread after that.
     async fn has_seen_every_item(&self, session: &ToolSession) -> bool {
-        self.call_daemon::<NewsList>(&list(session.key.clone(), 1))
+        self.call_daemon::<NewsList>(&list(session.key.clone(), 1).into())
             .await
-            .is_ok_and(|page| page.items == 0)
+            .is_ok_and(|page| page.released.items == 0)
     }
 
     /// Returns the news since the last report.

@@ -7,7 +7,7 @@ use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::call::InboxGet;
+use messaging_ipc::current::call::InboxGet;
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::shapes::{
     A2aObject, ConsentClass, PeerRef, TaskDelivery, TaskRecord, TaskRole, TaskStatus,

@@ -3,8 +3,8 @@
 
 use messaging_core::code::Code;
 use messaging_core::random::Random;
+use messaging_ipc::current::call::Search as Find;
 use messaging_ipc::latest::ChatLine;
-use messaging_ipc::latest::call::newest::Search as Find;
 use messaging_ipc::params::conv::Search as FindParams;
 use messaging_ipc::scalars::{Count, Room as Chat};
 use serde_json::{Value, json};

@@ -7,8 +7,7 @@ use messaging_core::ids::{Address, Reference, Ulid};
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
 use messaging_core::{b64, jcs};
-use messaging_ipc::call::{ContactsList, InboxGet, MsgSend, TaskGet};
-use messaging_ipc::latest::call::OutboxStatus;
+use messaging_ipc::current::call::{ContactsList, InboxGet, MsgSend, OutboxStatus, TaskGet};
 use messaging_ipc::latest::{Delay, OutboxState};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{GetItem, OneSent};
@@ -205,7 +204,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let (parts, stored) =
             self.build_parts(Some(text), asked.files.as_deref(), "files", &route).await?;
         params.parts = parts;
-        let sent = self.ask_at::<MsgSend>(&params, &resolved_address, is_reply).await;
+        let sent =
+            self.ask_at::<MsgSend>(&params.clone().into(), &resolved_address, is_reply).await;
         let sent = sent.map_err(|error| match error.code {
             Code::InvalidState if is_reply => ToolError { step: Some(notes::SEND_ANEW), ..error },
             _ => error,

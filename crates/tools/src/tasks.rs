@@ -8,7 +8,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionAddress};
 use messaging_core::random::Random;
 use messaging_core::task::TaskState;
-use messaging_ipc::call::{ContactsList, TaskCancel as Cancel, TaskList, TaskUpdate as Update};
+use messaging_ipc::current::call::{
+    ContactsList, TaskCancel as Cancel, TaskList, TaskUpdate as Update,
+};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::task::{
     ArtifactParam, Cancel as CancelParams, ListTasks, Update as UpdateParams,

@@ -8,7 +8,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::output::tail;
 use messaging_core::peer_text::{FenceKind, PeerText, neutral};
 use messaging_core::random::Random;
-use messaging_ipc::call::{
+use messaging_ipc::current::call::{
     ActivityList, AgentsPeek, NewsAck, SessionNote, WorkerList, WorkerObserved, WorkerStop,
     WorkerWait,
 };

@@ -16,7 +16,7 @@ use messaging_actions::{wording, workers};
 use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::{b64, random};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::notice::AckNotices;
 use messaging_ipc::params::people::OneMessage;
@@ -366,7 +366,7 @@ impl TuiActionRunner {
             }
             AttachmentSource::Line(id) => Some(
                 client
-                    .call::<call::newest::ConvLine>(
+                    .call::<call::ConvLine>(
                         &messaging_ipc::params::conv::OneLine { id }.with_copies(),
                     )
                     .await?

@@ -16,7 +16,7 @@ use messaging_core::bucket::TokenBucket;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
-use messaging_ipc::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::params::web::{Authenticate, OneBrowser, SetPush, Subscription};

@@ -8,7 +8,7 @@ use messaging_client::Client;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_egress::EgressResponse;
-use messaging_ipc::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::web::{SetPush, Subscription};
 use messaging_runtime::files;

@@ -22,7 +22,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Place, Socket};
-use messaging_ipc::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::params::web::ReportServer;
 use messaging_ipc::scalars::Str;

@@ -27,7 +27,7 @@ use messaging_client::{Client, Place};
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::terminal_safe;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::conv::PageCursor;

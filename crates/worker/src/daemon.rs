@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
 use messaging_core::code::Code;
-use messaging_ipc::call::Call;
+use messaging_ipc::current::call::Call;
 use messaging_ipc::hello::Mismatch;
 use serde::{Deserialize, Serialize};
 

@@ -11,7 +11,7 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
 use messaging_core::code::Code;
 use messaging_harness::session_file;
-use messaging_ipc::call::WorkerRest;
+use messaging_ipc::current::call::WorkerRest;
 use messaging_ipc::params::worker::{Rest, Spawn};
 use messaging_ipc::results::worker::Rested;
 use messaging_ipc::scalars::SessionKey;

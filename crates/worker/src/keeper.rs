@@ -17,7 +17,7 @@ use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
 use messaging_harness::guard::worker_result::FrozenResultFile;
 use messaging_harness::transcript::log::{WorkerLogWriter, WorkerOutputStream};
 use messaging_harness::transcript::{self, WorkerTranscript, lock};
-use messaging_ipc::latest::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
+use messaging_ipc::current::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
 use messaging_ipc::params::worker::{End, Finish, Report, Watch};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{SessionKey, Str};

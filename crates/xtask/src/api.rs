@@ -15,6 +15,8 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 const LIBRARIES: [&str; 4] = ["core", "wire", "ipc", "client"];
 /// The method table, which is the only released enum that may gain variants.
 const METHOD_TABLE: &str = "messaging_ipc::methods::Method";
+/// The table of calls whose rows may change, and which is therefore neither recorded nor checked.
+const CURRENT_CALLS: &str = "messaging_ipc::current::";
 
 const NO_PRIVATE_FIELD: &str = "no private field in ";
 
@@ -92,6 +94,7 @@ fn read(folder: &Path, library: &str) -> Result<PublicApiListing, Vec<String>> {
     let rustdoc = serde_json::from_slice(&json).map_err(|error| path_error(&path, error))?;
     api.extend(open_structs(&rustdoc));
     api.extend(required_items(&rustdoc));
+    api.retain(|item| !item.contains(CURRENT_CALLS));
     Ok(api)
 }
 

@@ -1,6 +1,7 @@
 //! Checks the conventions that neither the compiler nor clippy enforces.
 
 mod bindings;
+mod call_tables;
 mod conformance;
 mod files;
 mod idioms;
@@ -22,6 +23,7 @@ pub(crate) fn check() -> XtaskResult {
     for file in &files {
         if file.path.ends_with(".rs") {
             bindings::check(file, &mut faults);
+            call_tables::check(file, &mut faults);
             files::purpose(file, &mut faults);
             files::name(file, &mut faults);
             idioms::check(file, &mut faults);

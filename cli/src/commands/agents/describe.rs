@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::people::DescribeAgent;
 
 use super::note::parse_single_line;

@@ -9,7 +9,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_harness::collision::EditCollisionInspector;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::activity::ListEdits;
 use serde::Serialize;
 

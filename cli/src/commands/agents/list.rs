@@ -6,7 +6,8 @@ use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_harness::table::Harness;
-use messaging_ipc::latest::{AgentView, ListAgents, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{AgentView, ListAgents};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::Activity;
 

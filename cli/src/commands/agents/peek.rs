@@ -5,7 +5,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::peek as params;
 use messaging_ipc::results::peek::Peeked;

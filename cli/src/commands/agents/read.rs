@@ -10,7 +10,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::content::show_approved_as_delivered;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Target};

@@ -4,7 +4,7 @@
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::channel::Create as Params;
 use messaging_ipc::scalars::List;
 

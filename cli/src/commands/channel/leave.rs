@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::channel::OneChannel;
 
 use crate::address::parse_channel_name;

@@ -5,7 +5,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::channel::Members;
 use messaging_ipc::results::conv::ChannelChanged;
 use messaging_ipc::scalars::List;

@@ -5,7 +5,8 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::AgentDisplayState;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_ipc::latest::{AgentView, ListAgents, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{AgentView, ListAgents};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, ReachSource, SessionState};
 

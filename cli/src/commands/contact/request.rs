@@ -7,8 +7,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file::SessionFileRecord;
-use messaging_ipc::call::MsgSend;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::params::msg::{self, ContactWish};
 use messaging_ipc::params::people::{ContactPreview, ContactRequest};
 use messaging_ipc::scalars::{Email, List, Str};
@@ -110,8 +109,9 @@ async fn send_contact_suggestion(
     let (key, _) = CliMailbox::register_as_agent(link, agent).await?;
     let own_person_target = CliRecipient::parse("me")?.resolve(link).await?;
     let line = msg::Send::new(key, own_person_target, List::new(vec![Part::text(text)])?);
-    let send_result =
-        link.call::<MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line }).await?;
+    let send_result = link
+        .call::<MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line }.into())
+        .await?;
     Ok(CliOutput::of(
         &send_result,
         "suggested the contact to your person, who decides whether to send the request\n",

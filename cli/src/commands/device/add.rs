@@ -5,7 +5,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::keys::fingerprint;
 use messaging_core::roster::Role;
 use messaging_core::url::is_loopback_url;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::Invite;
 use messaging_ipc::scalars::Count;

@@ -2,7 +2,7 @@
 //! Spec: §11, §8.2, §15.9 "Binding"
 
 use clap::ValueEnum;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::device::{Bind as Params, Token};
 use messaging_ipc::shapes::DeviceKind;
 

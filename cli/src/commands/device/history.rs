@@ -6,7 +6,7 @@ use std::time::Duration;
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::keys::fingerprint;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::history::SetLink;
 use messaging_ipc::results::history::{HistoryLink, HistoryLinkState};

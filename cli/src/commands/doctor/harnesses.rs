@@ -12,7 +12,8 @@ use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{HooksDisabledReason, InstalledHarnessSetup, SetupEditedFiles};
 use messaging_harness::table::{Harness, WakeMethod, codex};
 use messaging_harness::version::HarnessVersion;
-use messaging_ipc::latest::{ListAgents, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::results::people::{AgentState, AgentView};
 
 use super::{DoctorCheck, DoctorCheckStatus};

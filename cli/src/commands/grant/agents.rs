@@ -6,7 +6,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::input;
 use messaging_ipc::agent_list::{AgentList, ExchangeDirection, LISTED_AGENTS};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Subject;
 use messaging_ipc::scalars::List;

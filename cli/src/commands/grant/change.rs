@@ -4,7 +4,7 @@
 
 use messaging_core::time::Ms;
 use messaging_ipc::agent_list::AgentList;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, GrantView};
 use serde_json::json;

@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9
 
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::consent::ListGrants;
 
 use super::list::{GrantLevels, format_subject};

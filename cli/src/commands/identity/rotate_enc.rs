@@ -1,7 +1,8 @@
 //! `messaging identity rotate-enc`.
 //! Spec: §11, §4 "Encryption-key rotation"
 
-use messaging_ipc::latest::{RotateEnc, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::RotateEnc;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
@@ -44,7 +45,7 @@ impl IdentityRotateEncArgs {
             is_paused && (self.allow_classical || (may_ask && prompt::confirm(CLASSICAL).await?));
 
         let rotate_result =
-            link.call::<call::newest::IdentityRotateEnc>(&params).await.map_err(|fault| {
+            link.call::<call::IdentityRotateEnc>(&params).await.map_err(|fault| {
                 match is_paused && !params.allow_classical {
                     true => fault.with_remedy(
                         "ask the relay's operator to upgrade it, or add --allow-classical.",

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
 use messaging_core::url::{is_same_relay, origin};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::directory::{Find, Join};
 use messaging_ipc::results::directory::Directory;

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
+use messaging_ipc::current::call;
 use messaging_ipc::error::RESTORED;
-use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Wait;
 use messaging_ipc::scalars::Count;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, LoginState};
 

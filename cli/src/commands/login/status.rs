@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::shapes::{LoginPurpose, LoginState};
 
 use super::sign_in::{

@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::results::archive::{HeldMail, MailHits};
 use messaging_ipc::scalars::{Count, Str};

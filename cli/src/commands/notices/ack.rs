@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::notice::{AckNotices, ListNotices};
 use messaging_ipc::results::notice::NoticesAcked;
 use messaging_ipc::scalars::{Count, List, Str};

@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::offer::SetOffer;
 use messaging_ipc::scalars::{Count, List};
 use messaging_ipc::shapes::{Relation, WorkerScope};

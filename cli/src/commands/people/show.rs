@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::PersonDetail;
 use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};

@@ -8,7 +8,8 @@ use messaging_actions::wording;
 use messaging_actions::wording::undelivered_reason;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
-use messaging_ipc::latest::{self, ListRequests, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{self, ListRequests};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
 
@@ -282,14 +283,13 @@ impl RequestSelectionArgs {
         let mut params = latest::AnswerRequest::from(params);
         params.act = extra.act;
         params.redacted = extra.is_redacted;
-        let answer_result = link.call::<call::newest::RequestAnswer>(&params).await.map_err(
-            |fault| match extra.act {
+        let answer_result =
+            link.call::<call::RequestAnswer>(&params).await.map_err(|fault| match extra.act {
                 true => fault.with_remedy_for_code(Code::Forbidden, TYPE_IT),
                 false => {
                     fault.with_remedy_for_code(Code::Forbidden, "run it in your own terminal.")
                 }
-            },
-        )?;
+            })?;
 
         if let Some(RequestView::Contact { person, .. }) = &request
             && answer == Answer::Accept

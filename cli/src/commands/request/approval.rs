@@ -3,7 +3,8 @@
 
 use messaging_actions::{permission, wording};
 use messaging_core::code::Code;
-use messaging_ipc::latest::{Approval, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::Approval;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Str;

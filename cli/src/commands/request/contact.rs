@@ -2,7 +2,7 @@
 //! Spec: §11, §6.9
 
 use messaging_core::ids::PersonId;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::consent::Subject;
 use messaging_ipc::shapes::Ask;
 

@@ -4,7 +4,8 @@
 use messaging_actions::wording;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_ipc::latest::{self, Approval, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{self, Approval};
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_runtime::ancestry::ProcessAncestry;
 

@@ -7,7 +7,7 @@ use messaging_actions::calls::ActionError;
 use messaging_actions::fresh_answer::{FreshAnswer, STARTED};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_share::RunnerSettings;
 

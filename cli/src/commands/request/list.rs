@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use messaging_actions::names::{DisplayNames, format_requester};
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::{Approval, ListRequests, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{Approval, ListRequests};
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 
 use crate::commands::read;

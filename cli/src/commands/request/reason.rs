@@ -1,7 +1,7 @@
 //! Tells the sender of a declined request why, if the person agrees.
 //! Spec: §11
 
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::scalars::{Room, Str};

@@ -5,7 +5,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::shapes::{HeldAsk, RequestView};
 

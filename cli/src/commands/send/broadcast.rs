@@ -6,8 +6,7 @@ use std::time::Duration;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
 use messaging_core::{b64, input, jcs, random};
-use messaging_ipc::call::MsgSend;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::params::group::Resolve;
 use messaging_ipc::params::msg;
 use messaging_ipc::scalars::{Broadcast, Printable, Target};
@@ -118,7 +117,7 @@ async fn send_one(
     send: &msg::Send,
     key: Option<&str>,
 ) -> Result<Result<SendResult, Code>, CliError> {
-    match link.call::<MsgSend>(send).await {
+    match link.call::<MsgSend>(&send.clone().into()).await {
         Ok(sent) => single_result(sent).map(Ok),
         Err(fault) => match fault.code {
             Code::SecretRefused

@@ -3,7 +3,7 @@
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::Relation;

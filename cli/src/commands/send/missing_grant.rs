@@ -2,7 +2,7 @@
 //! Spec: §6.9 "Contact cards"
 
 use messaging_core::ids::Address;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::shapes::{Ask, Relation};
 

@@ -3,7 +3,8 @@
 
 use messaging_core::stage::Stage;
 use messaging_harness::table::Harness;
-use messaging_ipc::latest::{ListAgents, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Expect, SendResult};
 

@@ -3,7 +3,7 @@
 
 use messaging_actions::shares_file::SharesFile;
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::share::ShareView;
 use messaging_share::RunnerSettings;

@@ -3,7 +3,7 @@
 
 use messaging_core::ids::{PersonId, SessionName};
 use messaging_ipc::agent_list::ExchangeDirection;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::consent::ListGrants;
 use messaging_ipc::shapes::{Ask, ChatLevel, GrantSubject};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! Counts and describes the items that wait for the person.
 //! Spec: §11
 
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::results::notice::Counts;
 

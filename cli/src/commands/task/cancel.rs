@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::task;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::TaskRole;

@@ -9,7 +9,7 @@ use messaging_actions::names::DisplayNames;
 pub(in crate::commands) use messaging_actions::wording::task_state as word;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::task::TaskPage;

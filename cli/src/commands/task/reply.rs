@@ -6,8 +6,7 @@ use std::path::PathBuf;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::call::MsgSend;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::Target;
@@ -70,7 +69,7 @@ impl TaskReplyArgs {
             )
             .await?;
         let send_params = offer::build_reply(&task, msg::Send::new(mailbox_key, to, parts));
-        let sent = link.call::<MsgSend>(&send_params).await;
+        let sent = link.call::<MsgSend>(&send_params.into()).await;
         let send_result = sent.map_err(|fault| {
             send::explain_unknown_outcome(fault, None, send::CHECK_SENT).with_remedy_for_code(
                 Code::InvalidState,

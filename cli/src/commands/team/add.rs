@@ -2,7 +2,7 @@
 //! Spec: §11, §8.2 "Admitting a machine without a ticket"
 
 use messaging_core::ticket::AdmitCard;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::Add as Params;
 
 use crate::context::CliContext;

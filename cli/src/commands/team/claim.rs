@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::device::Wait;
 use messaging_ipc::results::team::Claimed;
 use messaging_ipc::scalars::Count;

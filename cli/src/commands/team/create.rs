@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::input::relay_url;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::{Create as Params, WithKey};
 
 use crate::context::CliContext;

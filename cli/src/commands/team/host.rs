@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use messaging_core::code::Code;
 use messaging_core::file::size_text;
 use messaging_core::ids::{Hash, MachineId, RelayUrl};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::RealmKind;
 use messaging_runtime::files::IoResultExt as _;

@@ -5,7 +5,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::ids::RosterPerson;
 use messaging_core::input::{self, DurationError};
 use messaging_core::url::is_loopback_url;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::Invite as Params;
 use messaging_ipc::scalars::Count;
 

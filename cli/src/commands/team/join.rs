@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
 use messaging_core::ticket::InviteTicket;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::Join as Params;
 
 use crate::commands::device::history;

@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use messaging_core::code::Code;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::OneMachine;
 

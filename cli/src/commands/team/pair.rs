@@ -3,7 +3,7 @@
 
 use messaging_core::ids::{Label, RosterPerson};
 use messaging_core::ticket::{Pinned, TeamCard};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::{Pair as Params, WithKey};
 
 use crate::context::CliContext;

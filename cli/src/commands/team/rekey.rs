@@ -2,7 +2,7 @@
 //! Spec: §11, §4 "Encryption-key rotation"
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::OneMachine;
 
 use super::TeamDeviceRef;

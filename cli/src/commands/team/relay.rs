@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{SetRelay, WithKey};
 use messaging_ipc::results::team::RelaySet;

@@ -4,7 +4,7 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{RosterPerson, Ulid};
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::{OneMachine, Revoke};
 use messaging_ipc::results::team::TeamView as Team;
 use messaging_ipc::shapes::Member;

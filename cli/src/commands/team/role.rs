@@ -4,7 +4,7 @@
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::roster::Role;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::team::SetRole as Params;
 
 use super::TeamDeviceRef;

@@ -7,7 +7,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::worker::StopWorkers;
 use messaging_ipc::scalars::List;
 use messaging_runtime::stop::TerminationSignals;

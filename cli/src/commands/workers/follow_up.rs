@@ -10,8 +10,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_core::{b64, random};
-use messaging_ipc::call::MsgSend;
-use messaging_ipc::latest::{ListAgents, call};
+use messaging_ipc::current::call::{self, MsgSend};
+use messaging_ipc::latest::ListAgents;
 use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::results::session::Sent;
@@ -241,7 +241,7 @@ pub(in crate::commands) async fn restart(
     restart_result
         .map_err(|_| CliError::new(Code::Internal, "spawn failed"))?
         .map_err(spawn::to_cli_error)?;
-    link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
+    link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }.into()).await.map(Some)
 }
 
 /// Repeats a refused message for a moment, because a daemon that has just started does not know
@@ -254,7 +254,7 @@ async fn resend_to_reconnecting_keeper(
 
     for _ in 0..ATTEMPTS {
         tokio::time::sleep(KEEPER_RECONNECT / ATTEMPTS).await;
-        match link.call::<MsgSend>(send).await {
+        match link.call::<MsgSend>(&send.clone().into()).await {
             Err(fault) if fault.code == Code::UnknownSession => {}
             sent => return sent.map(Some),
         }

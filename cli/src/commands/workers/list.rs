@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use messaging_actions::namesakes::WorkerNamesakes;
 use messaging_actions::worker_rows::{WorkerRow, WorkerRowSource};
 use messaging_core::peer_text::one_line;
-use messaging_ipc::latest::{Activities, Workers, call};
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{Activities, Workers};
 use messaging_ipc::params::worker::ListWorkers;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::{

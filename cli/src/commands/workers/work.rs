@@ -9,7 +9,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::task;
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::{TaskRecord, TaskRole, Worker};

@@ -2,9 +2,9 @@
 //! Spec: §8.2 "Strict params", "Two sockets"
 
 use messaging_core::code::Code;
+use messaging_ipc::current::call::{self, Call as Typed};
 use messaging_ipc::error::{AGENT_METHODS_ONLY, Reason, Refusal};
 use messaging_ipc::for_each_method;
-use messaging_ipc::latest::call::{self, Call as Typed};
 use messaging_ipc::methods::{Caller, CredentialScan, KeyScope, Method, RealmRule};
 use messaging_ipc::params::{self, Params};
 use messaging_ipc::request::Request;
@@ -111,7 +111,7 @@ macro_rules! routes {
             call: &IncomingCall<'_>,
         ) -> CallResult<()> {
             match call.method {
-                $(Method::$variant => run::<call::newest::$variant>(engine, cx, call, $module::$handler),)*
+                $(Method::$variant => run::<call::$variant>(engine, cx, call, $module::$handler),)*
             }
         }
     };

@@ -15,7 +15,8 @@ pub(crate) const EXPOSED: &str = "Messaging ended this guarded turn: a call in t
     the guard could check it. Type /clear to forget its result. Until then, other people's questions need approval in a terminal.";
 pub(crate) const NEEDS_NEW_APPROVAL: &str = "This call did not run. This conversation may hold text from a private file, so you \
     cannot answer. Tell your person to type /clear, and end your turn.";
-pub(crate) const PRIVATE_EDIT: &str = "This call did not run. A guarded turn cannot edit a file that git does not track.";
+pub(crate) const PRIVATE_EDIT: &str =
+    "This call did not run. A guarded turn cannot edit a file that git does not track.";
 pub(crate) const OUTLIVED: &str =
     "This call belongs to a guarded turn that has ended, so it did not run. Stop this work.";
 pub(crate) const SUBAGENT: &str = "The main agent is answering a guarded sender, so subagents cannot use messaging now. Go on without it, or try again later.";

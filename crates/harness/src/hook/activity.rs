@@ -11,8 +11,8 @@ use messaging_core::bounded::List;
 use messaging_core::code::Code;
 use messaging_core::random::Random;
 use messaging_core::{jcs, json};
+use messaging_ipc::current::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
 use messaging_ipc::latest;
-use messaging_ipc::latest::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
 use messaging_ipc::params::activity::{
     ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Detail, Dialog, INPUT_BYTES,
     MOST_WAIT_SECONDS, ReportActivity,

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
 use messaging_core::ids::SessionName;
-use messaging_ipc::call::{SessionRegister, SessionUnregister};
+use messaging_ipc::current::call::{SessionRegister, SessionUnregister};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::shapes::SessionState;

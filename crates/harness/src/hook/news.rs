@@ -3,8 +3,8 @@
 
 use messaging_core::b64;
 use messaging_core::random::{self, Random};
+use messaging_ipc::current::call::NewsList;
 use messaging_ipc::latest::NewsPage;
-use messaging_ipc::latest::call::NewsList;
 use messaging_ipc::params::news::ListNews;
 use messaging_ipc::results::news::{self, NewsEntry};
 use messaging_ipc::scalars::Count;

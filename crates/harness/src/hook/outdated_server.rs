@@ -6,7 +6,7 @@ use std::time::Instant;
 use messaging_client::Socket;
 use messaging_client::blocking::Blocking;
 use messaging_core::consent::ConsentClass;
-use messaging_ipc::call::InboxList;
+use messaging_ipc::current::call::InboxList;
 use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;

@@ -4,7 +4,7 @@
 use messaging_client::blocking::Blocking;
 use messaging_core::bounded::List;
 use messaging_core::ids::Ulid;
-use messaging_ipc::call::{InboxGet, NewsAck, SessionRegister, WorkerObserved};
+use messaging_ipc::current::call::{InboxGet, NewsAck, SessionRegister, WorkerObserved};
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::session::Register;

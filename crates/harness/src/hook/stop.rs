@@ -15,8 +15,9 @@ use messaging_core::random::Random;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::call::{ActivityList, NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews};
-use messaging_ipc::latest::call::NewsList;
+use messaging_ipc::current::call::{
+    ActivityList, NewsEndTurn, NewsList, SessionRegister, TaskGet, WorkerAwaitNews,
+};
 use messaging_ipc::latest::{GuardedMail, ListNews, NewsPage};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::{EndTurn, LAST_TEXT_UNITS};

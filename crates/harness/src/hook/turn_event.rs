@@ -7,7 +7,7 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
 use messaging_core::json::utf16_cut;
 use messaging_core::random::Random;
-use messaging_ipc::call::{NewsSettle, SessionTurn, SessionUpdate};
+use messaging_ipc::current::call::{NewsSettle, SessionTurn, SessionUpdate};
 use messaging_ipc::params::news::SettleNews;
 use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
 use messaging_ipc::params::session::Update;

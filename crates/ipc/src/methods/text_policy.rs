@@ -124,7 +124,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::latest::call::{self, Call};
+    use crate::current::call::{self, Call};
     use crate::schema;
 
     fn check<C: Call>() {
@@ -170,7 +170,7 @@ mod tests {
         macro_rules! check_all {
             ($($variant:ident $name:literal [$($tier:ident),+] $class:ident $key:ident $scope:ident $realm:ident $caller:ident
                 $params:ty => $result:ty, $module:ident :: $handler:ident, $spec:literal;)*) => {
-                $(check::<call::newest::$variant>();)*
+                $(check::<call::$variant>();)*
             };
         }
         crate::for_each_method!(check_all);

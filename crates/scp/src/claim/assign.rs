@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use messaging_core::ids::GroupName;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::ResetSession;
 use messaging_runtime::clock::wall;

@@ -3,7 +3,7 @@
 
 use messaging_core::ids::Address;
 use messaging_core::task::TaskState;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
 use messaging_ipc::params::inbox::AckStage;
 use messaging_ipc::params::{msg, task};
 use messaging_ipc::scalars::{List, Metadata, Target};
@@ -91,7 +91,7 @@ async fn tell_sender(
         idempotency_key: Some(format!("refused-{}", item.id).parse()?),
         ..msg::Send::new(row.key.clone(), Target::Agent(to), parts)
     };
-    broker.call::<ipc::MsgSend>(&reply).await.map(drop)
+    broker.call::<ipc::MsgSend>(&reply.into()).await.map(drop)
 }
 
 /// Turns `messaging` commands off in the shell of each endpoint whose rules the daemon does not know, and on in the others.

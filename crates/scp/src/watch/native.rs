@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_ipc::call as ipc;
+use messaging_ipc::current::call as ipc;
+use messaging_ipc::latest::Held;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::archive::ExportMail;
-use messaging_ipc::results::archive::{Held, HeldMail};
+use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::Direction;
 use messaging_runtime::clock::wall;
@@ -82,7 +83,7 @@ impl ScpNativeWatchState {
             limit: Count::clamped(200),
         };
         loop {
-            let page = broker.call::<ipc::MailExport>(&export_params).await?;
+            let page = broker.call::<ipc::MailExport>(&export_params.clone().into()).await?;
             for entry in page.entries {
                 let Held::Mail(mail) = entry else { continue };
                 if let Some(ends) = unreported_mail_addresses(broker, &mail)?

@@ -5,7 +5,7 @@ use std::io;
 
 use messaging_client::Place;
 use messaging_harness::transcript::log;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::worker::Retire;
 use messaging_runtime::clock;
 

@@ -12,7 +12,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::params::task::{ArtifactParam, Update};
 use messaging_ipc::params::worker::GetObserved;

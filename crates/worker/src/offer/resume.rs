@@ -6,7 +6,7 @@ use std::path::Path;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::table::Harness;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::results::offer::OfferTask;
 use messaging_ipc::shapes::Worker;

@@ -15,8 +15,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, ClientKind, SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_harness::save;
-use messaging_ipc::call::MsgSend;
-use messaging_ipc::latest::call;
+use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::session::Register;
@@ -352,7 +351,7 @@ impl OfferServer<'_> {
             idempotency_key: Printable::parse(id.as_str()).ok(),
             ..msg::Send::new(key, Target::Agent(Address::parse(address.as_str())?), parts)
         };
-        match self.client.call::<MsgSend>(&send_params).await {
+        match self.client.call::<MsgSend>(&send_params.into()).await {
             Err(error @ ClientError::Unavailable(_)) => Err(error.into()),
             sent => {
                 Ok(sent.is_ok_and(|sent| sent.results.iter().all(|result| result.code.is_none())))

@@ -6,8 +6,8 @@ use std::slice;
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
+use messaging_ipc::current::call;
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::{FindLines, Subscribe};
 use messaging_ipc::params::people::ReadAgent;
@@ -158,7 +158,7 @@ async fn fetch_changes(
 
     if params.conversation.is_none() {
         // A removed device refuses the subscription, and posts nothing new.
-        let _ = link.call::<call::newest::ConvSubscribe>(&Subscribe::default().into()).await;
+        let _ = link.call::<call::ConvSubscribe>(&Subscribe::default().into()).await;
         let mut posts = link.find_chat_lines(&FindLines::of_agent(params.agent.clone())).await;
         posts.retain(|line| updated_seen_entries.0.insert((line.id, false), line.at).is_none());
         posts.truncate(most.unwrap_or(usize::MAX));

@@ -53,6 +53,9 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
             // user only asked for help.
             let is_hook = status != CliExitCode::Done
                 && usage::command_name_from_args(&args) == "messaging hook";
+            if is_hook {
+                block_guarded_call(&args, environment);
+            }
             return if is_hook { CliExitCode::Done } else { status }.into();
         }
     };
@@ -112,6 +115,16 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
         Some(outcome) => print_outcome(&context, outcome).into(),
         None => CliExitCode::Interrupted.into(),
     }
+}
+
+/// Keeps a hook with a wrong flag from letting a guarded call pass.
+fn block_guarded_call(args: &[OsString], environment: CliEnvironment) -> Option<()> {
+    let matches = CliArgs::command().ignore_errors(true).try_get_matches_from(args).ok()?;
+    let globals = GlobalArgs::from_arg_matches(&matches).ok()?;
+    let screen = OutputSettings::detect(&globals, &environment);
+    let place = CliContext::new(globals, environment, screen).socket_location().ok()?;
+    messaging_harness::hook::block_guarded_call(&place);
+    Some(())
 }
 
 /// Builds the full clap definition, with help from the doc comments.

@@ -8,7 +8,7 @@ import signal
 import pytest
 
 from harnesses import HARNESSES, ClaudeCode, Codex
-from lab import BIN
+from lab import BIN, until
 from test_approvals import kinds
 
 # It fails as the call's command says, and otherwise becomes the real program.
@@ -18,6 +18,8 @@ event=$(cat)
 if [[ $event =~ (PreToolUse|BeforeTool)'"' ]]; then
     [[ $event != *killed* ]] || kill -KILL $$
     [[ $event != *crashed* ]] || exit 1
+    [[ $event != *misspelt* ]] || set -- "$@" --no-such-flag
+    [[ $event != *garbled* ]] || event=garbled
     [[ $event != *stalled* ]] || exec sleep 30
 fi
 exec {BIN}/messaging "$@" <<<"$event"
@@ -69,6 +71,21 @@ def test_only_a_missing_program_lets_a_call_pass_unjudged(lab, kind):
     program.unlink()
     turn, has_run = touch(agent, turn, "removed")
     assert has_run, turn.new
+
+
+def test_a_hook_that_cannot_read_its_flags_or_its_input_stops_only_guarded_calls(lab):
+    agent = ClaudeCode(lab.bob)
+    wrap_hook(agent)
+    agent.interactive(*agent.unattended).type("Work.")
+    turn = agent.model.next()
+    for failure in ("misspelt", "garbled"):
+        turn, has_run = touch(agent, turn, f"own-{failure}")
+        assert has_run, turn.new
+
+    turn = agent.use(turn, "read", id=lab.alice.mail("bob/mcp", "A question."))
+    turn.start(agent.shell("touch misspelt"), agent.shell("touch garbled"))
+    assert until(lambda: "turn was ended" in lab.alice.run("--json", "inbox").stdout)
+    assert not any((lab.bob.work / name).exists() for name in ("misspelt", "garbled"))
 
 
 @kinds(ClaudeCode, Codex)

@@ -185,6 +185,20 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
     log_end(if printing.load(Ordering::SeqCst) { "printed" } else { "printed nothing" }, start);
 }
 
+/// Stops a guarded call, for a hook that cannot run at all. Other events pass, so that the person can still send a prompt.
+pub fn block_guarded_call(place: &Place) {
+    if !is_host_guarded(place) {
+        return;
+    }
+
+    let document = read_document(std::io::stdin().lock()).unwrap_or_default();
+    let mut events =
+        Harness::EVERY.iter().filter_map(|harness| harness.parse_event(&document).ok());
+    if events.any(|event| matches!(event.kind, HookEventKind::BeforeTool { .. })) {
+        block_if_guarded(Some(place));
+    }
+}
+
 /// Exits with the status that stops a call in every harness, if the event that could not be read may be a guarded call.
 fn block_if_guarded(place: Option<&Place>) {
     if place.is_some_and(is_host_guarded) {

@@ -32,7 +32,7 @@ jobs:
     env:
       CI_SEEDS: "60"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # `released` builds earlier commits.
@@ -53,7 +53,7 @@ jobs:
         with:
           tool: cargo-deny
       - name: Install micromamba
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Check the dependencies for advisories
@@ -72,7 +72,7 @@ jobs:
     env:
       CARGO_INCREMENTAL: "0"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Install the toolchain of rust-toolchain.toml

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use crate::Worktree;
-use crate::checkout::{GitCheckout, read_text};
-use crate::config::GitConfig;
-use crate::merge_detection::BranchTips;
+use crate::git::checkout::{GitCheckout, read_text};
+use crate::git::config::GitConfig;
+use crate::merge::detection::BranchTips;
 
 /// What git has said about each checkout. It does not see later changes, so use it for one list.
 #[derive(Default)]

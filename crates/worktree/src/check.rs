@@ -1,25 +1,27 @@
 //! Runs the person's check on what a merge would produce.
 //! Spec: §11 "Workers"
 
+pub(crate) mod record;
+mod stage;
+
 use std::io::{self, Read as _};
 use std::path::Path;
 use std::process::{Command, ExitStatus};
-use std::sync::Mutex;
-use std::sync::mpsc;
+use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 
 use messaging_core::output::{self, OutputCleaner};
 use messaging_core::peer_text::one_line;
 use messaging_runtime::group::{self, ProcessGroup};
 
-use crate::check_record::{CheckRecord, CheckSubject};
-use crate::check_stage::{self, CheckStage};
+use crate::create::setup::{self, SETUP_KEY};
+use crate::git::target::MergeTarget;
 use crate::git::{self, CancelCheckFn};
-use crate::plan::PlanPurpose;
-use crate::setup::{self, SETUP_KEY};
-use crate::stage::LINKED;
-use crate::target::MergeTarget;
+use crate::merge::plan::PlanPurpose;
+use crate::merge::stage::LINKED;
 use crate::{CheckOutcome, MergeError, MergeOptions, MergePlan, Worktree, abbreviate_list};
+use record::{CheckRecord, CheckSubject};
+use stage::CheckStage;
 
 pub(crate) const CHECK_KEY: &str = "messaging.check";
 /// How much of the end of the output is kept, and given to the worker.
@@ -100,7 +102,7 @@ impl PlannedCheck {
         let Some(command) = command.or(configured_command.clone()) else { return Ok(None) };
         let subject = CheckSubject {
             setup: setup::configured_command(&plan.target, SETUP_KEY)?,
-            keep: check_stage::kept_folders(&plan.target)?,
+            keep: stage::kept_folders(&plan.target)?,
             tip: plan.tip.clone(),
             onto: plan.ours.clone(),
             reference: plan.reference.clone(),

@@ -1,6 +1,16 @@
 //! Creates a worktree, and removes it again if any step fails.
 //! Spec: §11 "Workers"
 
+pub(crate) mod base;
+pub(crate) mod copies;
+pub(crate) mod import;
+pub(crate) mod links;
+pub(crate) mod location;
+pub(crate) mod settings;
+pub(crate) mod setup;
+pub(crate) mod submodules;
+mod variables;
+
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -10,14 +20,13 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use crate::base::{WorktreeBase, user_head_if_lacking};
-use crate::checkout::GitCheckout;
-use crate::git::{CancelCheckFn, GitRunner};
-use crate::target::MergeTarget;
-use crate::{
-    FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, abbreviate_list, copies,
-    fast_forward, location, pinned, private_text, setup, snapshot, submodules,
-};
+use crate::git::checkout::GitCheckout;
+use crate::git::target::MergeTarget;
+use crate::git::{CancelCheckFn, GitRunner, pinned, private_git};
+use crate::merge::{fast_forward, snapshot};
+use crate::push::private_text;
+use crate::{FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, abbreviate_list};
+use base::{WorktreeBase, user_head_if_lacking};
 
 const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
     worker's. Install its own with `git config messaging.setup 'npm ci'`.";
@@ -249,7 +258,7 @@ impl PlannedWorktree {
             return Ok(self.base.clone());
         }
         let index = tempfile::NamedTempFile::new_in(&self.source.git_dir)?.into_temp_path();
-        crate::private_git::copy_index(&self.source.git_dir.join("index"), &index)?;
+        private_git::copy_index(&self.source.git_dir.join("index"), &index)?;
         let git = source.clone().with_variable("GIT_INDEX_FILE", &index);
         snapshot::UnstagedFiles::find(&git)?.stage(&git)?;
         git.commit(

@@ -1,11 +1,24 @@
 //! Runs git so that neither inherited variables nor an agent's files decide where it acts or what it runs.
 //! Spec: §11 "Workers"
 
-mod new_dir;
-mod programs;
-mod search_path;
-
+pub(crate) mod attributes;
+pub(crate) mod blobs;
+pub(crate) mod changes;
+pub(crate) mod checkout;
+pub(crate) mod config;
+pub(crate) mod hooks;
+pub(crate) mod letter_case;
 mod log;
+pub(crate) mod mirror;
+mod new_dir;
+pub(crate) mod pager;
+pub(crate) mod pinned;
+pub(crate) mod private_git;
+mod programs;
+pub(crate) mod reflog;
+mod search_path;
+pub(crate) mod target;
+pub(crate) mod trial_merge;
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -15,8 +28,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use messaging_runtime::group::{self, ProcessGroup};
 use messaging_runtime::program;

@@ -1,6 +1,27 @@
 //! Merges a worker's work into the person's branch.
 //! Spec: §11 "Workers"
 
+pub(crate) mod added_lines;
+pub(crate) mod by_file;
+pub(crate) mod commit;
+pub(crate) mod conflicts;
+pub(crate) mod detection;
+mod edits;
+pub(crate) mod fast_forward;
+pub(crate) mod history;
+pub(crate) mod plan;
+pub(crate) mod portable;
+mod prerequisites;
+pub(crate) mod preview;
+pub(crate) mod progress;
+mod remote_start;
+mod resolve;
+pub(crate) mod review;
+pub(crate) mod scripts;
+pub(crate) mod snapshot;
+pub(crate) mod stage;
+pub(crate) mod warnings;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,11 +30,12 @@ use messaging_core::peer_text::one_line;
 use serde::Serialize;
 
 use crate::check::CheckObserver;
-use crate::fast_forward::{FastForwardMerge, MergeLock};
-use crate::hooks::CommitHooks;
-use crate::plan::PlanPurpose;
-use crate::progress::RecordedMerge;
-use crate::{MergeError, MergeOptions, MergePlan, Worktree, changes};
+use crate::git::changes;
+use crate::git::hooks::CommitHooks;
+use crate::{MergeError, MergeOptions, MergePlan, Worktree};
+use fast_forward::{FastForwardMerge, MergeLock};
+use plan::PlanPurpose;
+use progress::RecordedMerge;
 
 /// The outcome of a merge.
 #[derive(Clone, Debug, Serialize)]

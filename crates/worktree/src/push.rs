@@ -3,25 +3,40 @@
 //!
 //! The commits start from what the remote has, so the person's unpushed commits stay private.
 
+pub(crate) mod description;
+pub(crate) mod destination;
+pub(crate) mod leaks;
+mod private_lines;
+mod private_settings;
+pub(crate) mod private_text;
+pub(crate) mod pushed;
+mod recent_commits;
+pub(crate) mod remote;
+mod remote_choice;
+pub(crate) mod summary;
+mod uncommitted_text;
+mod untracked_files;
+mod warnings;
+
 use std::collections::BTreeSet;
 use std::io;
 
 use messaging_runtime::files;
 
-use crate::attributes::TreeAttributes;
-use crate::changes::{self, GitFileChange};
 use crate::check::CheckObserver;
-use crate::fast_forward::MergeLock;
-use crate::git::GitRunner;
-use crate::leaks::SearchGaps;
-use crate::plan::PlanPurpose;
-use crate::push_destination::{PushDestination, PushRemotes, with_prompt_policy};
-use crate::pushed::{PushRecord, PushedWork};
-use crate::stage::StageCheckout;
+use crate::git::attributes::TreeAttributes;
+use crate::git::changes::{self, GitFileChange};
+use crate::git::{GitRunner, mirror, reflog};
+use crate::merge::fast_forward::MergeLock;
+use crate::merge::plan::PlanPurpose;
+use crate::merge::stage::StageCheckout;
 use crate::{
     GitRemote, MergeError, MergeOptions, MergePlan, PushFinding, PushedBranch, Worktree,
-    abbreviate_list, mirror, reflog,
+    abbreviate_list,
 };
+use destination::{PushDestination, PushRemotes, with_prompt_policy};
+use leaks::SearchGaps;
+use pushed::{PushRecord, PushedWork};
 
 /// Where and how to push.
 #[derive(Clone, Debug, Default)]

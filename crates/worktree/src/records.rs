@@ -12,14 +12,15 @@ use messaging_runtime::files::{self, IoResultExt as _};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::{GitCheckout, read_text};
-use crate::config::GitConfig;
+use crate::create::settings::hash;
+use crate::git::checkout::{GitCheckout, read_text};
+use crate::git::config::GitConfig;
 use crate::git::{GitProgramSettings, is_object_id};
-use crate::portable::TaskPatchRange;
-use crate::progress::WorktreeMergeProgress;
-use crate::settings::hash;
+use crate::merge::portable::TaskPatchRange;
+use crate::merge::progress::WorktreeMergeProgress;
+use crate::merge::scripts;
 use crate::worktrees::WorktreeLocation;
-use crate::{Worktree, WorktreeRegistry, scripts};
+use crate::{Worktree, WorktreeRegistry};
 
 /// One of a worktree's records.
 #[derive(Clone, Copy, Deserialize)]

@@ -9,14 +9,15 @@ use messaging_core::peer_text::one_line;
 use messaging_runtime::program::quoted;
 use messaging_runtime::{ancestry, files};
 
-use crate::checkout::{GitCheckout, read_text};
-use crate::git::GitRunner;
-use crate::hooks::CommitHooks;
-use crate::merge_detection::BranchTips;
-use crate::target::MergeTarget;
+use crate::create::location;
+use crate::git::checkout::{GitCheckout, read_text};
+use crate::git::hooks::CommitHooks;
+use crate::git::target::MergeTarget;
+use crate::git::{GitRunner, changes};
+use crate::merge::detection::BranchTips;
+use crate::merge::{fast_forward, progress};
 use crate::{
-    BRANCH_PREFIX, LockedWorktree, Worktree, WorktreeOrigin, abbreviate_list, changes,
-    fast_forward, location, progress, remove_folder,
+    BRANCH_PREFIX, LockedWorktree, Worktree, WorktreeOrigin, abbreviate_list, remove_folder,
 };
 
 impl Worktree {

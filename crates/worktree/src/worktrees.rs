@@ -7,9 +7,10 @@ use std::{fs, io};
 use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
-use crate::checkout::GitCheckout;
+use crate::create::location;
+use crate::git::checkout::GitCheckout;
 use crate::records::{self, WorktreeRecordFile};
-use crate::{BRANCH_PREFIX, FOLDER, Worktree, location};
+use crate::{BRANCH_PREFIX, FOLDER, Worktree};
 
 /// The worktrees of one home's workers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

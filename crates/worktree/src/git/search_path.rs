@@ -12,7 +12,7 @@ use std::{env, io};
 
 use messaging_runtime::{files, program};
 
-use crate::location;
+use crate::create::location;
 
 /// The variables besides `PATH` that list folders with code.
 const LIBRARY_PATHS: [&str; 7] = [

@@ -321,6 +321,7 @@ pub(crate) fn require_person(context: &CliContext) -> Result<(), CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args;
 
     /// Lists the full names of all runnable commands, such as `task send`.
     fn runnable(command: &clap::Command, path: &str) -> Vec<String> {
@@ -333,7 +334,7 @@ mod tests {
 
     #[test]
     fn every_command_has_exactly_one_row() {
-        let mut commands = runnable(&crate::program::build_clap_command(), "");
+        let mut commands = runnable(&args::build_clap_command(), "");
         let mut rows: Vec<&str> = TABLE.iter().flat_map(|(_, names)| *names).copied().collect();
         commands.sort();
         rows.sort_unstable();

@@ -66,12 +66,16 @@ mod watch;
 mod web;
 mod workers;
 
+use std::ffi::OsString;
+
 use clap::{Args as _, Subcommand};
 
+use crate::args::{build_clap_command, parse};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::program::SiblingProgramsFn;
+use crate::reference::SiblingProgramsFn;
 use crate::render::CliOutput;
+use crate::{access, usage};
 use workers::WorkerApiClient;
 
 /// A function that adds a command's arguments or subcommands to its clap definition.
@@ -265,9 +269,9 @@ impl CliCommand {
             Self::PullRequest(command) => command.run(context, &open_worker_client().await?).await,
             Self::Discard(command) => command.run(context, &open_worker_client().await?).await,
             Self::Attach(command) => command.run(context, &mut open_worker_client().await?).await,
-            Self::Log(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
-            Self::Wait(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
-            Self::Stop(verb) => Box::pin(verb.expand(context).await?.run(context, siblings)).await,
+            Self::Log(verb) => run_expanded(context, &verb.expand(context).await?, siblings).await,
+            Self::Wait(verb) => run_expanded(context, &verb.expand(context).await?, siblings).await,
+            Self::Stop(verb) => run_expanded(context, &verb.expand(context).await?, siblings).await,
             Self::Inbox(command) => command.run(context).await,
             Self::Read(command) => command.run(context).await,
             Self::Reply(command) => command.run(context).await,
@@ -316,9 +320,23 @@ impl CliCommand {
             }
             Self::Demo(command) => command.run(context).await,
             Self::Completions(command) => command.run(),
-            Self::Man(command) => command.run(context, siblings),
+            Self::Man(command) => command.run(context, &build_clap_command(), siblings),
             Self::Version(command) => Ok(command.run()),
-            Self::Help(command) => command.run(),
+            Self::Help(command) => command.run(build_clap_command()),
         }
     }
+}
+
+/// Runs the line of validated names that a shortcut stands for, if the caller may run it.
+async fn run_expanded(
+    context: &CliContext,
+    line: &str,
+    siblings: SiblingProgramsFn,
+) -> Result<CliOutput, CliError> {
+    let words = ["messaging"].into_iter().chain(line.split(' '));
+    let args: Vec<_> = words.map(OsString::from).collect();
+    let cli = parse(&args).map_err(|error| usage::to_cli_error(&error, &args))?;
+    access::check_access(context, &cli.path)?;
+
+    Box::pin(cli.command.run(context, siblings)).await
 }

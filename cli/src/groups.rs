@@ -115,10 +115,11 @@ pub(crate) fn with_groups(root: Command, width: usize) -> Command {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args;
 
     #[test]
     fn the_help_has_at_most_40_lines_and_only_real_commands() {
-        let mut root = with_everyday(crate::program::build_clap_command(), 60);
+        let mut root = with_everyday(args::build_clap_command(), 60);
         assert!(root.render_help().to_string().lines().count() <= 44);
         for (_, name, _) in EVERYDAY {
             assert!(root.find_subcommand(name).is_some(), "{name}");
@@ -127,7 +128,7 @@ mod tests {
 
     #[test]
     fn every_command_is_in_one_group() {
-        let root = crate::program::build_clap_command();
+        let root = args::build_clap_command();
         let shown = root.get_subcommands().filter(|command| !command.is_hide_set());
         let mut names: Vec<&str> = shown.map(Command::get_name).collect();
         let mut grouped: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| *names).copied().collect();

@@ -151,12 +151,12 @@ pub(crate) fn unread_stdin_warning(command: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::program;
+    use crate::args;
 
     fn read(line: &str) -> Result<String, clap::Error> {
         let args: Vec<_> =
             ["messaging"].into_iter().chain(line.split(' ')).map(Into::into).collect();
-        program::parse(&args).map(|cli| format!("{cli:?}"))
+        args::parse(&args).map(|cli| format!("{cli:?}"))
     }
 
     #[test]

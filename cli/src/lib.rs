@@ -30,6 +30,7 @@ mod control;
 mod demo;
 mod environment;
 mod error;
+mod event_loop;
 mod exit;
 mod files;
 mod globals;
@@ -60,4 +61,5 @@ mod waiting;
 
 pub use messaging_worker::run_if_keeper;
 
-pub use program::{SiblingProgramsFn, main};
+pub use program::main;
+pub use reference::SiblingProgramsFn;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::error::{ContextKind, ErrorKind};
 
-use crate::program;
+use crate::args;
 use crate::reference::tests::words;
 
 /// Values to try where the parser refuses a placeholder such as `ID`.
@@ -84,7 +84,7 @@ fn commands(line: &str) -> Vec<Vec<OsString>> {
 }
 
 fn parse(args: &[OsString], place: DocSnippetKind) -> Result<(), clap::Error> {
-    let Err(error) = program::parse(args) else { return Ok(()) };
+    let Err(error) = args::parse(args) else { return Ok(()) };
     let value = error.get(ContextKind::InvalidValue).map(ToString::to_string);
     let is_accepted = match (error.kind(), value) {
         (ErrorKind::DisplayHelp | ErrorKind::DisplayVersion, _) => true,

@@ -109,13 +109,18 @@ pub(crate) fn visit_commands(command: &Command, visit: &mut impl FnMut(&str, &Co
     walk("", command, visit);
 }
 
+/// A function that returns the clap definitions of this executable's other programs, each with its
+/// manual section.
+///
+/// Only the manual page generator calls it, so that other commands do not pay for building them.
+pub type SiblingProgramsFn = fn() -> Vec<(&'static str, clap::Command)>;
+
 #[cfg(test)]
 #[cfg(unix)]
 pub(crate) mod tests {
     use super::*;
-    use crate::args::CliArgs;
+    use crate::args::{self, CliArgs};
     use crate::exit::CliExitCode;
-    use crate::program;
     use clap::CommandFactory as _;
     use messaging_core::code::Code;
 
@@ -187,7 +192,7 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
 
     #[test]
     fn every_command_has_a_summary_two_examples_and_a_see_also() {
-        visit_commands(&program::build_clap_command(), &mut |name, command| {
+        visit_commands(&args::build_clap_command(), &mut |name, command| {
             let summary = command.get_about().map(ToString::to_string).unwrap_or_default();
             assert!(
                 !summary.is_empty() && !summary.ends_with('.') && !summary.contains('\n'),
@@ -207,7 +212,7 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
 
     #[test]
     fn every_example_is_a_command_that_is_understood() {
-        visit_commands(&program::build_clap_command(), &mut |name, command| {
+        visit_commands(&args::build_clap_command(), &mut |name, command| {
             let after_help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
             for line in
                 after_help.lines().map(str::trim).filter(|line| line.starts_with("messaging "))
@@ -215,7 +220,7 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
                 let line =
                     line.split(" < ").next().unwrap_or(line).split(" | ").next().unwrap_or(line);
                 let args = words(line);
-                let parsed = program::parse(&args).map(|_| ());
+                let parsed = args::parse(&args).map(|_| ());
                 let ok = parsed.as_ref().map_or_else(|error| !error.use_stderr(), |()| true);
                 assert!(ok, "{name}: {line}: {parsed:?}");
             }
@@ -246,7 +251,7 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
 
     #[test]
     fn manual_pages_are_made_of_every_command() {
-        visit_commands(&program::build_clap_command(), &mut |name, command| {
+        visit_commands(&args::build_clap_command(), &mut |name, command| {
             let page = String::from_utf8(render_man_page(name, command, "1")).unwrap();
             let synopsis = format!(".SH SYNOPSIS\n\\fB{}\\fR ", name.replace('-', "\\-"));
             assert!(page.contains(&synopsis) && page.contains(".SH NAME"), "{name}");

@@ -203,6 +203,7 @@ pub(crate) const fn explain_relay_failure(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args;
 
     #[test]
     fn not_found_remedy_names_the_matching_list_command() {
@@ -225,7 +226,7 @@ mod tests {
     #[test]
     fn every_command_named_in_a_remedy_exists() {
         let mut names = Vec::new();
-        crate::reference::visit_commands(&crate::program::build_clap_command(), &mut |name, _| {
+        crate::reference::visit_commands(&args::build_clap_command(), &mut |name, _| {
             names.push(name.to_owned())
         });
         let methods = Method::ALL.iter().filter_map(|method| not_found_remedy(*method));

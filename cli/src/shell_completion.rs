@@ -8,15 +8,13 @@ use std::io::Write as _;
 
 use clap_complete::env::{CompleteEnv, Shells};
 
-use crate::program;
-
 /// The variable that the shell's script sets to request completions.
 const VARIABLE: &str = "MESSAGING_COMPLETE";
 
 /// Answers the shell's completion request. Returns false if this is a normal command instead.
-pub(crate) fn handle_request(args: &[OsString]) -> bool {
+pub(crate) fn handle_request(args: &[OsString], build_command: fn() -> clap::Command) -> bool {
     let folder = std::env::current_dir().ok();
-    CompleteEnv::with_factory(program::build_clap_command)
+    CompleteEnv::with_factory(build_command)
         .var(VARIABLE)
         .bin("messaging")
         .try_complete(args.iter().cloned(), folder.as_deref())

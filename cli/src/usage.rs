@@ -9,9 +9,9 @@ use std::num::ParseIntError;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use messaging_core::code::Failure;
 
+use crate::args;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::program;
 
 /// The next step for a word that `spawn` cannot place.
 pub(crate) const SPAWN_WORDS: &str = "put the prompt in quotes, and the harness's own options after `--`: `messaging spawn HARNESS \"PROMPT\" -- OPTIONS`.";
@@ -170,7 +170,7 @@ fn describe_name_format(of: &str) -> Option<&'static str> {
 
 /// Returns the first of a command's examples that is a plain `messaging` command line.
 fn example(command: &str) -> Option<String> {
-    let root = program::build_clap_command();
+    let root = args::build_clap_command();
     let mut subcommand_names = command.split(' ').skip(1);
     let subcommand =
         subcommand_names.try_fold(&root, |command, name| command.find_subcommand(name))?;
@@ -193,7 +193,7 @@ fn quote_if_name(what: &str, name: &str) -> String {
 
 /// Expands a suggested command's alias to its full name. Returns any other suggestion unchanged.
 fn full_name(command: &str, name: &str) -> String {
-    let root = program::build_clap_command();
+    let root = args::build_clap_command();
     let subcommand_names = command.split(' ').skip(1);
     let found = subcommand_names
         .chain([name])
@@ -203,7 +203,7 @@ fn full_name(command: &str, name: &str) -> String {
 
 /// Returns the full name of the command and subcommands that the arguments name.
 pub(crate) fn command_name_from_args(args: &[OsString]) -> String {
-    let root = program::build_clap_command();
+    let root = args::build_clap_command();
     let mut command = &root;
     let mut name = String::from("messaging");
     for word in args.iter().skip(1).filter_map(|arg| arg.to_str()) {
@@ -227,7 +227,7 @@ mod tests {
     #[track_caller]
     fn check(line: &str, message: &str, remedy: &str) {
         let args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-        let error = program::parse(&args).map(|_| ()).unwrap_err();
+        let error = args::parse(&args).map(|_| ()).unwrap_err();
         let fault = to_cli_error(&error, &args);
         assert_eq!((&*fault.message, &*fault.remedy), (message, remedy), "{line}");
         assert_eq!(fault.exit, CliExitCode::Usage);
@@ -311,7 +311,7 @@ mod tests {
         ] {
             let args: Vec<OsString> =
                 ["messaging"].into_iter().chain(line.split(' ')).map(OsString::from).collect();
-            let fault = to_cli_error(&program::parse(&args).map(|_| ()).unwrap_err(), &args);
+            let fault = to_cli_error(&args::parse(&args).map(|_| ()).unwrap_err(), &args);
             let message = format!("invalid value for {argument}: expected {due}");
             assert_eq!(fault.message, message, "{line}");
         }
@@ -326,7 +326,7 @@ mod tests {
             "messaging team join --messaging1.eyJzZWNyZXQiOiJ4In0",
         ] {
             let args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
-            let fault = to_cli_error(&program::parse(&args).map(|_| ()).unwrap_err(), &args);
+            let fault = to_cli_error(&args::parse(&args).map(|_| ()).unwrap_err(), &args);
             assert!(!format!("{fault:?}").contains("eyJ"), "{line}: {fault:?}");
         }
     }

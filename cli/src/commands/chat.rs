@@ -10,6 +10,7 @@ use std::io::IsTerminal as _;
 use clap_complete::ArgValueCompleter;
 use messaging_actions::chat_text::{excerpt_line, missing_message_notes};
 use messaging_actions::names::DisplayNames;
+use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
@@ -22,7 +23,6 @@ use messaging_runtime::program::quoted;
 
 use super::send::suggest_channel;
 use crate::address::CliRecipient;
-use crate::commands::status::count_with_noun;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;

@@ -1,6 +1,7 @@
 //! `messaging erase`.
 //! Spec: §11, §15.9, §15.10
 
+use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::PersonId;
 use messaging_ipc::current::call;
 use messaging_ipc::params::identity::Erase as Params;
@@ -8,7 +9,6 @@ use messaging_ipc::results::identity::{ErasePreview, Erased};
 use messaging_ipc::shapes::LoginState;
 
 use super::login::{POLL_TIMEOUT, wait_for_sign_in};
-use super::status::count_with_noun;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::prompt;

@@ -4,7 +4,6 @@
 use serde_json::json;
 
 use crate::error::CliError;
-use crate::program;
 use crate::render::CliOutput;
 
 /// Print the help of a command
@@ -23,8 +22,7 @@ pub(crate) struct HelpArgs {
 }
 
 impl HelpArgs {
-    pub(crate) fn run(self) -> Result<CliOutput, CliError> {
-        let mut root = program::build_clap_command();
+    pub(crate) fn run(self, mut root: clap::Command) -> Result<CliOutput, CliError> {
         let is_all = self.command == ["all"];
         if is_all {
             root = crate::groups::with_groups(root, crate::screen::help_width());

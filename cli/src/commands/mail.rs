@@ -1,13 +1,14 @@
 //! `messaging mail`.
 //! Spec: §11
 
-pub(super) mod search;
+mod search;
 
 use clap::Subcommand;
 
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+pub(super) use search::MailSearchArgs;
 
 /// Search your agents' mail on this device
 ///
@@ -19,7 +20,7 @@ use crate::render::CliOutput;
 #[derive(Debug, Subcommand)]
 #[command(verbatim_doc_comment)]
 pub(crate) enum MailCommand {
-    Search(search::MailSearchArgs),
+    Search(MailSearchArgs),
 }
 
 impl MailCommand {

@@ -10,9 +10,9 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::program::{self, SiblingProgramsFn};
+use crate::pager;
+use crate::reference::{self, SiblingProgramsFn};
 use crate::render::CliOutput;
-use crate::{pager, reference};
 
 /// Show a manual page, or write all of them into a folder
 ///
@@ -37,16 +37,17 @@ impl ManArgs {
     pub(crate) fn run(
         self,
         context: &CliContext,
+        root: &clap::Command,
         siblings: SiblingProgramsFn,
     ) -> Result<CliOutput, CliError> {
         match &self.dir {
-            Some(folder) => write_all(folder, siblings),
-            None => self.show(context),
+            Some(folder) => write_all(folder, root, siblings),
+            None => self.show(context, root),
         }
     }
 
-    fn show(&self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let mut command = &program::build_clap_command();
+    fn show(&self, context: &CliContext, root: &clap::Command) -> Result<CliOutput, CliError> {
+        let mut command = root;
         for name in &self.command {
             command = command.find_subcommand(name).ok_or_else(|| {
                 CliError::usage("there is no command of that name", "run `messaging help`.")
@@ -75,11 +76,15 @@ fn show_man_page(context: &CliContext, page: &str) -> bool {
     man.wait().is_ok_and(|status| status.success()) || pager::show(context, page)
 }
 
-fn write_all(folder: &Path, siblings: SiblingProgramsFn) -> Result<CliOutput, CliError> {
+fn write_all(
+    folder: &Path,
+    root: &clap::Command,
+    siblings: SiblingProgramsFn,
+) -> Result<CliOutput, CliError> {
     std::fs::create_dir_all(folder).with_path("create", folder)?;
 
     let mut pages = Vec::new();
-    reference::visit_commands(&program::build_clap_command(), &mut |name, command| {
+    reference::visit_commands(root, &mut |name, command| {
         let file = format!("{}.1", name.replace(' ', "-"));
         pages.push((file, reference::render_man_page(name, command, "1")));
     });

@@ -10,7 +10,7 @@ use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::Search as Params;
 use messaging_ipc::scalars::{Count, Str};
 
-use super::mail::search::MailSearchArgs;
+use super::mail::MailSearchArgs;
 use crate::address::CliRecipient;
 use crate::commands::chat::transcript::author;
 use crate::complete;

@@ -5,16 +5,13 @@
 
 mod target;
 
-use std::ffi::OsString;
-
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 
-use super::CliCommand;
 use super::workers::WorkerApiClient;
+use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::{access, complete, program, usage};
 use target::CommandTarget;
 
 /// Show what an agent or a worker did, a task, or a chat
@@ -71,7 +68,7 @@ pub(crate) struct StopArgs {
 }
 
 impl LogArgs {
-    pub(super) async fn expand(self, context: &CliContext) -> Result<CliCommand, CliError> {
+    pub(super) async fn expand(self, context: &CliContext) -> Result<String, CliError> {
         let worker_client = WorkerApiClient::open_default(context).await?;
         let name = match self.name {
             Some(name) => name,
@@ -93,12 +90,12 @@ impl LogArgs {
             CommandTarget::Agent { address, .. } => format!("agents read cli {address}"),
             CommandTarget::Chat(with) => format!("chat {with}"),
         };
-        parse_and_check_access(context, &if self.follow { line + " --follow" } else { line })
+        Ok(if self.follow { line + " --follow" } else { line })
     }
 }
 
 impl WaitArgs {
-    pub(super) async fn expand(mut self, context: &CliContext) -> Result<CliCommand, CliError> {
+    pub(super) async fn expand(mut self, context: &CliContext) -> Result<String, CliError> {
         if self.names.len() < 2 {
             return expand_job(context, self.names.pop(), "wait", "wait").await;
         }
@@ -116,12 +113,12 @@ impl WaitArgs {
             };
             line += &format!(" {worker}");
         }
-        parse_and_check_access(context, &line)
+        Ok(line)
     }
 }
 
 impl StopArgs {
-    pub(super) async fn expand(self, context: &CliContext) -> Result<CliCommand, CliError> {
+    pub(super) async fn expand(self, context: &CliContext) -> Result<String, CliError> {
         expand_job(context, self.name, "stop", "cancel").await
     }
 }
@@ -132,7 +129,7 @@ async fn expand_job(
     name: Option<String>,
     verb: &str,
     task_verb: &str,
-) -> Result<CliCommand, CliError> {
+) -> Result<String, CliError> {
     let worker_client = WorkerApiClient::open_default(context).await?;
     let named_target = match name {
         Some(name) => CommandTarget::find_job(context, &worker_client, &name).await?,
@@ -146,27 +143,12 @@ async fn expand_job(
     };
 
     match job {
-        CommandTarget::Worker(name) if verb == "wait" => {
-            parse_and_check_access(context, &format!("workers wait {name} --check"))
-        }
-        CommandTarget::Worker(name) => {
-            parse_and_check_access(context, &format!("workers {verb} {name}"))
-        }
-        CommandTarget::Task(id) => {
-            parse_and_check_access(context, &format!("task {task_verb} {id}"))
-        }
+        CommandTarget::Worker(name) if verb == "wait" => Ok(format!("workers wait {name} --check")),
+        CommandTarget::Worker(name) => Ok(format!("workers {verb} {name}")),
+        CommandTarget::Task(id) => Ok(format!("task {task_verb} {id}")),
         CommandTarget::Agent { .. } | CommandTarget::Chat(_) => Err(CliError::usage(
             "that is a person or a channel",
             "name a worker, an agent or a task; `messaging contact list` has their names.",
         )),
     }
-}
-
-/// Parses a line of validated names, and checks that the caller may run it.
-fn parse_and_check_access(context: &CliContext, line: &str) -> Result<CliCommand, CliError> {
-    let words = ["messaging"].into_iter().chain(line.split(' '));
-    let args: Vec<_> = words.map(OsString::from).collect();
-    let cli = program::parse(&args).map_err(|error| usage::to_cli_error(&error, &args))?;
-    access::check_access(context, &cli.path)?;
-    Ok(cli.command)
 }

@@ -2,6 +2,7 @@
 //! relay.
 //! Spec: §11
 
+use messaging_actions::wording::count_with_noun;
 use messaging_core::limits::RETAINED_KEYS;
 use messaging_daemon_engine::{LAYOUT, TWIN};
 use messaging_ipc::latest::Cause;
@@ -11,8 +12,7 @@ use messaging_ipc::shapes::{
 
 use super::DoctorCheck;
 use crate::commands::status::{
-    ADD_AN_ADMIN, ONLY_ADMIN, PERSONAL, RECOVERING, StatusCommandData, count_with_noun,
-    current_relay_error_cause,
+    ADD_AN_ADMIN, ONLY_ADMIN, PERSONAL, RECOVERING, StatusCommandData, current_relay_error_cause,
 };
 use crate::render::{format_past_time, format_since};
 use crate::screen::OutputSettings;

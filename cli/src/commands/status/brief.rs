@@ -3,10 +3,10 @@
 
 use messaging_actions::needs::AttentionItemSummary;
 use messaging_actions::text::{truncate_to_width, width, wrap_with_prefix};
-use messaging_actions::wording::describe_judge_failure;
+use messaging_actions::wording::{count_with_noun, describe_judge_failure};
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
 
-use super::{StatusCommandData, count_with_noun, relay_remedy};
+use super::{StatusCommandData, relay_remedy};
 use crate::render::{self, KeyValueList};
 use crate::screen::{OutputSettings, TextStyle};
 

@@ -1,11 +1,11 @@
 //! Counts and describes the items that wait for the person.
 //! Spec: §11
 
+use messaging_actions::wording::count_with_noun;
 use messaging_ipc::current::call;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::results::notice::Counts;
 
-use super::count_with_noun;
 use crate::context::DaemonLink;
 use crate::error::CliError;
 

@@ -2,13 +2,13 @@
 //! Spec: §11, §6.2
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::wording::task_state;
 use messaging_core::ids::SessionName;
 use messaging_ipc::current::call;
 use messaging_ipc::params::task;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::TaskRole;
 
-use super::list::word;
 use crate::commands::send;
 use crate::complete;
 use crate::context::CliContext;
@@ -60,7 +60,7 @@ impl TaskCancelArgs {
         let check_hint = "check the task with `messaging task show`";
         let answer =
             answer.map_err(|fault| send::explain_unknown_outcome(fault, None, check_hint))?;
-        let state = word(answer.task.status.state);
+        let state = task_state(answer.task.status.state);
         let text = if answer.sent && answer.task.role == TaskRole::Executor {
             format!("{state}\n")
         } else if answer.sent {

@@ -6,7 +6,7 @@ mod follow;
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-pub(in crate::commands) use messaging_actions::wording::task_state as word;
+use messaging_actions::wording::task_state;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
 use messaging_ipc::current::call;
@@ -256,7 +256,7 @@ fn task_row(context: &CliContext, names: &DisplayNames, task: &TaskListItem) -> 
     let fencer = TaskTextFencer::new(&context.screen, task.role, &task.peer);
     [
         TableCell::id(task.id).styled(style),
-        TableCell::new(word(state)).styled(style),
+        TableCell::new(task_state(state)).styled(style),
         TableCell::new(names.format_peer(&task.peer)).styled(style),
         TableCell::new(format_past_time(&context.screen, task.updated_at)).styled(style),
         TableCell::new(fencer.fence_request_text(task.title.as_untrusted())).styled(style),
@@ -271,7 +271,7 @@ mod tests {
     fn task_states_are_printed_with_the_names_the_flag_accepts() {
         for state in TaskStateArg::value_variants() {
             let name = state.to_possible_value().unwrap();
-            assert_eq!(name.get_name(), word(state.to_task_state()));
+            assert_eq!(name.get_name(), task_state(state.to_task_state()));
         }
         assert_eq!(TaskStateArg::value_variants().len(), TaskState::ALL.len());
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_actions::wording::artifact_name;
+use messaging_actions::wording::{artifact_name, task_state};
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::{Stage, Track};
@@ -21,7 +21,6 @@ use messaging_ipc::shapes::{
 };
 
 use super::authors::TaskTextFencer;
-use super::list::word;
 use crate::commands::read::render_attachment_list;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
@@ -228,7 +227,7 @@ fn render_status(
 ) -> String {
     let text = authors.fence_status_text(status);
     let colon = if text.is_empty() { "" } else { ": " };
-    let state_prefix = format!("{}{colon}", word(status.state));
+    let state_prefix = format!("{}{colon}", task_state(status.state));
     wrap_with_prefix(screen.columns(), &state_prefix, "  ", &text).join("\n") + "\n"
 }
 
@@ -244,7 +243,7 @@ pub(in crate::commands) fn report_task(
         messaging_actions::wording::displayed_task_state(task.status.state, task.delivery.as_ref());
     facts
         .add("Task", task.id)
-        .add("State", word(if screen.tty { progress } else { task.status.state }));
+        .add("State", task_state(if screen.tty { progress } else { task.status.state }));
     let peer_label = match task.role {
         TaskRole::Requester => "Assigned to",
         TaskRole::Executor => "Requested by",
@@ -267,7 +266,7 @@ pub(in crate::commands) fn report_task(
         text += &render_section(screen, "Status", &status, "");
     }
     if let Some(late) = &task.late {
-        let heading = format!("Late result, after the task had ended: {}", word(late.state));
+        let heading = format!("Late result, after the task had ended: {}", task_state(late.state));
         text += &render_section(screen, &heading, &fencer.fence_status_text(late), "");
     }
 

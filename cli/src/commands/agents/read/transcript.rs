@@ -1,6 +1,7 @@
 //! The entries of an agent's conversation, each with its full text.
 
 use messaging_actions::names::DisplayNames;
+use messaging_actions::wording::task_state;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_core::time::Ms;
@@ -13,7 +14,6 @@ use serde_json::{Map, Value, json};
 
 use crate::commands::chat::transcript::state_word;
 use crate::commands::read::render_attachment_list;
-use crate::commands::task::list::word;
 use crate::context::DaemonLink;
 use crate::error::CliError;
 use crate::render::{OutputTable, TableCell, format_past_time, safe_line, wrap_with_prefix};
@@ -177,7 +177,7 @@ impl AgentTranscriptEntry {
                 ("message", format!("{}: {code}", screen.stage_label(*stage)))
             }
             ConvEntry::Mail { stage, .. } => ("message", screen.stage_label(*stage).to_owned()),
-            ConvEntry::Task { state, .. } => ("task", word(*state).to_owned()),
+            ConvEntry::Task { state, .. } => ("task", task_state(*state).to_owned()),
         };
         let direction_label = if *direction == Direction::In { "in" } else { "out" };
         [

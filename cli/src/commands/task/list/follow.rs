@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use messaging_actions::names::DisplayNames;
+use messaging_actions::wording::task_state;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::current::call;
@@ -14,7 +15,7 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole, TaskStatus};
 
-use super::{CliTaskFilter, TaskTextFencer, render_table, word};
+use super::{CliTaskFilter, TaskTextFencer, render_table};
 use crate::commands::task::show::describe_artifact_update;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -209,7 +210,7 @@ impl<'a> TaskListFollower<'a> {
                 title: &fencer.fence_request_text(task.title.as_untrusted()),
                 at: task.updated_at,
                 ended: task.status.state.is_terminal(),
-                what: word(task.status.state),
+                what: task_state(task.status.state),
                 said: fencer.fence_status_text(&task.status),
             };
             text += &change.render(&self.context.screen, &self.clock, &self.names);
@@ -248,9 +249,9 @@ impl<'a> TaskListFollower<'a> {
                 )),
             ),
             Some(TaskChange::Status { status, .. }) => {
-                (word(status.state), fencer.fence_status_text(status))
+                (task_state(status.state), fencer.fence_status_text(status))
             }
-            None => (word(task.status.state), fencer.fence_status_text(&task.status)),
+            None => (task_state(task.status.state), fencer.fence_status_text(&task.status)),
         };
         let change = TaskChangeLine {
             id: task.id,

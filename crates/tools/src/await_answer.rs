@@ -13,20 +13,20 @@ use messaging_ipc::params::inbox::{ListItems, OneSent, ReadItem};
 use messaging_ipc::results::inbox::ItemRead as Item;
 use messaging_ipc::scalars::{Count, Printable};
 use messaging_ipc::shapes::{Expect, InboxItem, SendResult, TaskRole};
-use serde_json::{Map, Value};
 
 use crate::arguments::state_word;
 use crate::error::ToolError;
-use crate::fencing::insert_if_some;
 use crate::link::{AgentLink, ToolSession};
 use crate::parts::PartReadPosition;
+use crate::results::Notes;
+use crate::results::mail::{SentMessage, WaitOutput};
 use crate::{AgentTools, notes};
 
 /// The maximum polling interval, in ms. It limits the delay if an event arrives between a poll and
 /// the wait.
 const POLL_INTERVAL_MS: u64 = 2_000;
 /// The number of inbox items to search for the answer.
-const ITEMS: u64 = 200;
+const ITEMS_SEARCHED: u64 = 200;
 
 /// A question's status at one poll.
 struct AwaitedAnswerStatus {
@@ -36,8 +36,8 @@ struct AwaitedAnswerStatus {
     outcome: Outcome,
     is_approved: bool,
     /// The note to return instead of waiting, if further waiting is pointless.
-    nobody: Option<&'static str>,
-    /// Why the recipient is not answering, if `nobody` does not say so.
+    stop_reason: Option<&'static str>,
+    /// Why the recipient is not answering, if `stop_reason` does not say so.
     obstacle: Option<&'static str>,
     /// A share to ask instead.
     share: Option<SessionAddress>,
@@ -47,34 +47,37 @@ struct AwaitedAnswerStatus {
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Waits until a question has an outcome or the link's clock reaches `until`, and adds the
-    /// outcome to `shown`, the tool's result.
+    /// outcome to `output`. An error leaves `output` unchanged.
     pub(crate) async fn wait_for_outcome(
         &self,
         session: &ToolSession,
         sent: &SendResult,
         key: Option<Printable<1, 128>>,
         until: u64,
-        mut shown: Map<String, Value>,
-    ) -> Result<Value, ToolError> {
-        let look = loop {
+        wakes_on_reply: bool,
+        output: &mut SentMessage,
+    ) -> Result<(), ToolError> {
+        let status = loop {
             let polled_status = self.poll_status(session, sent).await?;
             let now = self.link().now();
             if polled_status.outcome != Outcome::Pending
                 || now >= until
-                || polled_status.nobody.is_some()
+                || polled_status.stop_reason.is_some()
             {
                 break polled_status;
             }
             self.link().quiet(until.min(now.saturating_add(POLL_INTERVAL_MS))).await;
         };
 
-        shown.insert("outcome".into(), look.outcome.as_str().into());
-        shown.insert("stage".into(), look.stage.as_str().into());
-        insert_if_some(&mut shown, "code", look.code.map(Code::as_str));
-        insert_if_some(&mut shown, "state", look.state.map(state_word));
-        insert_if_some(&mut shown, "question", look.crossing_question.as_ref().map(Ulid::as_str));
+        let mut wait = WaitOutput {
+            outcome: status.outcome,
+            state: status.state.map(state_word),
+            question: status.crossing_question,
+            answer: None,
+            key: if status.outcome == Outcome::Pending { key } else { None },
+        };
 
-        let note = match look.outcome {
+        let note = match status.outcome {
             Outcome::Reply => {
                 let answer = match sent.task_id {
                     None => self.find_reply(session, sent).await?,
@@ -84,33 +87,40 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     Some(answer) => {
                         let reply_content =
                             self.read_id(session, &answer.id, PartReadPosition::default()).await?;
-                        shown.insert("answer".into(), reply_content);
+                        wait.answer = Some(reply_content);
                         notes::ANSWER.to_owned()
                     }
                     None => notes::ANSWERED.to_owned(),
                 }
             }
             Outcome::Pending => {
-                insert_if_some(&mut shown, "key", key.as_ref().map(Printable::as_str));
-                look.nobody.unwrap_or(notes::UNANSWERED).to_owned()
+                // An agent that the answer will wake need not be told how to keep waiting.
+                let unanswered =
+                    if wakes_on_reply { notes::NO_ANSWER_YET } else { notes::KEEP_WAITING };
+                status.stop_reason.unwrap_or(unanswered).to_owned()
             }
             Outcome::Ended if sent.stage == Stage::Rejected => notes::send_note(sent),
-            Outcome::Ended if look.stage == Stage::Rejected => {
-                notes::stage_note(look.stage, look.code)
+            Outcome::Ended if status.stage == Stage::Rejected => {
+                notes::stage_note(status.stage, status.code)
             }
-            Outcome::Ended if look.state.is_some_and(TaskState::is_terminal) => {
-                notes::UNDONE.to_owned()
+            Outcome::Ended if status.state.is_some_and(TaskState::is_terminal) => {
+                notes::ENDED_WITHOUT_RESULT.to_owned()
             }
             Outcome::Ended => notes::GONE.to_owned(),
-            Outcome::Held | Outcome::Expired => notes::stage_note(look.stage, look.code),
+            Outcome::Held | Outcome::Expired => notes::stage_note(status.stage, status.code),
         };
 
-        let suggestion = look.share.as_ref().map(notes::suggest_share);
-        let approval = look.is_approved.then_some(notes::APPROVED);
-        let sentences = [approval, Some(&note), look.obstacle, suggestion.as_deref()];
-        let sentences: Vec<_> = sentences.into_iter().flatten().collect();
-        shown.insert("note".into(), sentences.join(" ").into());
-        Ok(Value::Object(shown))
+        output.stage = status.stage;
+        output.code = status.code.or(output.code);
+        output.wait = Some(wait);
+
+        // The send's notes predicted the delivery, so they are out of date now.
+        output.notes = Notes::default();
+        output.notes.extend(status.is_approved.then_some(notes::APPROVED));
+        output.notes.push(note);
+        output.notes.extend(status.obstacle);
+        output.notes.extend(status.share.as_ref().map(notes::suggest_share));
+        Ok(())
     }
 
     async fn poll_status(
@@ -149,7 +159,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             state,
             outcome,
             is_approved,
-            nobody: None,
+            stop_reason: None,
             obstacle: None,
             share: None,
             crossing_question: None,
@@ -166,22 +176,22 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         // message, because a repeated send returns the estimate from the first send.
         let current_expect = entry.and_then(|entry| entry.expect);
         let expect = current_expect.or(sent.expect);
-        let is_cut_off = expect == Some(Expect::Offline) && self.is_device_offline().await;
-        status.nobody = notes::recipient_unavailable(seen.stage, expect, is_cut_off);
-        if status.nobody.is_none() {
-            status.obstacle = notes::recipient_state(stage, current_expect, is_cut_off);
+        let is_offline = expect == Some(Expect::Offline) && self.is_device_offline().await;
+        status.stop_reason = notes::recipient_unavailable(seen.stage, expect, is_offline);
+        if status.stop_reason.is_none() {
+            status.obstacle = notes::recipient_state(stage, current_expect, is_offline);
         }
         if state.is_none()
-            && (outcome == Outcome::Held || status.nobody.or(status.obstacle).is_some())
+            && (outcome == Outcome::Held || status.stop_reason.or(status.obstacle).is_some())
         {
             status.share = contacts.alternative_share(&sent.to).cloned();
         }
 
-        if status.outcome == Outcome::Pending && status.nobody.is_none() {
+        if status.outcome == Outcome::Pending && status.stop_reason.is_none() {
             let items = self.latest_items(session, true).await.unwrap_or_default();
             let question = items.iter().find(|item| item.is_crossing_question(sent, sent_at));
             status.crossing_question = question.map(|item| item.id);
-            status.nobody = question.and(Some(notes::ASKED_BACK));
+            status.stop_reason = question.and(Some(notes::ASKED_BACK));
         }
         Ok(status)
     }
@@ -204,7 +214,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let params = ListItems {
             key: session.key.clone(),
             unread_only,
-            limit: Count::clamped(ITEMS),
+            limit: Count::clamped(ITEMS_SEARCHED),
             before: None,
         };
         Ok(self.call_daemon::<InboxList>(&params).await?.items)

@@ -16,6 +16,7 @@ use crate::address::ResolvedToolAddress;
 use crate::arguments::SendToolArgs;
 use crate::error::ToolError;
 use crate::link::{AgentLink, ToolSession};
+use crate::results::mail::{GroupMemberOutput, SendOutput};
 use crate::{AgentTools, notes};
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
@@ -23,9 +24,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         &self,
         session: &ToolSession,
         to: Broadcast,
-        asked: SendToolArgs,
+        args: SendToolArgs,
         (call, arguments): (&Value, &Value),
-    ) -> Result<Value, ToolError> {
+    ) -> Result<SendOutput, ToolError> {
         let single_recipient_fields = ["ask", "wait", "replyTo", "onBehalfOf", "request"];
         if let Some(field) = single_recipient_fields
             .into_iter()
@@ -36,13 +37,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
         let (parts, _) = self
             .build_parts(
-                Some(Part::text(asked.text.into_string())),
-                asked.files.as_deref(),
+                Some(Part::text(args.text.into_string())),
+                args.files.as_deref(),
                 "files",
                 &Default::default(),
             )
             .await?;
-        let key = asked.key.map_or_else(|| self.derive_idempotency_key(call, arguments), Ok)?;
+        let key = args.key.map_or_else(|| self.derive_idempotency_key(call, arguments), Ok)?;
         let members = self
             .call_daemon::<GroupResolve>(&Resolve { key: session.key.clone(), to })
             .await?
@@ -56,7 +57,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 .map_err(|error| ToolError::new(error.code, "invalid member"))?;
             let params = SendParams {
                 context_id: context.clone(),
-                metadata: crate::send::reply_metadata(asked.require_reply, false),
+                metadata: crate::send::reply_metadata(args.require_reply, false),
                 idempotency_key: Some(member_key(&key, member.as_str())?),
                 ..SendParams::new(
                     session.key.clone(),
@@ -73,16 +74,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     self.remember_sent(sent.envelope_id);
                     any_reached |= sent.stage != Stage::Rejected;
                     context = context.or(Printable::parse(sent.context_id.as_untrusted()).ok());
-                    results.push(
-                        self.send_result(
-                            &sent,
-                            &ResolvedToolAddress::Agent(address),
-                            false,
-                            false,
-                            false,
-                        )
-                        .into(),
-                    );
+                    let recipient = ResolvedToolAddress::Agent(address);
+                    let output = self.render_sent(&sent, &recipient, false, false, false);
+                    results.push(GroupMemberOutput::Sent(Box::new(output)));
                 }
                 Err(error) if matches!(error.code, Code::DaemonUnavailable | Code::Internal) => {
                     let partial_send_note = format!(
@@ -98,9 +92,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 Err(error) if matches!(error.code, Code::SecretRefused | Code::TooLarge) => {
                     return Err(error);
                 }
-                other => {
-                    results.push(json!({"to": member, "code": other.err().map(|error| error.code)}))
-                }
+                other => results.push(GroupMemberOutput::Failed {
+                    to: member.as_str().to_owned(),
+                    code: other.err().map(|error| error.code),
+                }),
             }
         }
 
@@ -109,7 +104,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 format!("no member could be reached: {}", join_error_codes(&results));
             return Err(ToolError::new(Code::NoRecipients, error_message));
         }
-        Ok(json!({ "results": results }))
+        Ok(SendOutput::Group { results })
     }
 }
 
@@ -121,8 +116,11 @@ fn member_key(key: &Printable<1, 128>, member: &str) -> Result<Printable<1, 128>
         .ok_or_else(|| ToolError::invalid_field("key", "invalid"))
 }
 
-fn join_error_codes(results: &[Value]) -> String {
-    let codes: std::collections::BTreeSet<&str> =
-        results.iter().filter_map(|result| result["code"].as_str()).collect();
+fn join_error_codes(results: &[GroupMemberOutput]) -> String {
+    let codes = results.iter().filter_map(|result| match result {
+        GroupMemberOutput::Sent(sent) => sent.code,
+        GroupMemberOutput::Failed { code, .. } => *code,
+    });
+    let codes: std::collections::BTreeSet<&str> = codes.map(Code::as_str).collect();
     codes.into_iter().collect::<Vec<_>>().join(", ")
 }

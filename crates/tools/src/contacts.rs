@@ -11,19 +11,22 @@ use messaging_core::random::Random;
 use messaging_ipc::current::call::{ContactsList, DaemonStatus};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::FoundContacts;
-use messaging_ipc::results::session::Contacts as Listed;
+use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Room as Chat, Str};
 use messaging_ipc::shapes::{
     Ask, ConversationView, DirectoryEntry, Expect, OrgTie, Person, Reach, ReachSource, RealmKind,
-    RelayState,
+    RelayState, SessionState,
 };
-use serde_json::{Map, Value, json};
 
 use crate::arguments::ContactsToolArgs;
 use crate::error::ToolError;
-use crate::fencing::insert_if_some;
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
+use crate::results::Notes;
+use crate::results::contacts::{
+    AgentOutput, Capabilities, ChannelOutput, ContactsOutput, OwnIdentity, PersonHeader,
+    PersonOutput,
+};
 use crate::{AgentTools, notes};
 
 /// One person with their agents.
@@ -62,11 +65,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn contacts(
         &self,
         session: &ToolSession,
-        asked: ContactsToolArgs,
-    ) -> Result<Value, ToolError> {
-        let after = asked.cursor.as_ref().map(|cursor| parse_cursor(cursor)).transpose()?;
+        args: ContactsToolArgs,
+    ) -> Result<ContactsOutput, ToolError> {
+        let after = args.cursor.as_ref().map(|cursor| parse_cursor(cursor)).transpose()?;
         let status = self.call_daemon::<DaemonStatus>(&Nothing {}).await?;
-        let name_prefix = asked.query.as_ref().and_then(|query| Str::new(query.as_str()).ok());
+        let name_prefix = args.query.as_ref().and_then(|query| Str::new(query.as_str()).ok());
         let colleagues = match name_prefix {
             Some(name_prefix) if status.realm.kind == RealmKind::Directory => {
                 Some(self.find_contacts(name_prefix).await?.0)
@@ -88,24 +91,24 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut output_budget = OutputBudget::new(self.max_answer_bytes());
         let channels = self.channel_list(&contact_list.conversations, &mut output_budget);
         let persons = group_by_person(&contact_list, colleagues.as_ref(), &own_person);
-        let mut rendered_persons: Vec<(&PersonId, Value, Vec<Value>)> = Vec::new();
+        let mut rendered_persons: Vec<PersonOutput> = Vec::new();
         let mut last_sort_key = after.clone();
         let mut has_more = false;
         let mut has_share = false;
-        for (row, person, found, entry) in matching_rows(&persons, &own_person, &asked) {
+        for (row, person, found, entry) in matching_rows(&persons, &own_person, &args) {
             let is_self = entry.is_some_and(|entry| entry.address == *address);
             if is_self || after.as_ref().is_some_and(|after| row <= *after) {
                 continue;
             }
-            if rendered_persons.last().is_none_or(|(before, ..)| *before != person) {
-                let person_json = self.render_person(person, found, is_team, &own_person);
-                if rendered_persons.len() >= asked.limit.as_usize()
-                    || !output_budget.reserve(&person_json)
+            if rendered_persons.last().is_none_or(|last| last.header.person != *person) {
+                let header = self.render_person(person, found, is_team, &own_person);
+                if rendered_persons.len() >= args.limit.as_usize()
+                    || !output_budget.reserve(&header)
                 {
                     has_more = true;
                     break;
                 }
-                rendered_persons.push((person, person_json, Vec::new()));
+                rendered_persons.push(PersonOutput { header, agents: Vec::new() });
             }
             if let Some(entry) = entry {
                 let agent = self.render_agent(entry, found);
@@ -113,42 +116,41 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     has_more = true;
                     break;
                 }
-                if let Some((.., agents)) = rendered_persons.last_mut() {
+                if let Some(PersonOutput { agents, .. }) = rendered_persons.last_mut() {
                     agents.push(agent);
                     has_share |= entry.is_share();
                 }
             }
             last_sort_key = Some(row);
         }
-        let persons: Vec<Value> = rendered_persons
-            .into_iter()
-            .map(|(_, head, agents)| with_agents(head, agents))
-            .collect();
-        let mut answer = Map::new();
-        answer.insert(
-            "me".into(),
-            json!({
-                "address": address.as_str(), "person": address.person(),
-                "agent": address.session(), "label": address.label(), "relay": relay_state,
-            }),
-        );
-        answer.insert("persons".into(), persons.into());
-        answer.insert("channels".into(), channels.into());
-        answer.insert("more".into(), has_more.into());
-        if has_more {
-            insert_if_some(&mut answer, "cursor", last_sort_key.map(|row| encode_cursor(&row)));
-        }
+
+        let mut notes = Notes::default();
         if colleagues.as_ref().is_some_and(|found| found.more) {
-            answer.insert("note".into(), "More colleagues match. Use a longer query.".into());
-        } else if has_share {
-            answer.insert("note".into(), notes::SHARES.into());
+            notes.push(notes::MORE_COLLEAGUES);
         }
-        Ok(Value::Object(answer))
+        if has_share {
+            notes.push(notes::SHARES);
+        }
+
+        Ok(ContactsOutput {
+            me: OwnIdentity {
+                address: address.clone(),
+                person: own_person,
+                agent: address.session().to_owned(),
+                label: address.label().to_owned(),
+                relay: relay_state,
+            },
+            persons: rendered_persons,
+            channels,
+            more: has_more,
+            cursor: if has_more { last_sort_key.as_ref().map(encode_cursor) } else { None },
+            notes,
+        })
     }
 
     /// Whether this device is known to be offline.
     pub(crate) async fn is_device_offline(&self) -> bool {
-        self.call_daemon::<ContactsList>(&Nothing {}).await.is_ok_and(|listed| is_cut_off(&listed))
+        self.call_daemon::<ContactsList>(&Nothing {}).await.is_ok_and(|listed| is_offline(&listed))
             || self
                 .call_daemon::<DaemonStatus>(&Nothing {})
                 .await
@@ -161,127 +163,87 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         found: &PersonWithAgents<'_>,
         is_team: bool,
         own: &PersonId,
-    ) -> Value {
-        let mut fields = Map::new();
-        fields.insert("person".into(), person.as_str().into());
+    ) -> PersonHeader {
         let name = found.agents.iter().find_map(|entry| entry.name.as_ref());
         let name = name.or_else(|| found.colleague?.name.as_ref());
-        insert_if_some(
-            &mut fields,
-            "name",
-            name.map(|name| self.fenced_presence_text(name, person.as_str(), FenceKind::Name)),
-        );
         let org_relation = found.reach.and_then(|reach| reach.org).unwrap_or(OrgTie::None);
         let org = if is_team || person == own { OrgTie::Same } else { org_relation };
-        fields.insert("org".into(), json!(org));
+
         // A handle that matches the address grammar is harmless, so it needs no fence. The handle
         // of someone outside the organisation is hidden, because it may equal a colleague's.
         let handle = found.agents.iter().find_map(|entry| entry.handle.as_ref());
         let handle = if org == OrgTie::Same { handle } else { None };
         let handle = handle.or_else(|| found.colleague?.handle.as_ref());
         let handle = handle.and_then(|handle| PersonId::parse(handle.as_untrusted()).ok());
-        insert_if_some(
-            &mut fields,
-            "handle",
-            handle.filter(|handle| !handle.is_hosted()).map(|handle| handle.to_string()),
-        );
         let online = found.agents.iter().any(|entry| entry.online)
             || found.colleague.is_some_and(|one| one.online == Some(true));
-        fields.insert("presence".into(), presence_label(online).into());
-        let capabilities = self.capabilities(found.reach, person == own);
-        fields.insert("can".into(), capabilities);
-        insert_if_some(
-            &mut fields,
-            "devicesChangedAt",
-            found.reach.and_then(|reach| reach.devices_changed_at).map(|at| at.0),
-        );
-        Value::Object(fields)
-    }
 
-    fn capabilities(&self, reach: Option<&Reach>, own: bool) -> Value {
-        let mut fields = Map::new();
-        let may_chat = self.options().persons && !own;
-        fields.insert("chat".into(), (may_chat && reach.is_none_or(|reach| reach.can.chat)).into());
-        fields.insert("agentMail".into(), reach.is_none_or(|reach| reach.can.agent_mail).into());
-        fields.insert("ask".into(), json!(ask_of(reach)));
-        insert_if_some(
-            &mut fields,
-            "trustedUntil",
-            reach.and_then(|reach| reach.can.trusted_until).map(|at| at.0),
-        );
-        let is_from_card = reach.is_some_and(|reach| reach.source == ReachSource::Card);
-        fields.insert("source".into(), if is_from_card { "card" } else { "default" }.into());
-        if is_from_card {
-            insert_if_some(&mut fields, "card", reach.and_then(|reach| reach.at).map(|at| at.0));
+        PersonHeader {
+            person: person.clone(),
+            name: name
+                .map(|name| self.fenced_presence_text(name, person.as_str(), FenceKind::Name)),
+            org,
+            handle: handle.filter(|handle| !handle.is_hosted()),
+            presence: presence_label(online),
+            can: capabilities(found.reach, self.options().persons && person != own),
+            devices_changed_at: found.reach.and_then(|reach| reach.devices_changed_at),
         }
-        Value::Object(fields)
     }
 
-    fn render_agent(&self, entry: &DirectoryEntry, found: &PersonWithAgents<'_>) -> Value {
+    fn render_agent(&self, entry: &DirectoryEntry, found: &PersonWithAgents<'_>) -> AgentOutput {
         let from = entry.address.as_str();
-        let mut fields = Map::new();
-        fields.insert("address".into(), from.into());
-        let name = self.fence_text(entry.agent.as_str(), from, FenceKind::Name);
-        fields.insert("agent".into(), name.into());
-        fields.insert("label".into(), entry.label.as_str().into());
-        fields.insert("client".into(), entry.client.as_str().into());
-        let state = if entry.kept.is_some() { json!("kept") } else { json!(entry.state) };
-        fields.insert("state".into(), state);
-        fields.insert("presence".into(), presence_label(entry.online).into());
-        insert_if_some(&mut fields, "expect", entry.expect.map(|expect| json!(expect)));
-        let mut can = self.capabilities(found.reach, false);
-        if let Some(can) = can.as_object_mut() {
-            can.insert("chat".into(), false.into());
-            for member in ["source", "card"] {
-                can.remove(member);
-            }
-            if !takes_tasks(entry) {
-                can.insert("ask".into(), "no".into());
-            } else if entry.is_share() && ask_of(found.reach) == Ask::Request {
-                can.insert("ask".into(), json!(Ask::Open));
-            }
+        let state = match entry.state {
+            _ if entry.kept.is_some() => "kept",
+            SessionState::Idle => "idle",
+            SessionState::Busy => "busy",
+        };
+        let ask = match ask_of(found.reach) {
+            _ if !takes_tasks(entry) => Ask::No,
+            // A share answers without waiting for its owner's approval.
+            Ask::Request if entry.is_share() => Ask::Open,
+            ask => ask,
+        };
+        let render_presence = |text: &Option<PeerText>| {
+            let text = text.as_ref().filter(|text| !text.is_empty())?;
+            Some(self.fenced_presence_text(text, from, FenceKind::Presence))
+        };
+
+        AgentOutput {
+            address: entry.address.clone(),
+            agent: self.fence_text(entry.agent.as_str(), from, FenceKind::Name),
+            label: entry.label.clone(),
+            client: entry.client.as_str().to_owned(),
+            state,
+            presence: presence_label(entry.online),
+            expect: entry.expect,
+            can: Capabilities { ask, source: None, card: None, ..capabilities(found.reach, false) },
+            repo: render_presence(&entry.repo),
+            folder: render_presence(&entry.folder),
+            branch: render_presence(&entry.branch),
+            doing: render_presence(&entry.doing),
         }
-        fields.insert("can".into(), can);
-        for (member, text) in [
-            ("repo", &entry.repo),
-            ("folder", &entry.folder),
-            ("branch", &entry.branch),
-            ("doing", &entry.doing),
-        ] {
-            let text = text.as_ref().filter(|text| !text.is_empty());
-            insert_if_some(
-                &mut fields,
-                member,
-                text.map(|text| self.fenced_presence_text(text, from, FenceKind::Presence)),
-            );
-        }
-        Value::Object(fields)
     }
 
     fn channel_list(
         &self,
         conversations: &[ConversationView],
-        room: &mut OutputBudget,
-    ) -> Vec<Value> {
+        budget: &mut OutputBudget,
+    ) -> Vec<ChannelOutput> {
         let mut rendered_channels = Vec::new();
         for view in conversations {
             let Chat::Channel(local) = &view.conversation else { continue };
             if !self.options().channels.contains(local) {
                 continue;
             }
-            let mut channel = Map::new();
-            channel.insert("channel".into(), format!("#{local}").into());
             let name = view.name.as_ref().filter(|name| *name != local);
-            insert_if_some(
-                &mut channel,
-                "name",
-                name.map(|name| self.fence_text(name.as_str(), "unknown", FenceKind::Name)),
-            );
-            channel.insert("unread".into(), view.unread.into());
-            channel.insert("can".into(), "default".into());
-            channel.insert("presence".into(), "unknown".into());
-            let channel = Value::Object(channel);
-            if room.reserve(&channel) {
+            let channel = ChannelOutput {
+                channel: format!("#{local}"),
+                name: name.map(|name| self.fence_text(name.as_str(), "unknown", FenceKind::Name)),
+                unread: view.unread,
+                can: "default",
+                presence: "unknown",
+            };
+            if budget.reserve(&channel) {
                 rendered_channels.push(channel);
             }
         }
@@ -296,13 +258,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 }
 
 /// Whether this device is offline, in which case all remote agents appear offline too.
-fn is_cut_off(listed: &Listed) -> bool {
+fn is_offline(listed: &Contacts) -> bool {
     let mut own_entries = listed.entries.iter().filter(|entry| entry.own.is_some());
     own_entries.any(|entry| entry.expect == Some(Expect::Offline))
 }
 
 fn group_by_person<'a>(
-    listed: &'a Listed,
+    listed: &'a Contacts,
     colleagues: Option<&'a FoundContacts>,
     own: &PersonId,
 ) -> BTreeMap<PersonId, PersonWithAgents<'a>> {
@@ -332,14 +294,13 @@ fn group_by_person<'a>(
 fn matching_rows<'a>(
     persons: &'a BTreeMap<PersonId, PersonWithAgents<'a>>,
     own: &PersonId,
-    asked: &ContactsToolArgs,
+    args: &ContactsToolArgs,
 ) -> Vec<(ContactSortKey, &'a PersonId, &'a PersonWithAgents<'a>, Option<&'a DirectoryEntry>)> {
-    let lowercase_query =
-        asked.query.as_ref().map(|query| query.to_lowercase()).unwrap_or_default();
+    let lowercase_query = args.query.as_ref().map(|query| query.to_lowercase()).unwrap_or_default();
     let contains_query = |text: &str| text.to_lowercase().contains(&lowercase_query);
     let mut rows = Vec::new();
     for (person, found) in persons {
-        if asked.can.is_some() && ask_of(found.reach) == Ask::No {
+        if args.can.is_some() && ask_of(found.reach) == Ask::No {
             continue;
         }
         // A hosted person's id is random, so a short query would find strangers in it by chance.
@@ -355,14 +316,14 @@ fn matching_rows<'a>(
             || found.agents.iter().any(|entry| {
                 entry.name.as_ref().is_some_and(|name| contains_query(name.as_untrusted()))
             });
-        if person_matches && asked.can.is_none() {
+        if person_matches && args.can.is_none() {
             rows.push(((person != own, person.to_string(), String::new()), person, found, None));
         }
         for entry in &found.agents {
             let activity_matches =
                 entry.doing.as_ref().is_some_and(|doing| contains_query(doing.as_untrusted()));
             if (person_matches || activity_matches || name_matches(entry.address.as_str()))
-                && (asked.can.is_none() || takes_tasks(entry))
+                && (args.can.is_none() || takes_tasks(entry))
             {
                 let rank = if entry.is_share() { "!" } else { "" };
                 let row = (person != own, person.to_string(), format!("{rank}{}", entry.address));
@@ -374,12 +335,16 @@ fn matching_rows<'a>(
     rows
 }
 
-fn with_agents(head: Value, agents: Vec<Value>) -> Value {
-    let mut person_json = head;
-    if let Some(members) = person_json.as_object_mut() {
-        members.insert("agents".into(), agents.into());
+fn capabilities(reach: Option<&Reach>, may_chat: bool) -> Capabilities {
+    let card = reach.filter(|reach| reach.source == ReachSource::Card);
+    Capabilities {
+        chat: may_chat && reach.is_none_or(|reach| reach.can.chat),
+        agent_mail: reach.is_none_or(|reach| reach.can.agent_mail),
+        ask: ask_of(reach),
+        trusted_until: reach.and_then(|reach| reach.can.trusted_until),
+        source: Some(if card.is_some() { "card" } else { "default" }),
+        card: card.and_then(|card| card.at),
     }
-    person_json
 }
 
 const fn presence_label(online: bool) -> &'static str {

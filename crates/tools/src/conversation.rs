@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
-use messaging_core::peer_text::{FenceKind, PeerText, neutral};
+use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_ipc::current::call::{ConvRead, SentList};
@@ -15,23 +15,27 @@ use messaging_ipc::latest::{self, ChatPage, ConvPage};
 use messaging_ipc::params::conv::{PageCursor, Read as ReadParams};
 use messaging_ipc::params::inbox::ListSent;
 use messaging_ipc::scalars::{Conversation, Count, Room as Chat};
-use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, EntryCursor, PeerRef};
-use serde_json::{Map, Value, json};
+use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, EntryCursor};
 
 use crate::AgentTools;
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{ReadToolArgs, state_word};
 use crate::error::ToolError;
-use crate::fencing::{TextAuthor, from_of, insert_if_some};
+use crate::fencing::{TextAuthor, from_of};
 use crate::inbox::{cursor_of, parse_entry_cursor};
 use crate::link::{AgentLink, ToolSession};
-use crate::output_budget::OutputBudget;
+use crate::output_budget::{OutputBudget, fitting_prefix};
+use crate::results::ReadOutput;
+use crate::results::conversation::{
+    AgentConversationOutput, ChatFile, ChatLineHeader, ChatLineOutput, ChatOutput, ChatSender,
+    ConversationEntry, EntryContent, SearchHit,
+};
 
 /// Ends the sentence that says how many chat messages an agent does not get.
 pub(crate) const OMITTED_COPIES: &str = "because they are copies from your user's other devices, which only your user can read. They may be by anyone and from any time, so ask your user before you rely on this.";
 
 /// The number of recently sent messages to search for the previews on a page.
-const OWN: u64 = 200;
+const SENT_ITEMS_SEARCHED: u64 = 200;
 
 /// A position in a chat: a message's sequence number, and a byte offset if the message does not fit
 /// in one answer.
@@ -62,25 +66,25 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         &self,
         session: &ToolSession,
         place: ResolvedToolAddress,
-        asked: &ReadToolArgs,
-    ) -> Result<Value, ToolError> {
-        if asked.before.is_some() && asked.after.is_some() {
+        args: &ReadToolArgs,
+    ) -> Result<ReadOutput, ToolError> {
+        if args.before.is_some() && args.after.is_some() {
             return Err(ToolError::invalid_field("after", "cannot be used with before"));
         }
         match &place {
             ResolvedToolAddress::Agent(address) => {
-                if asked.thread.is_some() {
+                if args.thread.is_some() {
                     return Err(ToolError::invalid_field("thread", "applies only to a channel"));
                 }
-                self.read_agent_conversation(session, &place, address, asked).await
+                self.read_agent_conversation(session, &place, address, args).await
             }
             ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
                 let name = format!("person:{person}");
-                self.read_chat_lines(&place, Chat::Dm(person.clone()), name, asked).await
+                self.read_chat_lines(&place, Chat::Dm(person.clone()), name, args).await
             }
             ResolvedToolAddress::Channel(channel) => {
                 let name = format!("channel:{channel}");
-                self.read_chat_lines(&place, Chat::Channel(channel.clone()), name, asked).await
+                self.read_chat_lines(&place, Chat::Channel(channel.clone()), name, args).await
             }
         }
     }
@@ -90,31 +94,33 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         place: &ResolvedToolAddress,
         chat: Chat,
         name: String,
-        asked: &ReadToolArgs,
-    ) -> Result<Value, ToolError> {
-        let after = asked
+        args: &ReadToolArgs,
+    ) -> Result<ReadOutput, ToolError> {
+        let after = args
             .after
             .as_ref()
             .map(|cursor| ChatReadPosition::parse("after", cursor))
             .transpose()?;
-        let before = asked
+        let before = args
             .before
             .as_ref()
             .map(|cursor| ChatReadPosition::parse("before", cursor))
             .transpose()?;
         // A cursor inside a message must fetch that message again.
-        let after_seq =
-            after.map(|spot| if spot.offset > 0 { spot.seq.saturating_sub(1) } else { spot.seq });
+        let after_seq = after.map(|position| {
+            if position.offset > 0 { position.seq.saturating_sub(1) } else { position.seq }
+        });
 
         let params = ReadParams {
             key: None,
             conversation: Conversation::Room(chat),
-            thread: asked.thread,
-            before: before.map(|spot| PageCursor::Line(spot.seq)),
+            thread: args.thread,
+            before: before.map(|position| PageCursor::Line(position.seq)),
             after: after_seq.map(PageCursor::Line),
-            limit: Some(Count::clamped(asked.limit.unwrap_or_default().value())),
+            limit: Some(Count::clamped(args.limit.unwrap_or_default().value())),
         };
-        let page = self.ask_at::<ConvRead>(&params.into(), place, asked.thread.is_some()).await?;
+        let page =
+            self.call_for_address::<ConvRead>(&params.into(), place, args.thread.is_some()).await?;
         let ConvPage::Lines(ChatPage { lines, more, omitted_copies, .. }) = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
@@ -128,7 +134,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             if forward { Box::new(lines.iter()) } else { Box::new(lines.iter().rev()) };
         for line in ordered_lines {
             let start_offset = match after {
-                Some(spot) if spot.seq == line.seq => spot.offset,
+                Some(position) if position.seq == line.seq => position.offset,
                 _ => 0,
             };
             match self.render_line(
@@ -137,8 +143,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 &mut output_budget,
                 rendered_lines.is_empty(),
             ) {
-                Some((value, end)) => {
-                    rendered_lines.push((line.seq, value));
+                Some((output, end)) => {
+                    rendered_lines.push(output);
                     if let Some(offset) = end {
                         resume_position = Some(ChatReadPosition { seq: line.seq, offset });
                         all_fit = rendered_lines.len() == lines.len();
@@ -155,28 +161,22 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         if !forward {
             rendered_lines.reverse();
         }
-        let first_seq = rendered_lines.first().map(|(seq, _)| *seq);
-        let last_seq = rendered_lines.last().map(|(seq, _)| *seq);
+        let first_seq = rendered_lines.first().map(|line| line.seq);
+        let last_seq = rendered_lines.last().map(|line| line.seq);
         let cursor_at =
             |seq: Option<u64>| seq.map(|seq| ChatReadPosition { seq, offset: 0 }.cursor());
 
-        let mut answer = Map::new();
-        answer.insert("kind".into(), "lines".into());
-        answer.insert("conversation".into(), name.into());
-        let lines: Vec<Value> = rendered_lines.into_iter().map(|(_, value)| value).collect();
-        answer.insert("lines".into(), lines.into());
-        insert_if_some(&mut answer, "before", cursor_at(first_seq));
-        insert_if_some(
-            &mut answer,
-            "after",
-            resume_position.map(ChatReadPosition::cursor).or_else(|| cursor_at(last_seq)),
-        );
-        answer.insert("more".into(), (more || !all_fit || resume_position.is_some()).into());
-        let omitted_note = omitted_copies.map(|count| {
+        let omitted = omitted_copies.map(|count| {
             format!("{count} of this chat's messages are not shown, {OMITTED_COPIES}")
         });
-        insert_if_some(&mut answer, "omitted", omitted_note);
-        Ok(Value::Object(answer))
+        Ok(ReadOutput::Chat(ChatOutput {
+            conversation: name,
+            lines: rendered_lines,
+            before: cursor_at(first_seq),
+            after: resume_position.map(ChatReadPosition::cursor).or_else(|| cursor_at(last_seq)),
+            more: more || !all_fit || resume_position.is_some(),
+            omitted,
+        }))
     }
 
     /// Renders a chat message from byte `start`, and returns the offset to continue at. A message
@@ -185,81 +185,69 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         &self,
         line: &ChatLine,
         start: usize,
-        room: &mut OutputBudget,
+        budget: &mut OutputBudget,
         may_cut: bool,
-    ) -> Option<(Value, Option<usize>)> {
-        let saved_budget = *room;
-        let mut fields = self.render_line_header(line);
+    ) -> Option<(ChatLineOutput, Option<usize>)> {
+        let saved_budget = *budget;
+        let mut output = ChatLineOutput {
+            header: self.render_line_header(line),
+            seq: line.seq,
+            author: author_of(line),
+            notice: line.notice.is_some(),
+            state: line.state,
+            text: None,
+            truncated: false,
+        };
         let text = line.text.as_untrusted();
-        let fits = room.reserve(&Value::Object(fields.clone()));
-        let end = room.take_text(text, start, usize::MAX);
+        let fits = budget.reserve(&output);
+        let end = budget.take_text(text, start, usize::MAX);
         let Some(end) = end.filter(|end| fits && (*end == text.len() || may_cut)) else {
-            *room = saved_budget;
+            *budget = saved_budget;
             return None;
         };
         let text_slice = text.get(start..end).unwrap_or_default();
-        self.insert_line_text(&mut fields, line, text_slice);
         let next_offset = (end < text.len()).then_some(end);
-        if next_offset.is_some() || line.truncated.is_some() {
-            fields.insert("truncated".into(), true.into());
+        output.text = Some(self.render_line_text(line, text_slice));
+        output.truncated = next_offset.is_some() || line.truncated.is_some();
+        Some((output, next_offset))
+    }
+
+    fn render_line_header(&self, line: &ChatLine) -> ChatLineHeader {
+        let fence_name = |name| self.fence_text(name, line.person.as_str(), FenceKind::Name);
+        let agent = line.agent.as_ref().map(|name| fence_name(name.as_str()));
+        let files = line
+            .files
+            .iter()
+            .map(|file| ChatFile { name: fence_name(file.name.as_untrusted()), bytes: file.size });
+
+        ChatLineHeader {
+            id: line.id,
+            at: line.at,
+            from: ChatSender { person: line.person.clone(), agent },
+            thread: line.thread,
+            files: files.collect(),
+            code: line.code,
+            waiting: line.waiting,
         }
-        Some((Value::Object(fields), next_offset))
     }
 
-    fn render_line_header(&self, line: &ChatLine) -> Map<String, Value> {
-        let mut from = Map::new();
-        from.insert("person".into(), line.person.as_str().into());
-        let agent = line.agent.as_ref();
-        insert_if_some(
-            &mut from,
-            "agent",
-            agent.map(|name| self.fence_text(name.as_str(), line.person.as_str(), FenceKind::Name)),
-        );
-        let mut fields = Map::new();
-        fields.insert("id".into(), line.id.as_str().into());
-        fields.insert("seq".into(), line.seq.into());
-        fields.insert("at".into(), line.at.0.into());
-        fields.insert("from".into(), Value::Object(from));
-        fields.insert("author".into(), author_of(line).as_str().into());
-        insert_if_some(&mut fields, "thread", line.thread.as_ref().map(|id| id.as_str()));
-        let file = |file: &messaging_core::file::StoredFile| json!({"name": self.fence_text(file.name.as_untrusted(), line.person.as_str(), FenceKind::Name), "bytes": file.size});
-        insert_if_some(
-            &mut fields,
-            "files",
-            (!line.files.is_empty()).then(|| line.files.iter().map(file).collect::<Value>()),
-        );
-        insert_if_some(&mut fields, "notice", line.notice.map(|_| true));
-        insert_if_some(&mut fields, "state", line.state.map(|state| json!(state)));
-        insert_if_some(&mut fields, "code", line.code.map(|code| code.as_str()));
-        insert_if_some(&mut fields, "waiting", line.waiting.map(|waiting| json!(waiting)));
-        fields
-    }
-
-    fn insert_line_text(&self, shown: &mut Map<String, Value>, line: &ChatLine, piece: &str) {
-        let text = match author_of(line) {
-            TextAuthor::Ours => neutral(piece),
-            TextAuthor::Peer => self.fence_text(piece, line.person.as_str(), FenceKind::Line),
-        };
-        shown.insert("text".into(), text.into());
+    fn render_line_text(&self, line: &ChatLine, text: &str) -> String {
+        self.fence_or_sanitize(text, author_of(line), line.person.as_str(), FenceKind::Line)
     }
 
     /// Renders a search hit: the start of the chat message, and its conversation.
-    pub(crate) fn render_search_hit(&self, line: &ChatLine) -> Value {
-        let mut fields = self.render_line_header(line);
-        for member in ["seq", "author", "notice", "state"] {
-            fields.remove(member);
-        }
-        let name = match &line.conversation {
+    pub(crate) fn render_search_hit(&self, line: &ChatLine) -> SearchHit {
+        let conversation = match &line.conversation {
             Chat::Dm(person) => format!("person:{person}"),
             Chat::Channel(name) => format!("channel:{name}"),
         };
-        fields.insert("conversation".into(), name.into());
-        let (start, whole) = crate::output_budget::fitting_prefix(line.text.as_untrusted(), 1_500);
-        self.insert_line_text(&mut fields, line, start);
-        if !whole {
-            fields.insert("truncated".into(), true.into());
+        let (prefix, is_whole) = fitting_prefix(line.text.as_untrusted(), 1_500);
+        SearchHit {
+            header: self.render_line_header(line),
+            conversation,
+            text: self.render_line_text(line, prefix),
+            truncated: !is_whole,
         }
-        Value::Object(fields)
     }
 
     async fn read_agent_conversation(
@@ -267,8 +255,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         session: &ToolSession,
         place: &ResolvedToolAddress,
         address: &Address,
-        asked: &ReadToolArgs,
-    ) -> Result<Value, ToolError> {
+        args: &ReadToolArgs,
+    ) -> Result<ReadOutput, ToolError> {
         let parse_cursor = |field: &str, cursor: &Option<messaging_core::bounded::Str<1, 128>>| {
             cursor
                 .as_ref()
@@ -276,7 +264,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 .transpose()
         };
 
-        let forward = asked.after.is_some();
+        let forward = args.after.is_some();
         let params = ReadParams {
             key: Some(session.key.clone()),
             conversation: Conversation::Agent {
@@ -284,11 +272,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 agent: address.session.clone(),
             },
             thread: None,
-            before: parse_cursor("before", &asked.before)?,
-            after: parse_cursor("after", &asked.after)?,
-            limit: Some(Count::clamped(asked.limit.unwrap_or_default().value())),
+            before: parse_cursor("before", &args.before)?,
+            after: parse_cursor("after", &args.after)?,
+            limit: Some(Count::clamped(args.limit.unwrap_or_default().value())),
         };
-        let page = self.ask_at::<ConvRead>(&params.into(), place, false).await?;
+        let page = self.call_for_address::<ConvRead>(&params.into(), place, false).await?;
         let ConvPage::Agent { conversation, entries, more } = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
@@ -300,11 +288,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let ordered_entries: Box<dyn Iterator<Item = &ConvEntry> + Send> =
             if forward { Box::new(entries.iter()) } else { Box::new(entries.iter().rev()) };
         for entry in ordered_entries {
-            let (at, value) = self.render_entry(entry, &sent_previews);
-            if !output_budget.reserve(&value) {
+            let output = self.render_entry(entry, &sent_previews);
+            if !output_budget.reserve(&output) {
                 break;
             }
-            rendered_entries.push((at, value));
+            rendered_entries.push(output);
         }
 
         let all_fit = rendered_entries.len() == count;
@@ -312,19 +300,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             rendered_entries.reverse();
         }
 
-        let mut answer = Map::new();
-        answer.insert("kind".into(), "agent".into());
-        answer.insert("conversation".into(), conversation.to_string().into());
-        insert_if_some(
-            &mut answer,
-            "before",
-            rendered_entries.first().map(|(at, _)| cursor_of(at)),
-        );
-        insert_if_some(&mut answer, "after", rendered_entries.last().map(|(at, _)| cursor_of(at)));
-        let entries: Vec<Value> = rendered_entries.into_iter().map(|(_, value)| value).collect();
-        answer.insert("entries".into(), entries.into());
-        answer.insert("more".into(), (more || !all_fit).into());
-        Ok(Value::Object(answer))
+        let cursor_at =
+            |entry: &ConversationEntry| cursor_of(&EntryCursor { at: entry.at, id: entry.id });
+        Ok(ReadOutput::Agent(AgentConversationOutput {
+            conversation: conversation.to_string(),
+            before: rendered_entries.first().map(cursor_at),
+            after: rendered_entries.last().map(cursor_at),
+            entries: rendered_entries,
+            more: more || !all_fit,
+        }))
     }
 
     /// Fetches previews of the session's own mail among these entries. The daemon's conversation
@@ -346,7 +330,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let params = ListSent {
             key: session.key.clone(),
             unanswered: false,
-            limit: Count::clamped(OWN),
+            limit: Count::clamped(SENT_ITEMS_SEARCHED),
             before: Some(before),
         };
         // On failure, show the thread without previews.
@@ -358,61 +342,45 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     fn render_entry(
         &self,
         entry: &ConvEntry,
-        own: &BTreeMap<Ulid, PeerText>,
-    ) -> (EntryCursor, Value) {
-        let mut shown = Map::new();
-        let insert_header = |shown: &mut Map<String, Value>,
-                             kind: &str,
-                             id: &Ulid,
-                             at: u64,
-                             direction: Direction,
-                             author: TextAuthor,
-                             peer: &PeerRef| {
-            shown.insert("type".into(), kind.into());
-            shown.insert("id".into(), id.as_str().into());
-            shown.insert("at".into(), at.into());
-            shown.insert("direction".into(), json!(direction));
-            shown.insert("author".into(), author.as_str().into());
-            shown.insert("label".into(), peer.label.as_str().into());
+        sent_previews: &BTreeMap<Ulid, PeerText>,
+    ) -> ConversationEntry {
+        let (ConvEntry::Mail { id, at, direction, peer, .. }
+        | ConvEntry::Task { id, at, direction, peer, .. }) = entry;
+        let author = match direction {
+            Direction::In => TextAuthor::Peer,
+            Direction::Out => TextAuthor::Ours,
         };
-        match entry {
-            ConvEntry::Mail {
-                id, at, direction, peer, preview, attachments, stage, code, ..
-            } => {
-                let author =
-                    if *direction == Direction::In { TextAuthor::Peer } else { TextAuthor::Ours };
-                insert_header(&mut shown, "mail", id, at.0, *direction, author, peer);
-                let preview =
-                    if author == TextAuthor::Ours { own.get(id) } else { preview.as_ref() };
-                let preview = preview.map(|text| {
-                    self.fence_or_sanitize(
-                        text.as_untrusted(),
-                        author,
-                        from_of(peer),
-                        FenceKind::Preview,
-                    )
-                });
-                insert_if_some(&mut shown, "preview", preview);
-                insert_if_some(&mut shown, "attachments", *attachments);
-                shown.insert("stage".into(), json!(stage));
-                insert_if_some(&mut shown, "code", code.map(Code::as_str));
-                (EntryCursor { at: *at, id: *id }, Value::Object(shown))
+        let render_text = |text: &PeerText, kind| {
+            self.fence_or_sanitize(text.as_untrusted(), author, from_of(peer), kind)
+        };
+
+        let content = match entry {
+            ConvEntry::Mail { preview, attachments, stage, code, .. } => {
+                let preview = if author == TextAuthor::Ours {
+                    sent_previews.get(id)
+                } else {
+                    preview.as_ref()
+                };
+                EntryContent::Mail {
+                    preview: preview.map(|text| render_text(text, FenceKind::Preview)),
+                    attachments: *attachments,
+                    stage: *stage,
+                    code: *code,
+                }
             }
-            ConvEntry::Task { id, at, direction, peer, title, state, .. } => {
-                let author =
-                    if *direction == Direction::Out { TextAuthor::Ours } else { TextAuthor::Peer };
-                insert_header(&mut shown, "task", id, at.0, *direction, author, peer);
-                let title = self.fence_or_sanitize(
-                    title.as_untrusted(),
-                    author,
-                    from_of(peer),
-                    FenceKind::Task,
-                );
-                shown.insert("title".into(), title.into());
-                shown.insert("titleAuthor".into(), author.as_str().into());
-                shown.insert("state".into(), state_word(*state).into());
-                (EntryCursor { at: *at, id: *id }, Value::Object(shown))
-            }
+            ConvEntry::Task { title, state, .. } => EntryContent::Task {
+                title: render_text(title, FenceKind::Task),
+                title_author: author,
+                state: state_word(*state),
+            },
+        };
+        ConversationEntry {
+            id: *id,
+            at: *at,
+            direction: *direction,
+            author,
+            label: peer.label.clone(),
+            content,
         }
     }
 }

@@ -4,9 +4,10 @@
 use messaging_core::code::Code;
 use messaging_core::json::Misshape;
 use messaging_ipc::error::{RETRY_UNTIMED, Reason};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::link::LinkError;
+use crate::results::{ErrorDetails, ErrorOutput, to_json};
 
 /// A tool's error. Its message never contains an argument's value, a message body or peer text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,11 +44,12 @@ impl ToolError {
 
     /// The error as a tool returns it.
     pub fn to_value(&self) -> Value {
-        json!({ "error": {
-            "code": self.code,
-            "message": format!("{}: {}", self.code, self.message),
-            "remedy": format!("Next: {}", self.step.unwrap_or_else(|| remedy(self.code))),
-        }})
+        let error = ErrorDetails {
+            code: self.code,
+            message: format!("{}: {}", self.code, self.message),
+            remedy: format!("Next: {}", self.step.unwrap_or_else(|| remedy(self.code))),
+        };
+        to_json(ErrorOutput { error })
     }
 }
 

@@ -5,27 +5,20 @@ use messaging_core::ids::{PersonId, SessionAddress};
 use messaging_core::peer_text::{FenceKind, Lineage, PeerText, fence, neutral};
 use messaging_core::random::Random;
 use messaging_ipc::shapes::{ConsentClass, DelegationSummary, InboxItem, PeerRef};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
 
 use crate::AgentTools;
 use crate::link::{AgentLink, ToolSession};
+use crate::results::PeerOutput;
 
 /// The author of a text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
 pub(crate) enum TextAuthor {
     /// The peer. The text is fenced.
     Peer,
     /// This session, its person or its daemon. The text is sanitized but not fenced.
     Ours,
-}
-
-impl TextAuthor {
-    pub(crate) const fn as_str(self) -> &'static str {
-        match self {
-            Self::Peer => "peer",
-            Self::Ours => "ours",
-        }
-    }
 }
 
 /// Returns the `from` attribute for a fence around this peer's text.
@@ -39,28 +32,16 @@ pub(crate) fn consent_of(
     session: &ToolSession,
     person: &PersonId,
     recorded: Option<ConsentClass>,
-) -> Value {
+) -> ConsentClass {
     let is_own_person = session.person().as_ref() == Some(person);
-    let class =
-        recorded.unwrap_or(if is_own_person { ConsentClass::Own } else { ConsentClass::Guarded });
-    json!(class)
+
+    recorded.unwrap_or(if is_own_person { ConsentClass::Own } else { ConsentClass::Guarded })
 }
 
 /// Returns the extra attributes for an item's fence: the sender's relation in the tree of workers,
 /// and any steer key.
 pub(crate) fn lineage(item: &InboxItem) -> Option<Lineage<'_>> {
     Some(Lineage { relation: item.relation?.as_str(), key: item.steer_key.as_deref() })
-}
-
-/// Inserts a field if `value` is present.
-pub(crate) fn insert_if_some(
-    to: &mut Map<String, Value>,
-    name: &str,
-    value: Option<impl Into<Value>>,
-) {
-    if let Some(value) = value {
-        to.insert(name.to_owned(), value.into());
-    }
 }
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
@@ -94,19 +75,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         if safe { text.to_owned() } else { self.fence_text(text, from, FenceKind::Name) }
     }
 
-    /// Renders a peer as `{address?, person, label, agent?}`.
-    pub(crate) fn render_peer(&self, peer: &PeerRef) -> Value {
-        let mut fields = Map::new();
-        insert_if_some(&mut fields, "address", peer.address.as_ref().map(SessionAddress::as_str));
-        fields.insert("person".into(), peer.person.as_str().into());
-        fields.insert("label".into(), peer.label.as_str().into());
+    /// Renders a peer. The agent's name is fenced, because the peer chose it.
+    pub(crate) fn render_peer(&self, peer: &PeerRef) -> PeerOutput {
         let agent = peer.agent.as_ref();
-        insert_if_some(
-            &mut fields,
-            "agent",
-            agent.map(|name| self.fence_text(name.as_str(), from_of(peer), FenceKind::Name)),
-        );
-        Value::Object(fields)
+        PeerOutput {
+            address: peer.address.clone(),
+            person: peer.person.clone(),
+            label: peer.label.clone(),
+            agent: agent.map(|name| self.fence_text(name.as_str(), from_of(peer), FenceKind::Name)),
+        }
     }
 
     /// Renders the delegation chain, if it has more than one hop or a scope.

@@ -178,11 +178,11 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
             .map(|()| task_result)
     }
 
-    async fn inbox(&self, asked: ListItems) -> Result<InboxPage, LinkError> {
-        let limit = asked.limit.as_usize();
-        let unread = ListItems { unread_only: true, before: None, ..asked.clone() };
+    async fn inbox(&self, args: ListItems) -> Result<InboxPage, LinkError> {
+        let limit = args.limit.as_usize();
+        let unread = ListItems { unread_only: true, before: None, ..args.clone() };
         let unread = self.collect_sender_items(unread, usize::MAX).await?.len();
-        let mut items = self.collect_sender_items(asked, limit).await?;
+        let mut items = self.collect_sender_items(args, limit).await?;
         let more = items.len() > limit;
         items.truncate(limit);
         Ok(InboxPage { items, unread: u64::try_from(unread).unwrap_or(u64::MAX), more })

@@ -11,27 +11,28 @@ use messaging_ipc::current::call::{InboxAck, InboxList};
 use messaging_ipc::latest::GuardedMail;
 use messaging_ipc::params::inbox::{Ack, AckStage, ListItems};
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, Kinship};
-use serde_json::{Map, Value, json};
+use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage};
 
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{InboxToolArgs, state_word};
 use crate::error::ToolError;
-use crate::fencing::{consent_of, from_of, insert_if_some, lineage};
+use crate::fencing::{consent_of, from_of, lineage};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
+use crate::results::mail::{InboxOutput, InboxRow, ReceivedItem};
+use crate::results::{Notes, to_json};
 use crate::{AgentTools, notes};
 
 /// The maximum number of daemon pages that one call searches for items from one sender.
-const PAGES: usize = 10;
+const MAX_PAGES: usize = 10;
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn inbox(
         &self,
         session: &ToolSession,
-        asked: InboxToolArgs,
-    ) -> Result<Value, ToolError> {
-        let from = match asked.from {
+        args: InboxToolArgs,
+    ) -> Result<InboxOutput, ToolError> {
+        let from = match args.from {
             Some(from) => Some(self.resolve_address(from, session).await?),
             None => None,
         };
@@ -39,7 +40,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             return Err(ToolError::invalid_field("from", "a person or an agent"));
         }
         let mut before =
-            asked.cursor.as_ref().map(|cursor| parse_entry_cursor("cursor", cursor)).transpose()?;
+            args.cursor.as_ref().map(|cursor| parse_entry_cursor("cursor", cursor)).transpose()?;
 
         // Reset the flag that marks unreported arrivals before listing, so that anything that
         // arrives later sets it again.
@@ -49,11 +50,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut shown_ids = Vec::new();
         let mut has_more = true;
         let mut unread = 0;
-        'pages: for _ in 0..PAGES {
+        'pages: for _ in 0..MAX_PAGES {
             let params = ListItems {
                 key: session.key.clone(),
-                unread_only: asked.unread,
-                limit: Count::clamped(if from.is_some() { 200 } else { asked.limit.value() }),
+                unread_only: args.unread,
+                limit: Count::clamped(if from.is_some() { 200 } else { args.limit.value() }),
                 before: before.clone(),
             };
             let page = self.call_daemon::<InboxList>(&params).await?;
@@ -62,8 +63,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             for item in &page.items {
                 let matches_sender = from.as_ref().is_none_or(|from| is_from(item, from));
                 if matches_sender {
-                    let rendered_item = Value::Object(self.render_item(session, item));
-                    if items.len() >= asked.limit.as_usize()
+                    let rendered_item = self.render_inbox_row(session, item);
+                    if items.len() >= args.limit.as_usize()
                         || !output_budget.reserve(&rendered_item)
                     {
                         has_more = true;
@@ -84,14 +85,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
 
         self.mark_handed_to_agent(session, shown_ids).await?;
-        let mut answer = Map::new();
-        answer.insert("items".into(), items.into());
-        answer.insert("unread".into(), unread.into());
-        answer.insert("more".into(), has_more.into());
-        if has_more {
-            insert_if_some(&mut answer, "cursor", before.map(|at| cursor_of(&at)));
-        }
-        Ok(Value::Object(answer))
+        let cursor = if has_more { before.as_ref().map(cursor_of) } else { None };
+        Ok(InboxOutput { items, unread, more: has_more, cursor })
     }
 
     /// Acknowledges items as handed to the agent. Pass only items that a finished tool result
@@ -119,51 +114,45 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
     }
 
-    /// Renders an inbox item's fields.
-    pub(crate) fn render_item(
-        &self,
-        session: &ToolSession,
-        item: &InboxItem,
-    ) -> Map<String, Value> {
-        let from = from_of(&item.from);
-        let mut fields = Map::new();
-        fields.insert("id".into(), item.id.as_str().into());
-        fields.insert("kind".into(), json!(item.kind));
-        fields.insert("from".into(), self.render_peer(&item.from));
+    fn render_inbox_row(&self, session: &ToolSession, item: &InboxItem) -> InboxRow {
         let preview = fence_with(
             item.preview.as_untrusted(),
-            from,
+            from_of(&item.from),
             FenceKind::Preview,
             lineage(item),
             &mut *self.rng(),
         );
-        fields.insert("preview".into(), preview.into());
-        fields.insert("attachments".into(), item.attachments.into());
-        let consent = consent_of(session, &item.from.person, item.consent);
-        fields.insert("consent".into(), consent);
-        fields.insert("stage".into(), json!(item.stage));
-        fields.insert("messageId".into(), self.render_a2a_id(&item.message_id, from).into());
-        fields.insert("contextId".into(), self.render_a2a_id(&item.context_id, from).into());
-        insert_if_some(&mut fields, "taskId", item.task_id.as_ref().map(Ulid::as_str));
-        if let Some(state) = item.task_ended {
-            fields.insert("state".into(), state_word(state).into());
-            fields.insert("note".into(), notes::ENDED.into());
+        InboxRow { kind: item.kind, preview, item: self.render_item(session, item) }
+    }
+
+    /// Renders an inbox item without its text.
+    pub(crate) fn render_item(&self, session: &ToolSession, item: &InboxItem) -> ReceivedItem {
+        let from = from_of(&item.from);
+        let notes = match (item.task_ended, &item.steer_key) {
+            (Some(_), _) => Notes::one(notes::ENDED),
+            (None, Some(_)) => Notes::one(AFTER_STEER),
+            (None, None) => Notes::default(),
+        };
+
+        ReceivedItem {
+            id: item.id,
+            from: self.render_peer(&item.from),
+            attachments: item.attachments,
+            consent: consent_of(session, &item.from.person, item.consent),
+            stage: item.stage,
+            message_id: self.render_a2a_id(&item.message_id, from),
+            context_id: self.render_a2a_id(&item.context_id, from),
+            task_id: item.task_id,
+            state: item.task_ended.map(state_word),
+            relation: item.relation,
+            steer_key: item.steer_key.clone(),
+            require_reply: item.require_reply,
+            flags: item.flags.clone(),
+            reply_to: item.reply_to,
+            at: item.at,
+            chain: self.render_delegation_chain(item.chain.as_ref(), from),
+            notes,
         }
-        insert_if_some(&mut fields, "relation", item.relation.map(Kinship::as_str));
-        insert_if_some(&mut fields, "steerKey", item.steer_key.as_deref());
-        if item.steer_key.is_some() && item.task_ended.is_none() {
-            fields.insert("note".into(), AFTER_STEER.into());
-        }
-        insert_if_some(&mut fields, "requireReply", item.require_reply);
-        insert_if_some(&mut fields, "flags", (!item.flags.is_empty()).then(|| json!(item.flags)));
-        insert_if_some(&mut fields, "replyTo", item.reply_to.as_ref().map(Ulid::as_str));
-        fields.insert("at".into(), item.at.0.into());
-        insert_if_some(
-            &mut fields,
-            "chain",
-            self.render_delegation_chain(item.chain.as_ref(), from),
-        );
-        fields
     }
 }
 
@@ -183,7 +172,7 @@ fn is_from(item: &InboxItem, from: &ResolvedToolAddress) -> bool {
 
 /// Encodes an entry's position as a cursor.
 pub(crate) fn cursor_of(at: &EntryCursor) -> String {
-    b64::encode(wire::print(&json!({"at": at.at.0, "id": at.id.as_str()})).as_bytes())
+    b64::encode(wire::print(&to_json(at)).as_bytes())
 }
 
 /// Decodes a cursor into an entry's position.

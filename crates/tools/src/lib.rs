@@ -34,6 +34,7 @@ mod placeholders;
 mod read;
 mod read_task;
 mod reference;
+mod results;
 pub mod schema;
 mod search;
 mod send;
@@ -61,6 +62,7 @@ use crate::guard::{GUARDED, GuardedAgentLink};
 use crate::link::{AgentLink, ToolSession};
 use crate::news::UnreportedNews;
 use crate::read::MessageReadProgress;
+use crate::results::to_json;
 
 pub use error::{ToolError, remedy};
 pub use news::UnseenItemCounts;
@@ -106,7 +108,7 @@ pub(crate) struct AgentToolsState {
 }
 
 /// The maximum number of sent envelope ids to remember.
-const SENT: usize = 500;
+const MAX_SENT_IDS: usize = 500;
 
 /// The tools of one session.
 #[derive(Debug)]
@@ -212,26 +214,37 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         placeholders::remove(&tool.input_schema(), &mut arguments);
 
         match tool.name {
-            "messaging_contacts" => self.contacts(session, decode(tool, &arguments)?).await,
+            "messaging_contacts" => {
+                self.contacts(session, decode(tool, &arguments)?).await.map(to_json)
+            }
             "messaging_send" => {
                 let addressed_arguments =
                     self.with_reply_recipient(session, tool, &arguments).await?;
-                self.send(session, decode(tool, &addressed_arguments)?, call, &arguments).await
+                self.send(session, decode(tool, &addressed_arguments)?, call, &arguments)
+                    .await
+                    .map(to_json)
             }
-            "messaging_spawn" => {
-                self.spawn(session, decode(tool, &arguments)?, (call, &arguments)).await
+            "messaging_spawn" => self
+                .spawn(session, decode(tool, &arguments)?, (call, &arguments))
+                .await
+                .map(to_json),
+            "messaging_workers" => {
+                self.workers(session, decode(tool, &arguments)?).await.map(to_json)
             }
-            "messaging_workers" => self.workers(session, decode(tool, &arguments)?).await,
-            "messaging_note" => self.note(session, decode(tool, &arguments)?).await,
-            "messaging_inbox" => self.inbox(session, decode(tool, &arguments)?).await,
-            "messaging_read" => self.read(session, decode(tool, &arguments)?).await,
+            "messaging_note" => self.note(session, decode(tool, &arguments)?).await.map(to_json),
+            "messaging_inbox" => self.inbox(session, decode(tool, &arguments)?).await.map(to_json),
+            "messaging_read" => self.read(session, decode(tool, &arguments)?).await.map(to_json),
             "messaging_search" if self.is_guarded => {
                 Err(ToolError::new(Code::GuardedTurn, GUARDED))
             }
-            "messaging_search" => self.search(session, decode(tool, &arguments)?).await,
-            "messaging_tasks" => self.tasks(session, decode(tool, &arguments)?).await,
-            "messaging_task_update" => self.task_update(session, decode(tool, &arguments)?).await,
-            _ => self.task_cancel(session, decode(tool, &arguments)?).await,
+            "messaging_search" => {
+                self.search(session, decode(tool, &arguments)?).await.map(to_json)
+            }
+            "messaging_tasks" => self.tasks(session, decode(tool, &arguments)?).await.map(to_json),
+            "messaging_task_update" => {
+                self.task_update(session, decode(tool, &arguments)?).await.map(to_json)
+            }
+            _ => self.task_cancel(session, decode(tool, &arguments)?).await.map(to_json),
         }
     }
 
@@ -272,7 +285,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
     pub(crate) fn remember_sent(&self, id: Ulid) {
         let mut state = self.state();
-        if state.sent.len() >= SENT {
+        if state.sent.len() >= MAX_SENT_IDS {
             state.sent.remove(0);
         }
         state.sent.push(id);
@@ -298,7 +311,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Like [`call_daemon`](Self::call_daemon), but reports an address that the daemon does not know as
     /// `unknown_address`. If the call also refers to an item by id (`referring`), only errors that
     /// are clearly about the address are converted.
-    pub(crate) async fn ask_at<C: Call>(
+    pub(crate) async fn call_for_address<C: Call>(
         &self,
         params: &C::Params,
         place: &ResolvedToolAddress,

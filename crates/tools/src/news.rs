@@ -14,9 +14,11 @@ use messaging_ipc::params::news::{AckNews, ListNews};
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::TaskRole;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::link::{AgentLink, ToolSession};
+use crate::results::mail::UndeliveredMessage;
+use crate::results::{Notes, to_json};
 use crate::{AgentTools, notes};
 
 /// The counts of unseen items.
@@ -57,7 +59,7 @@ impl Default for UnreportedNews {
 }
 
 /// The maximum number of changed tasks to track.
-const TASKS: usize = 1_000;
+const MAX_TRACKED_TASKS: usize = 1_000;
 
 fn list(key: SessionKey, limit: u64) -> ListNews {
     ListNews { key, limit: Count::clamped(limit), peer_turns: false, peer: None, at_stop: false }
@@ -75,7 +77,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 // count it as a changed task.
                 let is_request =
                     task.role == TaskRole::Executor && task.status.state == TaskState::Submitted;
-                if !is_request && state.changes.tasks.len() < TASKS {
+                if !is_request && state.changes.tasks.len() < MAX_TRACKED_TASKS {
                     let is_under_way =
                         matches!(task.status.state, TaskState::Submitted | TaskState::Working);
                     state.changes.tasks.insert(task.id, is_under_way);
@@ -101,7 +103,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Records that a task was shown, so that its change is no longer news.
     pub(crate) fn mark_task_shown(&self, task: &Ulid) {
         let changes = &mut self.state().changes;
-        if changes.tasks.remove(task).is_some() && changes.shown.len() < TASKS {
+        if changes.tasks.remove(task).is_some() && changes.shown.len() < MAX_TRACKED_TASKS {
             changes.shown.push(*task);
         }
     }
@@ -121,12 +123,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let NewsEntry::Undelivered { id, to, code, .. } = entry else { continue };
             ids.insert(0, id);
             if result.get("id").and_then(Value::as_str) != Some(id.as_str()) {
-                let note = notes::failure_note(code);
-                failed_sends.push(json!({"id": id, "to": to, "code": code, "note": note}));
+                let notes = Notes::one(notes::failure_note(code));
+                failed_sends.push(UndeliveredMessage { id, to, code, notes });
             }
         }
         if let (Some(members), false) = (result.as_object_mut(), failed_sends.is_empty()) {
-            members.insert("undelivered".into(), failed_sends.into());
+            members.insert("undelivered".into(), to_json(failed_sends));
         }
         ids.truncate(100);
         if let Ok(ids) = List::new(ids) {

@@ -3,12 +3,14 @@
 
 use messaging_core::json;
 use messaging_core::peer_text::is_hidden;
-use serde_json::Value;
+use serde::Serialize;
+
+use crate::results::to_json;
 
 /// The space reserved for everything outside an answer's list: field names, counts and cursors.
-const FRAME: usize = 1_024;
+const FRAME_BYTES: usize = 1_024;
 /// An upper bound on the size of a fence's two tags and the surrounding field names.
-const TAGS: usize = 512;
+const FENCE_BYTES: usize = 512;
 
 /// The number of bytes still available in an answer.
 #[derive(Clone, Copy, Debug)]
@@ -17,14 +19,14 @@ pub(crate) struct OutputBudget {
 }
 
 impl OutputBudget {
-    /// Creates the budget for an answer of at most `bytes`.
+    /// Creates the budget for an answer of at max_bytes `bytes`.
     pub(crate) const fn new(bytes: usize) -> Self {
-        Self { left: bytes.saturating_sub(FRAME) }
+        Self { left: bytes.saturating_sub(FRAME_BYTES) }
     }
 
     /// Reserves space for a value. If it does not fit, reserves nothing and returns false.
-    pub(crate) fn reserve(&mut self, value: &Value) -> bool {
-        match self.left.checked_sub(json::print(value).len().saturating_add(1)) {
+    pub(crate) fn reserve(&mut self, value: &impl Serialize) -> bool {
+        match self.left.checked_sub(json::print(&to_json(value)).len().saturating_add(1)) {
             Some(left) => {
                 self.left = left;
                 true
@@ -33,16 +35,21 @@ impl OutputBudget {
         }
     }
 
-    /// Reserves space for as much of `text` from byte `start` as fits, up to `most` bytes. Returns
+    /// Reserves space for as much of `text` from byte `start` as fits, up to `max_bytes` bytes. Returns
     /// the end offset, or `None` if nothing fits.
-    pub(crate) fn take_text(&mut self, text: &str, start: usize, most: usize) -> Option<usize> {
-        let mut bytes_left = self.left.checked_sub(TAGS)?;
+    pub(crate) fn take_text(
+        &mut self,
+        text: &str,
+        start: usize,
+        max_bytes: usize,
+    ) -> Option<usize> {
+        let mut bytes_left = self.left.checked_sub(FENCE_BYTES)?;
         let remaining_text = text.get(start..).unwrap_or_default();
         let mut end = start;
         for (at, c) in remaining_text.char_indices() {
             let char_end = at.saturating_add(c.len_utf8());
             match bytes_left.checked_sub(escaped_size(c)) {
-                Some(room) if char_end <= most => bytes_left = room,
+                Some(room) if char_end <= max_bytes => bytes_left = room,
                 _ => break,
             }
             end = start.saturating_add(char_end);
@@ -70,7 +77,7 @@ fn escaped_size(c: char) -> usize {
 /// Returns the longest prefix of `text` that fits in `bytes` after escaping, and whether it is the
 /// whole text.
 pub(crate) fn fitting_prefix(text: &str, bytes: usize) -> (&str, bool) {
-    let mut budget = OutputBudget { left: bytes.saturating_add(TAGS) };
+    let mut budget = OutputBudget { left: bytes.saturating_add(FENCE_BYTES) };
     let end = budget.take_text(text, 0, usize::MAX).unwrap_or(0);
     (text.get(..end).unwrap_or_default(), end == text.len())
 }
@@ -80,6 +87,7 @@ mod tests {
     use super::*;
     use messaging_core::peer_text::{FenceKind, fence};
     use messaging_core::testing::SeededRandom;
+    use serde_json::Value;
 
     #[test]
     fn a_text_that_was_given_room_keeps_to_it() {
@@ -105,7 +113,7 @@ mod tests {
     #[test]
     fn source_code_uses_no_more_output_budget_than_its_byte_length() {
         let code = "fn f(x: &[u8]) -> u8 { x[0] + 1 } // ok; ".repeat(20);
-        let mut room = OutputBudget { left: TAGS + code.len() };
+        let mut room = OutputBudget { left: FENCE_BYTES + code.len() };
         assert_eq!(room.take_text(&code, 0, usize::MAX), Some(code.len()));
     }
 

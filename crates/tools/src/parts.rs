@@ -12,9 +12,11 @@ use crate::AgentTools;
 use crate::fencing::TextAuthor;
 use crate::link::AgentLink;
 use crate::output_budget::OutputBudget;
+use crate::results::tasks::SectionHeader;
+use crate::results::{PartContent, PartOutput};
 
 /// The maximum bytes of one part's content in one answer.
-const PER_PART: usize = 65_536;
+const MAX_PART_BYTES: usize = 65_536;
 
 /// The parts from one author, with the fields shown alongside them.
 pub(crate) struct AuthoredParts<'a> {
@@ -24,7 +26,7 @@ pub(crate) struct AuthoredParts<'a> {
     /// The sender's relation to the reader, for the fence.
     pub(crate) lineage: Option<Lineage<'a>>,
     pub(crate) object: &'a A2aObject,
-    pub(crate) beside: Map<String, Value>,
+    pub(crate) header: SectionHeader,
 }
 
 /// A position in a list of sections: the section, the part and the byte offset.
@@ -61,15 +63,15 @@ impl PartReadPosition {
 /// The rendered portion of a list of sections.
 pub(crate) struct RenderedPartsPage {
     /// The index and rendered parts of each section shown.
-    pub(crate) shown: Vec<(usize, Vec<Value>)>,
+    pub(crate) shown: Vec<(usize, Vec<PartOutput>)>,
     /// The position to continue at, or `None` if everything was shown.
     pub(crate) next: Option<PartReadPosition>,
 }
 
-/// A part's pageable text, and the name of the field that shows it.
+/// A part's pageable text, and the field that shows it.
 struct PageablePartText<'a> {
     kind: &'static str,
-    member: &'static str,
+    to_content: fn(String) -> PartContent,
     text: std::borrow::Cow<'a, str>,
     bytes: Option<usize>,
 }
@@ -79,16 +81,19 @@ fn pageable_text(content: Content<'_>) -> PageablePartText<'_> {
     match content {
         Content::Text(text) => PageablePartText {
             kind: "text",
-            member: "text",
+            to_content: PartContent::Text,
             text: Cow::Borrowed(text),
             bytes: None,
         },
-        Content::Url(url) => {
-            PageablePartText { kind: "url", member: "url", text: Cow::Borrowed(url), bytes: None }
-        }
+        Content::Url(url) => PageablePartText {
+            kind: "url",
+            to_content: PartContent::Url,
+            text: Cow::Borrowed(url),
+            bytes: None,
+        },
         Content::Data(data) => {
             let text = Cow::Owned(messaging_core::json::print(data));
-            PageablePartText { kind: "data", member: "data", text, bytes: None }
+            PageablePartText { kind: "data", to_content: PartContent::Data, text, bytes: None }
         }
         Content::Raw(raw) => {
             let bytes = b64::decode_standard(raw).unwrap_or_default();
@@ -97,7 +102,7 @@ fn pageable_text(content: Content<'_>) -> PageablePartText<'_> {
             let text = String::from_utf8(bytes).unwrap_or_default();
             PageablePartText {
                 kind: "file",
-                member: "content",
+                to_content: PartContent::File,
                 text: Cow::Owned(text),
                 bytes: Some(length),
             }
@@ -111,13 +116,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         &self,
         sections: &[AuthoredParts<'_>],
         start: PartReadPosition,
-        room: &mut OutputBudget,
+        budget: &mut OutputBudget,
     ) -> RenderedPartsPage {
         let mut rendered_parts = Vec::new();
         for (number, section) in sections.iter().enumerate().skip(start.section) {
             let first_part = if number == start.section { start.part } else { 0 };
             let mut parts = Vec::new();
-            if !room.reserve(&Value::Object(section.beside.clone())) {
+            if !budget.reserve(&section.header) {
                 let next =
                     PartReadPosition { section: number, part: first_part, offset: 0, ..start };
                 return RenderedPartsPage { shown: rendered_parts, next: Some(next) };
@@ -130,7 +135,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 } else {
                     0
                 };
-                let (part, next) = match self.render_part(section, content, members, offset, room) {
+                let (part, next) = match self.render_part(section, content, members, offset, budget)
+                {
                     Some((part, end)) => {
                         (Some(part), end.map(|offset| PartReadPosition { offset, ..part_position }))
                     }
@@ -155,8 +161,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         content: Content<'_>,
         members: &Map<String, Value>,
         offset: usize,
-        room: &mut OutputBudget,
-    ) -> Option<(Value, Option<usize>)> {
+        budget: &mut OutputBudget,
+    ) -> Option<(PartOutput, Option<usize>)> {
         let render_text = |text: &str, kind| {
             if kind == section.kind && section.lineage.is_some() {
                 fence_with(text, section.from, kind, section.lineage, &mut *self.rng())
@@ -167,28 +173,30 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let body = match StoredFile::of_part(members) {
             Some(file) => PageablePartText {
                 kind: "file",
-                member: "content",
+                to_content: PartContent::File,
                 text: "".into(),
                 bytes: usize::try_from(file.size).ok(),
             },
             None => pageable_text(content),
         };
 
-        let mut part = Map::new();
-        part.insert("author".into(), section.author.as_str().into());
-        part.insert("type".into(), body.kind.into());
-        for (member, name) in [("filename", "name"), ("mediaType", "mediaType")] {
-            if let Some(text) = members.get(member).and_then(Value::as_str) {
-                part.insert(name.into(), render_text(text, FenceKind::Name).into());
-            }
-        }
-        if let Some(bytes) = body.bytes {
-            part.insert("bytes".into(), bytes.into());
-        }
+        let render_name =
+            |member| Some(render_text(members.get(member)?.as_str()?, FenceKind::Name));
+        let mut part = PartOutput {
+            author: section.author,
+            r#type: body.kind,
+            name: render_name("filename"),
+            media_type: render_name("mediaType"),
+            bytes: body.bytes,
+            content: None,
+            offset: None,
+            truncated: false,
+            next: None,
+        };
 
         let start = floor_to_char_boundary(&body.text, offset);
-        let saved_budget = *room;
-        if !room.reserve(&Value::Object(part.clone())) {
+        let saved_budget = *budget;
+        if !budget.reserve(&part) {
             return None;
         }
         let binary = body.bytes.is_some_and(|bytes| bytes > 0) && body.text.is_empty();
@@ -197,25 +205,20 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             && section.author == TextAuthor::Ours
             && section.kind == FenceKind::Task;
         if binary || is_own_attachment {
-            return Some((Value::Object(part), None));
+            return Some((part, None));
         }
 
-        let Some(end) = room.take_text(&body.text, start, PER_PART) else {
-            *room = saved_budget;
+        let Some(end) = budget.take_text(&body.text, start, MAX_PART_BYTES) else {
+            *budget = saved_budget;
             return None;
         };
         let text_slice = body.text.get(start..end).unwrap_or_default();
-        part.insert(body.member.into(), render_text(text_slice, section.kind).into());
-        if start > 0 {
-            part.insert("offset".into(), start.into());
-        }
-
-        let has_more = end < body.text.len();
-        if has_more {
-            part.insert("truncated".into(), true.into());
-            part.insert("next".into(), end.into());
-        }
-        Some((Value::Object(part), has_more.then_some(end)))
+        let next = (end < body.text.len()).then_some(end);
+        part.content = Some((body.to_content)(render_text(text_slice, section.kind)));
+        part.offset = (start > 0).then_some(start);
+        part.truncated = next.is_some();
+        part.next = next;
+        Some((part, next))
     }
 }
 
@@ -234,9 +237,9 @@ mod tests {
 
     #[test]
     fn cursors_read_back() {
-        let spot =
+        let position =
             PartReadPosition { section: 3, part: 0, offset: 65_536, as_of: 1_766_000_000_000 };
-        assert_eq!(PartReadPosition::parse(&spot.cursor()), Some(spot));
+        assert_eq!(PartReadPosition::parse(&position.cursor()), Some(position));
         for bad in ["", "x", "AAAA", "MS4y"] {
             assert_eq!(PartReadPosition::parse(bad), None, "{bad}");
         }

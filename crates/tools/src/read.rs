@@ -12,14 +12,16 @@ use messaging_ipc::params::task::Get;
 use messaging_ipc::results::inbox::{InboxEntry, ItemRead as Item};
 use messaging_ipc::shapes::{A2aObject, Content, InboxStage, TaskRole};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
 
 use crate::arguments::ReadToolArgs;
 use crate::error::ToolError;
-use crate::fencing::{TextAuthor, from_of, insert_if_some};
+use crate::fencing::{TextAuthor, from_of};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::{OutputBudget, fitting_prefix};
 use crate::parts::{AuthoredParts, PartReadPosition};
+use crate::results::mail::{DeliveryOutput, MessageHeader, MessageOutput};
+use crate::results::tasks::SectionHeader;
+use crate::results::{ItemOutput, Notes, ReadOutput};
 use crate::{AgentTools, notes};
 
 /// How much of each message part has been shown. A message read in chunks counts as read once all
@@ -30,9 +32,9 @@ pub(crate) struct MessageReadProgress {
 }
 
 /// The maximum bytes of the session's own sent text that a delivery status shows.
-const OWN: usize = 4_000;
+const MAX_SENT_TEXT_BYTES: usize = 4_000;
 /// The maximum number of messages whose progress is tracked.
-const MESSAGES: usize = 64;
+const MAX_TRACKED_MESSAGES: usize = 64;
 
 impl MessageReadProgress {
     /// Records that a part was shown from `start` to `end`.
@@ -41,7 +43,7 @@ impl MessageReadProgress {
         let entry = match index {
             Some(index) => self.messages.get_mut(index),
             None => {
-                if self.messages.len() >= MESSAGES {
+                if self.messages.len() >= MAX_TRACKED_MESSAGES {
                     self.messages.remove(0);
                 }
                 self.messages.push((*id, Vec::new()));
@@ -72,15 +74,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn read(
         &self,
         session: &ToolSession,
-        asked: ReadToolArgs,
-    ) -> Result<Value, ToolError> {
-        let has_paging_args =
-            asked.part.is_some() || asked.offset.is_some() || asked.cursor.is_some();
-        let has_conversation_args = asked.thread.is_some()
-            || asked.before.is_some()
-            || asked.after.is_some()
-            || asked.limit.is_some();
-        match (asked.id.clone(), asked.with.clone()) {
+        args: ReadToolArgs,
+    ) -> Result<ReadOutput, ToolError> {
+        let has_paging_args = args.part.is_some() || args.offset.is_some() || args.cursor.is_some();
+        let has_conversation_args = args.thread.is_some()
+            || args.before.is_some()
+            || args.after.is_some()
+            || args.limit.is_some();
+        match (args.id.clone(), args.with.clone()) {
             (Some(reference), None) => {
                 if has_conversation_args {
                     return Err(ToolError::invalid_field(
@@ -89,14 +90,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     ));
                 }
                 let id = self.resolve("id", reference, &session.key, true).await?;
-                if asked.save {
-                    return self.save(session, id).await;
+                if args.save {
+                    return self.save(session, id).await.map(ReadOutput::Saved);
                 }
-                let start = start_position(&asked)?;
-                self.read_id(session, &id, start).await
+                let start = start_position(&args)?;
+                self.read_id(session, &id, start).await.map(ReadOutput::Item)
             }
             (None, Some(with)) => {
-                if asked.save {
+                if args.save {
                     return Err(ToolError::invalid_field("id", "required by save"));
                 }
                 if has_paging_args {
@@ -107,7 +108,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 }
                 let resolved_address = self.resolve_address(with, session).await?;
                 self.check_access(&resolved_address)?;
-                self.read_conversation(session, resolved_address, &asked).await
+                self.read_conversation(session, resolved_address, &args).await
             }
             _ => Err(ToolError::invalid_field("id", "exactly one of id and with")),
         }
@@ -119,14 +120,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         session: &ToolSession,
         id: &Ulid,
         start: PartReadPosition,
-    ) -> Result<Value, ToolError> {
+    ) -> Result<ItemOutput, ToolError> {
         let rules = self.link().release(*id).await?;
         let mut rendered_item = self.read_released(session, id, start).await?;
 
-        if let Some((rules, members)) = rules.zip(rendered_item.as_object_mut()) {
-            let existing_note = members.get("note").and_then(Value::as_str).unwrap_or_default();
-            members.insert("note".into(), format!("{existing_note} {rules}").trim_start().into());
-        }
+        rendered_item.notes_mut().extend(rules);
         Ok(rendered_item)
     }
 
@@ -135,10 +133,10 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         session: &ToolSession,
         id: &Ulid,
         start: PartReadPosition,
-    ) -> Result<Value, ToolError> {
+    ) -> Result<ItemOutput, ToolError> {
         let params = GetItem { key: session.key.clone(), id: *id, message: true };
         match self.call_daemon::<InboxGet>(&params).await {
-            Ok(entry) => return self.message(session, entry, start).await,
+            Ok(entry) => return self.read_message(session, entry, start).await,
             Err(error) if error.code == Code::NotFound => {}
             Err(error) => return Err(error),
         }
@@ -149,14 +147,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 let task = &found.task;
                 let consent_class =
                     self.request_consent_class(session, task.role, task.request_id).await?;
-                let output_fields = self.render_task(session, task, consent_class, start);
+                let output = self.render_task(session, task, consent_class, start);
                 // A note names a request by its task, so reading the whole task reads the request.
-                let is_whole =
-                    start == PartReadPosition::default() && output_fields.get("cursor").is_none();
+                let is_whole = start == PartReadPosition::default() && output.cursor.is_none();
                 if is_whole && task.role == TaskRole::Executor {
                     self.mark_read(session, task.request_id).await;
                 }
-                return Ok(output_fields);
+                return Ok(ItemOutput::Task(Box::new(output)));
             }
             Err(error) if error.code == Code::NotFound => {}
             Err(error) => return Err(error),
@@ -165,24 +162,6 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let params = ReadItem { key: session.key.clone(), id: *id };
         match self.call_daemon::<ItemRead>(&params).await? {
             Item::Sent { envelope_id, to, stage, code, waiting, history, message } => {
-                let history: Vec<Value> = history
-                    .iter()
-                    .map(|step| {
-                        let mut shown = Map::new();
-                        shown.insert("stage".into(), json!(step.stage));
-                        insert_if_some(&mut shown, "code", step.code.map(Code::as_str));
-                        shown.insert("at".into(), step.at.0.into());
-                        Value::Object(shown)
-                    })
-                    .collect();
-                let mut shown = Map::new();
-                shown.insert("kind".into(), "delivery".into());
-                shown.insert("id".into(), envelope_id.as_str().into());
-                shown.insert("to".into(), to.into());
-                shown.insert("stage".into(), json!(stage));
-                insert_if_some(&mut shown, "code", code.map(Code::as_str));
-                shown.insert("history".into(), history.into());
-                insert_if_some(&mut shown, "waiting", waiting.map(|waiting| json!(waiting)));
                 let may_wait = waiting.is_some() || matches!(stage, Stage::Accepted | Stage::Held);
                 let state = if may_wait {
                     self.call_daemon::<OutboxStatus>(&OneSent { id: envelope_id }).await.ok()
@@ -197,14 +176,20 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     Some(state) if state.approved => notes::stage_note(Stage::Delivered, None),
                     _ => notes::stage_note(stage, code),
                 };
-                shown.insert("note".into(), note.into());
-                let text = message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());
-                if let Some(text) = text {
-                    let (start, whole) = fitting_prefix(&text, OWN);
-                    shown.insert("text".into(), neutral(start).into());
-                    insert_if_some(&mut shown, "truncated", (!whole).then_some(true));
-                }
-                Ok(Value::Object(shown))
+
+                let text = message.as_ref().map(A2aObject::text).unwrap_or_default();
+                let (prefix, is_whole) = fitting_prefix(&text, MAX_SENT_TEXT_BYTES);
+                Ok(ItemOutput::Delivery(Box::new(DeliveryOutput {
+                    id: envelope_id,
+                    to,
+                    stage,
+                    code,
+                    history,
+                    waiting,
+                    text: (!text.is_empty()).then(|| neutral(prefix)),
+                    truncated: !is_whole,
+                    notes: Notes::one(note),
+                })))
             }
             // The item arrived between the two calls, so a retry will find it.
             Item::Received { .. } => {
@@ -213,38 +198,34 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
     }
 
-    async fn message(
+    async fn read_message(
         &self,
         session: &ToolSession,
         entry: InboxEntry,
         start: PartReadPosition,
-    ) -> Result<Value, ToolError> {
+    ) -> Result<ItemOutput, ToolError> {
         let item = &entry.item;
         let message = entry.message.unwrap_or_default();
         let from = from_of(&item.from).to_owned();
 
-        let mut fields = self.render_item(session, item);
-        // The parts already include the preview's text.
-        fields.remove("preview");
-        if message.typed_in().is_some() && item.task_ended.is_none() {
-            fields.insert("note".into(), notes::TYPED.into());
-        }
+        let mut header = MessageHeader { r#type: item.kind, item: self.render_item(session, item) };
         if item.task_ended.is_none() {
-            insert_if_some(&mut fields, "note", message.approved().map(notes::approval_note));
+            if message.typed_in().is_some() {
+                // This replaces the note on steering, which says that an agent wrote the message.
+                header.item.notes = Notes::one(notes::TYPED);
+            }
+            header.item.notes.extend(message.approved().map(notes::approval_note));
         }
-        // Move the item's kind to `type`, because `kind` names the kind of result here.
-        let kind = fields.insert("kind".into(), "message".into());
-        fields.insert("type".into(), kind.unwrap_or_default());
 
         let mut output_budget = OutputBudget::new(self.max_answer_bytes());
-        output_budget.reserve(&Value::Object(fields.clone()));
+        output_budget.reserve(&header);
         let section = AuthoredParts {
             lineage: crate::fencing::lineage(item),
             author: TextAuthor::Peer,
             from: &from,
             kind: FenceKind::Message,
             object: &message,
-            beside: Map::new(),
+            header: SectionHeader::Empty {},
         };
         let page = self.render_page(&[section], start, &mut output_budget);
 
@@ -284,12 +265,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             state.progress.is_fully_shown(&item.id, &lengths)
         };
 
-        let parts: Vec<Value> = page.shown.into_iter().flat_map(|(_, parts)| parts).collect();
-        fields.insert("parts".into(), parts.into());
-        if let Some(next) = page.next {
-            fields.insert("truncated".into(), true.into());
-            fields.insert("cursor".into(), next.cursor().into());
-        }
+        let output = MessageOutput {
+            header,
+            parts: page.shown.into_iter().flat_map(|(_, parts)| parts).collect(),
+            truncated: page.next.is_some(),
+            cursor: page.next.map(PartReadPosition::cursor),
+        };
 
         // Send the receipt only now that the result is built, and mark the message as read only if
         // all of it has been shown.
@@ -299,14 +280,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         } else if item.stage == InboxStage::Delivered {
             self.mark_handed_to_agent(session, vec![item.id]).await?;
         }
-        Ok(Value::Object(fields))
+        Ok(ItemOutput::Message(Box::new(output)))
     }
 }
 
 /// Returns the start position that a call requests.
-fn start_position(asked: &ReadToolArgs) -> Result<PartReadPosition, ToolError> {
-    let has_part_args = asked.part.is_some() || asked.offset.is_some();
-    match &asked.cursor {
+fn start_position(args: &ReadToolArgs) -> Result<PartReadPosition, ToolError> {
+    let has_part_args = args.part.is_some() || args.offset.is_some();
+    match &args.cursor {
         Some(_) if has_part_args => {
             Err(ToolError::invalid_field("cursor", "cannot be used with part or offset"))
         }
@@ -314,8 +295,8 @@ fn start_position(asked: &ReadToolArgs) -> Result<PartReadPosition, ToolError> {
             .ok_or_else(|| ToolError::invalid_field("cursor", "was not returned by this tool")),
         None => Ok(PartReadPosition {
             section: 0,
-            part: asked.part.map_or(0, |part| part.as_usize()),
-            offset: asked.offset.map_or(0, |offset| offset.as_usize()),
+            part: args.part.map_or(0, |part| part.as_usize()),
+            offset: args.offset.map_or(0, |offset| offset.as_usize()),
             as_of: 0,
         }),
     }

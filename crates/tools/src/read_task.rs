@@ -2,7 +2,7 @@
 //! Spec: §11 "Authors"
 
 use messaging_core::code::Code;
-use messaging_core::ids::{SessionAddress, Ulid};
+use messaging_core::ids::Ulid;
 use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
@@ -10,21 +10,25 @@ use messaging_core::task::TaskState;
 use messaging_ipc::current::call::InboxGet;
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::shapes::{
-    A2aObject, ConsentClass, PeerRef, TaskDelivery, TaskRecord, TaskRole, TaskStatus,
+    A2aObject, ConsentClass, TaskDelivery, TaskListItem, TaskRecord, TaskRole,
 };
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 use crate::arguments::state_word;
 use crate::error::ToolError;
-use crate::fencing::{TextAuthor, consent_of, from_of, insert_if_some};
+use crate::fencing::{TextAuthor, consent_of, from_of};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::{OutputBudget, fitting_prefix};
 use crate::parts::{AuthoredParts, PartReadPosition};
+use crate::results::Notes;
+use crate::results::tasks::{
+    FollowUpOutput, SectionHeader, TaskHeader, TaskOutput, TaskRequester, TaskSection, TaskSummary,
+};
 use crate::{AgentTools, notes};
 
 /// The byte limit for a task's status text in its summary. Reading the task shows the complete text
 /// separately.
-pub(crate) const STATUS: usize = 1_200;
+pub(crate) const MAX_STATUS_BYTES: usize = 1_200;
 
 /// The authors of a task's texts. They are derived from this session's role, never from the peer's
 /// claims.
@@ -59,10 +63,7 @@ pub(crate) const fn role_word(role: TaskRole) -> &'static str {
 }
 
 /// Describes the request's delivery stage, for a task that has not started.
-pub(crate) fn describe_delivery_stage(
-    state: TaskState,
-    delivery: Option<&TaskDelivery>,
-) -> Option<String> {
+fn describe_delivery_stage(state: TaskState, delivery: Option<&TaskDelivery>) -> Option<String> {
     let delivery = delivery?;
     (state == TaskState::Submitted).then(|| match delivery.stage {
         // The stage is the same before and after the approval.
@@ -71,28 +72,64 @@ pub(crate) fn describe_delivery_stage(
     })
 }
 
+/// Adds the notes that only a task's full view has.
+fn add_task_notes(task_notes: &mut Notes, record: &TaskRecord, start: PartReadPosition) {
+    let has_ended = record.status.state.is_terminal();
+    let unread_count = unread_follow_up_count(record);
+
+    if record.role == TaskRole::Executor && !has_ended {
+        task_notes.extend(record.request.approved().map(notes::approval_note));
+    }
+    if has_ended && unread_count > 0 {
+        task_notes.push(notes::unread_follow_ups(unread_count));
+    }
+    if let Some(late) = &record.late {
+        task_notes.push(notes::late_result(&state_word(late.state)));
+    }
+    if start.as_of > 0 && start.as_of != record.updated_at.0 {
+        task_notes.push(notes::CHANGED);
+    }
+}
+
+fn list_item(record: &TaskRecord) -> TaskListItem {
+    TaskListItem {
+        id: record.id,
+        context_id: record.context_id.clone(),
+        role: record.role,
+        session: record.session.clone(),
+        peer: record.peer.clone(),
+        title: record.title.clone(),
+        status: record.status.clone(),
+        request_id: record.request_id,
+        delivery: record.delivery.clone(),
+        chain: record.chain.clone(),
+        created_at: record.created_at,
+        updated_at: record.updated_at,
+    }
+}
+
 /// Counts the unread follow-ups.
 fn unread_follow_up_count(record: &TaskRecord) -> usize {
     let follow_ups = record.follow_ups.as_deref().unwrap_or_default();
-    follow_ups.iter().filter(|one| !was_read(one.stage)).count()
+    follow_ups.iter().filter(|follow_up| !was_read(follow_up.stage)).count()
 }
 
 /// Converts a section index to a number for a cursor that stays valid when sections are added. A
-/// task has two growing lists of sections (request messages and artifacts). The `border` sections
+/// task has two growing lists of sections (request messages and artifacts). The `first_len` sections
 /// of the list shown first get odd numbers, and those of the other list get even numbers.
-const fn stable_section_number(number: usize, border: usize) -> usize {
-    match number.checked_sub(border) {
+const fn stable_section_number(number: usize, first_len: usize) -> usize {
+    match number.checked_sub(first_len) {
         None | Some(0) => number.saturating_mul(2).saturating_sub(1),
         Some(second) => second.saturating_mul(2),
     }
 }
 
 /// Converts a stable cursor number back to the current section index.
-const fn current_section_index(lasting: usize, border: usize) -> usize {
-    match lasting {
+const fn current_section_index(stable_number: usize, first_len: usize) -> usize {
+    match stable_number {
         0 => 0,
-        _ if lasting % 2 == 1 => lasting.div_ceil(2),
-        _ => border.saturating_add(lasting / 2),
+        _ if stable_number % 2 == 1 => stable_number.div_ceil(2),
+        _ => first_len.saturating_add(stable_number / 2),
     }
 }
 
@@ -121,48 +158,44 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Renders the fields that are common to a task's list entry and its full view.
-    #[allow(
-        clippy::too_many_arguments,
-        reason = "the two records have these in common and no type"
-    )]
-    pub(crate) fn render_task_header(
+    pub(crate) fn render_task_summary(
         &self,
         session: &ToolSession,
-        id: &Ulid,
-        role: TaskRole,
-        peer: &PeerRef,
-        title: &str,
-        status: &TaskStatus,
-        decided: Option<ConsentClass>,
-    ) -> Map<String, Value> {
-        let authors = TaskTextAuthors::of(role, status.state);
-        let from = from_of(peer);
-        let mut fields = Map::new();
-        fields.insert("taskId".into(), id.as_str().into());
-        fields.insert("role".into(), role_word(role).into());
-        fields.insert("with".into(), self.render_peer(peer));
-        fields.insert("state".into(), state_word(status.state).into());
-        fields.insert(
-            "title".into(),
-            self.fence_or_sanitize(title, authors.request, from, FenceKind::Task).into(),
-        );
-        fields.insert("titleAuthor".into(), authors.request.as_str().into());
-        let text = status.message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());
-        if let Some(text) = text {
-            let (start, whole) = fitting_prefix(&text, STATUS);
-            let status_prefix =
-                self.fence_or_sanitize(start, authors.status, from, FenceKind::Status);
-            fields.insert("status".into(), status_prefix.into());
-            fields.insert("statusAuthor".into(), authors.status.as_str().into());
-            if !whole {
-                fields.insert("statusTruncated".into(), true.into());
-            }
+        task: &TaskListItem,
+        consent: Option<ConsentClass>,
+    ) -> TaskSummary {
+        let authors = TaskTextAuthors::of(task.role, task.status.state);
+        let from = from_of(&task.peer);
+        let status = task.status.message.as_ref().map(A2aObject::text).unwrap_or_default();
+        let (status_prefix, is_whole) = fitting_prefix(&status, MAX_STATUS_BYTES);
+        let status_author = (!status.is_empty()).then_some(authors.status);
+        let delivery_note = describe_delivery_stage(task.status.state, task.delivery.as_ref());
+
+        TaskSummary {
+            task_id: task.id,
+            role: role_word(task.role),
+            with: self.render_peer(&task.peer),
+            state: state_word(task.status.state),
+            title: self.fence_or_sanitize(
+                task.title.as_untrusted(),
+                authors.request,
+                from,
+                FenceKind::Task,
+            ),
+            title_author: authors.request,
+            status: status_author.map(|author| {
+                self.fence_or_sanitize(status_prefix, author, from, FenceKind::Status)
+            }),
+            status_author,
+            status_truncated: !is_whole,
+            // Consent applies only to incoming tasks, because outgoing ones run on the peer's side.
+            consent: (task.role == TaskRole::Executor)
+                .then(|| consent_of(session, &task.peer.person, consent)),
+            chain: self.render_delegation_chain(task.chain.as_ref(), from),
+            created_at: task.created_at,
+            updated_at: task.updated_at,
+            notes: delivery_note.map(Notes::one).unwrap_or_default(),
         }
-        // Consent applies only to incoming tasks, because outgoing ones run on the peer's side.
-        if role == TaskRole::Executor {
-            fields.insert("consent".into(), consent_of(session, &peer.person, decided));
-        }
-        fields
     }
 
     /// Renders the full view of a task, starting at position `start`.
@@ -170,79 +203,31 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         &self,
         session: &ToolSession,
         record: &TaskRecord,
-        decided: Option<ConsentClass>,
+        consent: Option<ConsentClass>,
         start: PartReadPosition,
-    ) -> Value {
+    ) -> TaskOutput {
         self.mark_task_shown(&record.id);
         let authors = TaskTextAuthors::of(record.role, record.status.state);
         let from = from_of(&record.peer).to_owned();
-        let mut fields = self.render_task_header(
-            session,
-            &record.id,
-            record.role,
-            &record.peer,
-            record.title.as_untrusted(),
-            &record.status,
-            decided,
-        );
-        fields.insert("kind".into(), "task".into());
+
+        let mut summary = self.render_task_summary(session, &list_item(record), consent);
+        add_task_notes(&mut summary.notes, record, start);
         let requester = match record.role {
-            TaskRole::Requester => {
-                let mut own_identity = Map::new();
-                insert_if_some(
-                    &mut own_identity,
-                    "address",
-                    session.address.as_ref().map(SessionAddress::as_str),
-                );
-                Value::Object(own_identity)
-            }
-            TaskRole::Executor => self.render_peer(&record.peer),
+            TaskRole::Requester => TaskRequester::Own { address: session.address.clone() },
+            TaskRole::Executor => TaskRequester::Peer(self.render_peer(&record.peer)),
         };
-        fields.insert("from".into(), requester);
-        insert_if_some(
-            &mut fields,
-            "chain",
-            self.render_delegation_chain(record.chain.as_ref(), &from),
-        );
-        insert_if_some(&mut fields, "followUps", self.render_follow_ups(record, &from));
-        insert_if_some(
-            &mut fields,
-            "note",
-            describe_delivery_stage(record.status.state, record.delivery.as_ref()),
-        );
-        let is_open_assignment =
-            record.role == TaskRole::Executor && !record.status.state.is_terminal();
-        if is_open_assignment {
-            insert_if_some(
-                &mut fields,
-                "note",
-                record.request.approved().map(notes::approval_note),
-            );
-        }
-        let unread_count = unread_follow_up_count(record);
-        if record.status.state.is_terminal() && unread_count > 0 {
-            fields.insert("note".into(), notes::unread_follow_ups(unread_count).into());
-        }
-        if let Some(late) = &record.late {
-            fields.insert("note".into(), notes::late_result(&state_word(late.state)).into());
-        }
-        if start.as_of > 0 && start.as_of != record.updated_at.0 {
-            let before = fields.get("note").and_then(Value::as_str);
-            let existing_note = before.map(|note| format!("{note} ")).unwrap_or_default();
-            fields.insert("note".into(), format!("{existing_note}{}", notes::CHANGED).into());
-        }
-        fields.insert("createdAt".into(), record.created_at.0.into());
-        fields.insert("updatedAt".into(), record.updated_at.0.into());
+        let header = TaskHeader {
+            summary,
+            from: requester,
+            follow_ups: self.render_follow_ups(record, &from),
+        };
         let mut output_budget = OutputBudget::new(self.max_answer_bytes());
-        output_budget.reserve(&Value::Object(fields.clone()));
+        output_budget.reserve(&header);
 
         let empty_message = A2aObject::default();
         let status = record.status.message.as_ref().unwrap_or(&empty_message);
         let mut history_sections = Vec::new();
         for message in &record.history {
-            let mut section_header = Map::new();
-            section_header.insert("author".into(), authors.request.as_str().into());
-            section_header.insert("from".into(), "requester".into());
             let kind = FenceKind::Task;
             history_sections.push(AuthoredParts {
                 lineage: None,
@@ -250,12 +235,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 from: &from,
                 kind,
                 object: message,
-                beside: section_header,
+                header: SectionHeader::Request { author: authors.request, from: "requester" },
             });
         }
         let mut artifact_sections = Vec::new();
         for artifact in &record.artifacts {
-            let beside = self.render_artifact_header(artifact, authors.report, &from);
+            let header = self.render_artifact_header(artifact, authors.report, &from);
             let kind = FenceKind::Artifact;
             artifact_sections.push(AuthoredParts {
                 lineage: None,
@@ -263,7 +248,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 from: &from,
                 kind,
                 object: artifact,
-                beside,
+                header,
             });
         }
         // The requester already knows the request, so show them the results first.
@@ -280,42 +265,35 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             from: &from,
             kind: FenceKind::Status,
             object: status,
-            beside: Map::new(),
+            header: SectionHeader::Empty {},
         }];
         sections.extend(first);
         sections.extend(second);
-        let section_headers: Vec<Map<String, Value>> =
-            sections.iter().map(|section| section.beside.clone()).collect();
+
         let section = current_section_index(start.section, first_group_len);
         let start = PartReadPosition { section, as_of: record.updated_at.0, ..start };
         let page = self.render_page(&sections, start, &mut output_budget);
+
+        let mut status_parts = None;
         let mut history = Vec::new();
         let mut artifacts = Vec::new();
         for (number, parts) in page.shown {
             if number == 0 {
-                if fields.contains_key("statusTruncated") {
-                    fields.insert("statusParts".into(), parts.into());
-                }
+                status_parts = header.summary.status_truncated.then_some(parts);
                 continue;
             }
-            let mut members = section_headers.get(number).cloned().unwrap_or_default();
-            members.insert("parts".into(), parts.into());
+            let Some(section) = sections.get(number) else { continue };
             let is_in_first_group = number <= first_group_len;
             let target_list =
                 if is_in_first_group == is_requester { &mut artifacts } else { &mut history };
-            target_list.push(Value::Object(members));
+            target_list.push(TaskSection { header: section.header.clone(), parts });
         }
-        fields.insert("history".into(), history.into());
-        fields.insert("artifacts".into(), artifacts.into());
-        if let Some(next) = page.next {
-            fields.insert("truncated".into(), true.into());
-            let next = PartReadPosition {
-                section: stable_section_number(next.section, first_group_len),
-                ..next
-            };
-            fields.insert("cursor".into(), next.cursor().into());
-        }
-        Value::Object(fields)
+
+        let cursor = page.next.map(|next| {
+            let section = stable_section_number(next.section, first_group_len);
+            PartReadPosition { section, ..next }.cursor()
+        });
+        TaskOutput { header, status_parts, history, artifacts, truncated: cursor.is_some(), cursor }
     }
 
     fn render_artifact_header(
@@ -323,32 +301,28 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         artifact: &A2aObject,
         author: TextAuthor,
         from: &str,
-    ) -> Map<String, Value> {
+    ) -> SectionHeader {
         let member = |name| artifact.members().get(name).and_then(Value::as_str);
-        let mut fields = Map::new();
-        fields.insert("author".into(), author.as_str().into());
-        let id = member("artifactId").unwrap_or_default();
-        fields.insert("id".into(), self.a2a_id_text(id, from).into());
-        for name in ["name", "description"] {
-            let text = member(name).map(|text| {
-                let (start, _) = fitting_prefix(text, 2_000);
-                self.fence_or_sanitize(start, author, from, FenceKind::Name)
-            });
-            insert_if_some(&mut fields, name, text);
+        let render_member = |name| {
+            let (prefix, _) = fitting_prefix(member(name)?, 2_000);
+            Some(self.fence_or_sanitize(prefix, author, from, FenceKind::Name))
+        };
+        SectionHeader::Artifact {
+            author,
+            id: self.a2a_id_text(member("artifactId").unwrap_or_default(), from),
+            name: render_member("name"),
+            description: render_member("description"),
         }
-        fields
     }
 
-    fn render_follow_ups(&self, record: &TaskRecord, from: &str) -> Option<Vec<Value>> {
+    fn render_follow_ups(&self, record: &TaskRecord, from: &str) -> Option<Vec<FollowUpOutput>> {
         let all_follow_ups = record.follow_ups.as_ref()?;
-        let rendered_follow_ups = all_follow_ups.iter().map(|one| {
-            json!({
-                "id": one.envelope_id.as_str(),
-                "messageId": self.render_a2a_id(&one.message_id, from),
-                "at": one.at.0,
-                "stage": one.stage,
-                "unread": !was_read(one.stage),
-            })
+        let rendered_follow_ups = all_follow_ups.iter().map(|follow_up| FollowUpOutput {
+            id: follow_up.envelope_id,
+            message_id: self.render_a2a_id(&follow_up.message_id, from),
+            at: follow_up.at,
+            stage: follow_up.stage,
+            unread: !was_read(follow_up.stage),
         });
         Some(rendered_follow_ups.collect())
     }
@@ -360,12 +334,12 @@ mod tests {
 
     #[test]
     fn section_number_stays_stable_when_sections_are_added() {
-        for border in 0..4 {
+        for first_len in 0..4 {
             for number in 0..9 {
                 assert_eq!(
-                    current_section_index(stable_section_number(number, border), border),
+                    current_section_index(stable_section_number(number, first_len), first_len),
                     number,
-                    "{border}"
+                    "{first_len}"
                 );
             }
         }

@@ -27,7 +27,14 @@ pub struct ToolDefinition {
     /// Whether calling the tool twice has the same effect as calling it once.
     pub idempotent: bool,
     input: fn() -> Value,
-    output: fn() -> (Value, Value),
+    output: fn() -> ResultSchema,
+}
+
+/// The part of a result that hosts are promised. It names fewer fields than the result's type,
+/// because some hosts show it to the model in every request.
+struct ResultSchema {
+    required: &'static [&'static str],
+    properties: Value,
 }
 
 impl ToolDefinition {
@@ -102,35 +109,23 @@ impl ToolDefinition {
 
     /// Returns the schema of the tool's result, which also allows an error.
     pub fn output_schema(&self) -> Value {
-        let (required, properties) = (self.output)();
-        let mut properties = match properties {
-            Value::Object(properties) => properties,
-            _ => Map::new(),
-        };
-        properties.insert(
-            "error".into(),
-            json!({
-                "type": "object",
-                "properties": {
-                    "code": { "type": "string" },
-                    "message": { "type": "string" },
-                    "remedy": { "type": "string" },
-                },
-                "required": ["code", "message", "remedy"],
-            }),
-        );
-        properties.insert(
-            "news".into(),
-            json!({
-                "type": "object",
-                "properties": { "unread": { "type": "integer" }, "tasks": { "type": "integer" } },
-            }),
-        );
-        let mut alternatives =
-            vec![json!({ "required": required }), json!({ "required": ["error"] })];
+        let ResultSchema { required, mut properties } = (self.output)();
+        let error_fields = ["code", "message", "remedy"];
+        properties["error"] = json!({
+            "type": "object", "properties": string_properties(&error_fields), "required": error_fields,
+        });
+        properties["news"] = json!({
+            "type": "object",
+            "properties": { "unread": { "type": "integer" }, "tasks": { "type": "integer" } },
+        });
+
+        let mut alternatives = vec![required, &["error"]];
         // A broadcast answers with a list of results.
-        alternatives
-            .extend(properties.contains_key("results").then(|| json!({ "required": ["results"] })));
+        if properties.get("results").is_some() {
+            alternatives.push(&["results"]);
+        }
+        let alternatives: Vec<_> =
+            alternatives.iter().map(|names| json!({ "required": names })).collect();
         json!({ "type": "object", "properties": properties, "anyOf": alternatives })
     }
 }
@@ -258,10 +253,12 @@ fn fill_descriptions(schema: &mut Value) {
 
 /// Adds a hint that the model always gets.
 fn with_hint(mut schema: Value, hint: &str) -> Value {
-    if let Some(members) = schema.as_object_mut() {
-        members.insert("description".into(), hint.into());
-    }
+    schema["description"] = hint.into();
     schema
+}
+
+fn type_schema(name: &str) -> Value {
+    json!({ "type": name })
 }
 
 fn object_schema(properties: Value, required: &[&str]) -> Value {
@@ -337,17 +334,17 @@ fn contacts_in() -> Value {
     )
 }
 
-fn contacts_out() -> (Value, Value) {
-    (
-        json!(["me", "persons", "channels", "more"]),
-        json!({
+fn contacts_out() -> ResultSchema {
+    ResultSchema {
+        required: &["me", "persons", "channels", "more"],
+        properties: json!({
             "me": { "type": "object" },
             "persons": { "type": "array", "items": { "type": "object", "required": ["person", "can", "agents"] } },
             "channels": { "type": "array", "items": { "type": "object" } },
             "more": { "type": "boolean" },
             "cursor": { "type": "string" },
         }),
-    )
+    }
 }
 
 fn send_in() -> Value {
@@ -375,8 +372,8 @@ fn send_in() -> Value {
     )
 }
 
-fn send_out() -> (Value, Value) {
-    let mut string_fields = string_properties(&[
+fn send_out() -> ResultSchema {
+    let mut properties = string_properties(&[
         "to",
         "id",
         "stage",
@@ -391,9 +388,9 @@ fn send_out() -> (Value, Value) {
         "state",
         "key",
     ]);
-    string_fields["answer"] = json!({ "type": "object" });
-    string_fields["results"] = json!({ "type": "array" });
-    (json!(["to", "id", "stage", "note"]), string_fields)
+    properties["answer"] = type_schema("object");
+    properties["results"] = type_schema("array");
+    ResultSchema { required: &["to", "id", "stage", "note"], properties }
 }
 
 fn inbox_in() -> Value {
@@ -408,16 +405,16 @@ fn inbox_in() -> Value {
     )
 }
 
-fn inbox_out() -> (Value, Value) {
-    (
-        json!(["items", "unread", "more"]),
-        json!({
+fn inbox_out() -> ResultSchema {
+    ResultSchema {
+        required: &["items", "unread", "more"],
+        properties: json!({
             "items": { "type": "array", "items": { "type": "object", "required": ["id", "kind", "from", "preview"] } },
             "unread": { "type": "integer" },
             "more": { "type": "boolean" },
             "cursor": { "type": "string" },
         }),
-    )
+    }
 }
 
 fn read_in() -> Value {
@@ -438,7 +435,7 @@ fn read_in() -> Value {
     )
 }
 
-fn read_out() -> (Value, Value) {
+fn read_out() -> ResultSchema {
     let mut properties = string_properties(&[
         "kind",
         "id",
@@ -449,15 +446,12 @@ fn read_out() -> (Value, Value) {
         "stage",
         "cursor",
     ]);
-    if let Value::Object(properties) = &mut properties {
-        for list in ["parts", "history", "artifacts", "lines", "entries"] {
-            properties
-                .insert(list.into(), json!({ "type": "array", "items": { "type": "object" } }));
-        }
-        properties.insert("truncated".into(), json!({ "type": "boolean" }));
-        properties.insert("more".into(), json!({ "type": "boolean" }));
+    for list in ["parts", "history", "artifacts", "lines", "entries"] {
+        properties[list] = json!({ "type": "array", "items": { "type": "object" } });
     }
-    (json!(["kind"]), properties)
+    properties["truncated"] = type_schema("boolean");
+    properties["more"] = type_schema("boolean");
+    ResultSchema { required: &["kind"], properties }
 }
 
 fn search_in() -> Value {
@@ -471,14 +465,14 @@ fn search_in() -> Value {
     )
 }
 
-fn search_out() -> (Value, Value) {
-    (
-        json!(["hits", "more"]),
-        json!({
+fn search_out() -> ResultSchema {
+    ResultSchema {
+        required: &["hits", "more"],
+        properties: json!({
             "hits": { "type": "array", "items": { "type": "object", "required": ["conversation", "id", "text"] } },
             "more": { "type": "boolean" },
         }),
-    )
+    }
 }
 
 const STATES: [&str; 8] = [
@@ -506,15 +500,15 @@ fn tasks_in() -> Value {
     )
 }
 
-fn tasks_out() -> (Value, Value) {
-    (
-        json!(["tasks", "total"]),
-        json!({
+fn tasks_out() -> ResultSchema {
+    ResultSchema {
+        required: &["tasks", "total"],
+        properties: json!({
             "tasks": { "type": "array", "items": { "type": "object", "required": ["taskId", "role", "state", "title"] } },
             "total": { "type": "integer" },
             "cursor": { "type": "string" },
         }),
-    )
+    }
 }
 
 fn task_update_in() -> Value {
@@ -540,11 +534,11 @@ fn task_update_in() -> Value {
     )
 }
 
-fn task_update_out() -> (Value, Value) {
-    (
-        json!(["taskId", "state", "note"]),
-        string_properties(&["taskId", "state", "artifactId", "note"]),
-    )
+fn task_update_out() -> ResultSchema {
+    ResultSchema {
+        required: &["taskId", "state", "note"],
+        properties: string_properties(&["taskId", "state", "artifactId", "note"]),
+    }
 }
 
 fn task_cancel_in() -> Value {
@@ -557,18 +551,16 @@ fn task_cancel_in() -> Value {
     )
 }
 
-fn task_cancel_out() -> (Value, Value) {
+fn task_cancel_out() -> ResultSchema {
     let mut properties = string_properties(&["taskId", "state", "note"]);
-    if let Value::Object(properties) = &mut properties {
-        properties.insert("sent".into(), json!({ "type": "boolean" }));
-    }
-    (json!(["taskId", "state", "sent", "note"]), properties)
+    properties["sent"] = type_schema("boolean");
+    ResultSchema { required: &["taskId", "state", "sent", "note"], properties }
 }
 
 fn string_properties(names: &[&str]) -> Value {
     names
         .iter()
-        .map(|name| ((*name).to_owned(), json!({ "type": "string" })))
+        .map(|name| ((*name).to_owned(), type_schema("string")))
         .collect::<Map<_, _>>()
         .into()
 }

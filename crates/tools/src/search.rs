@@ -7,7 +7,6 @@ use messaging_ipc::current::call::Search as Find;
 use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::Search as FindParams;
 use messaging_ipc::scalars::{Count, Room as Chat};
-use serde_json::{Value, json};
 
 use crate::AgentTools;
 use crate::address::ResolvedToolAddress;
@@ -16,14 +15,15 @@ use crate::conversation::OMITTED_COPIES;
 use crate::error::ToolError;
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
+use crate::results::conversation::SearchOutput;
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn search(
         &self,
         session: &ToolSession,
-        asked: SearchToolArgs,
-    ) -> Result<Value, ToolError> {
-        let search_targets = match asked.with {
+        args: SearchToolArgs,
+    ) -> Result<SearchOutput, ToolError> {
+        let search_targets = match args.with {
             Some(with) => {
                 let resolved_address = self.resolve_address(with, session).await?;
                 self.check_access(&resolved_address)?;
@@ -62,12 +62,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut hits: Vec<ChatLine> = Vec::new();
         for (at, conversation) in rooms.into_iter().enumerate() {
             let params = FindParams {
-                query: asked.query.clone(),
+                query: args.query.clone(),
                 conversation,
-                limit: Count::clamped(asked.limit.value()),
+                limit: Count::clamped(args.limit.value()),
             };
             let search_result = match search_targets.get(at) {
-                Some(place) => self.ask_at::<Find>(&params.into(), place, false).await?,
+                Some(place) => self.call_for_address::<Find>(&params.into(), place, false).await?,
                 None => self.call_daemon::<Find>(&params.into()).await?,
             };
             has_more |= search_result.more;
@@ -80,17 +80,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut rendered_hits = Vec::new();
         for line in &hits {
             let hit = self.render_search_hit(line);
-            if rendered_hits.len() >= asked.limit.as_usize() || !output_budget.reserve(&hit) {
+            if rendered_hits.len() >= args.limit.as_usize() || !output_budget.reserve(&hit) {
                 has_more = true;
                 break;
             }
             rendered_hits.push(hit);
         }
 
-        let mut answer = json!({ "hits": rendered_hits, "more": has_more });
-        if omits_copies {
-            answer["omitted"] = format!("Some messages were not searched, {OMITTED_COPIES}").into();
-        }
-        Ok(answer)
+        let omitted =
+            omits_copies.then(|| format!("Some messages were not searched, {OMITTED_COPIES}"));
+        Ok(SearchOutput { hits: rendered_hits, more: has_more, omitted })
     }
 }

@@ -24,9 +24,10 @@ use serde_json::{Map, Value, json};
 use crate::address::{ResolvedToolAddress, ToolRecipients};
 use crate::arguments::SendToolArgs;
 use crate::error::ToolError;
-use crate::fencing::insert_if_some;
 use crate::files::text_only_parts;
 use crate::link::{AgentLink, ToolSession};
+use crate::results::Notes;
+use crate::results::mail::{ExpectedDelivery, SendOutput, SentMessage, WaitOutput};
 use crate::schema::ToolDefinition;
 use crate::{AgentTools, notes};
 
@@ -81,17 +82,17 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn send(
         &self,
         session: &ToolSession,
-        asked: SendToolArgs,
+        args: SendToolArgs,
         call: &Value,
         arguments: &Value,
-    ) -> Result<Value, ToolError> {
-        let to = match asked.to.clone() {
+    ) -> Result<SendOutput, ToolError> {
+        let to = match args.to.clone() {
             ToolRecipients::One(to) => to,
             ToolRecipients::Group(to) => {
-                return self.broadcast(session, to, asked, (call, arguments)).await;
+                return self.broadcast(session, to, args, (call, arguments)).await;
             }
         };
-        let until = asked
+        let until = args
             .wait
             .map(|wait| self.link().now().saturating_add(wait.value().saturating_mul(1_000)));
         let resolved_address = self.resolve_address(to, session).await?;
@@ -106,22 +107,22 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             ResolvedToolAddress::Agent(address) => Some(address),
             _ => None,
         };
-        if asked.ask && agent.is_none() {
+        if args.ask && agent.is_none() {
             return Err(ToolError::invalid_field("ask", "only an agent can be asked"));
         }
-        if asked.wait.is_some() && agent.is_none() {
+        if args.wait.is_some() && agent.is_none() {
             return Err(ToolError::invalid_field("wait", "only an agent can answer"));
         }
-        if asked.require_reply == Some(true) && agent.is_none() {
+        if args.require_reply == Some(true) && agent.is_none() {
             return Err(ToolError::invalid_field(
                 "requireReply",
                 "only an agent can be required to reply",
             ));
         }
-        if asked.request.is_some() && !matches!(resolved_address, ResolvedToolAddress::Own(_)) {
+        if args.request.is_some() && !matches!(resolved_address, ResolvedToolAddress::Own(_)) {
             return Err(ToolError::invalid_field("request", "only with to \"me\""));
         }
-        if asked.on_behalf_of.is_some() && !asked.ask {
+        if args.on_behalf_of.is_some() && !args.ask {
             return Err(ToolError::invalid_field("onBehalfOf", "only with ask"));
         }
         if !self.is_allowed_recipient(&resolved_address, session).await {
@@ -135,15 +136,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             })?;
         }
 
-        let text = Part::text(asked.text.into_string());
+        let text = Part::text(args.text.into_string());
         let mut params =
             SendParams::new(session.key.clone(), target, text_only_parts(text.clone())?);
-        params.kind = asked.ask.then_some(TaskOrMessage::Task);
+        params.kind = args.ask.then_some(TaskOrMessage::Task);
         params.metadata = reply_metadata(
-            if agent.is_some() { asked.require_reply } else { None },
-            until.is_some() && !asked.ask,
+            if agent.is_some() { args.require_reply } else { None },
+            until.is_some() && !args.ask,
         );
-        let (key, if_unknown) = match asked.key {
+        let (key, if_unknown) = match args.key {
             Some(key) => (key, "it may have been sent under your key".to_owned()),
             None => {
                 let idempotency_key = self.derive_idempotency_key(call, arguments)?;
@@ -153,8 +154,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
         };
         params.idempotency_key = Some(key);
-        params.request = asked.request.map(|request| ContactWish { contact: request.contact });
-        if let Some(reference) = asked.reply_to {
+        params.request = args.request.map(|request| ContactWish { contact: request.contact });
+        if let Some(reference) = args.reply_to {
             let id = self.resolve("replyTo", reference, &session.key, false).await?;
             let task = match agent {
                 Some(_) => self.find_task(session, &id, TaskRole::Requester).await?,
@@ -162,7 +163,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             };
             match (task, agent) {
                 (Some(task), Some(address)) => {
-                    if asked.ask || !is_task_executor(address, &task) {
+                    if args.ask || !is_task_executor(address, &task) {
                         let error_message =
                             "a follow-up goes to the agent that runs the task, without ask";
                         return Err(ToolError::invalid_field("replyTo", error_message));
@@ -177,7 +178,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 _ => params.reply_to = Some(id),
             }
         }
-        if let Some(reference) = asked.on_behalf_of {
+        if let Some(reference) = args.on_behalf_of {
             let key = &session.key;
             let id = self.resolve_task("onBehalfOf", reference, key, TaskRole::Executor).await?;
             let task =
@@ -202,10 +203,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             task_id: params.task_id,
         };
         let (parts, stored) =
-            self.build_parts(Some(text), asked.files.as_deref(), "files", &route).await?;
+            self.build_parts(Some(text), args.files.as_deref(), "files", &route).await?;
         params.parts = parts;
-        let sent =
-            self.ask_at::<MsgSend>(&params.clone().into(), &resolved_address, is_reply).await;
+        let sent = self
+            .call_for_address::<MsgSend>(&params.clone().into(), &resolved_address, is_reply)
+            .await;
         let sent = sent.map_err(|error| match error.code {
             Code::InvalidState if is_reply => ToolError { step: Some(notes::SEND_ANEW), ..error },
             _ => error,
@@ -238,60 +240,60 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         };
         let seems_offline =
             result.expect == Some(Expect::Offline) && result.stage == Stage::Accepted;
-        let is_cut_off = seems_offline && until.is_none() && self.is_device_offline().await;
-        let mut shown = self.send_result(
+        let is_offline = seems_offline && until.is_none() && self.is_device_offline().await;
+        let mut output = self.render_sent(
             &result,
             &resolved_address,
-            asked.ask,
+            args.ask,
             is_suggested_request,
-            is_cut_off,
+            is_offline,
         );
-        insert_if_some(&mut shown, "upload", uploading);
-        if agent.is_some() && is_continuation && !asked.ask {
-            insert_if_some(&mut shown, "note", notes::reply_note(&result));
-        }
-        if let Some(contacts) = &contacts
-            && let Some(note) = shown.get("note").and_then(Value::as_str)
+        output.upload = uploading;
+        if agent.is_some()
+            && is_continuation
+            && !args.ask
+            && let Some(note) = notes::reply_note(&result)
         {
-            let note = with_recipient_advice(note, contacts, &result);
-            shown.insert("note".into(), note.into());
+            // A reply may arrive sooner than the general note says.
+            output.notes = Notes::one(note);
         }
+        if let Some(contacts) = &contacts {
+            add_recipient_advice(&mut output.notes, contacts, &result);
+        }
+
         if let Some(state) = self.fetch_delay(session, &result).await {
+            // The message has not left this device, so the notes on its arrival would mislead.
             let is_held_here = state.held_for.is_some();
             if is_held_here {
-                shown.insert("expect".into(), "on_consent".into());
-                shown.insert("note".into(), notes::HELD_HERE.into());
+                output.expect = Some(ExpectedDelivery::OnConsent);
+                output.notes = Notes::one(notes::HELD_HERE);
             } else {
-                shown.insert("waiting".into(), json!(state.waiting));
-                shown.insert("note".into(), notes::deferred_by_relay(state.delay).into());
+                output.waiting = state.waiting;
+                output.notes = Notes::one(notes::deferred_by_relay(state.delay));
             }
             if until.is_some() && (is_held_here || state.delay.is_some_and(Delay::stops_all)) {
                 // No answer can come until a person acts.
-                shown.insert("outcome".into(), Outcome::Pending.as_str().into());
-                insert_if_some(
-                    &mut shown,
-                    "key",
-                    params.idempotency_key.as_ref().map(Printable::as_str),
-                );
-                return Ok(Value::Object(shown));
+                output.wait = Some(WaitOutput::pending(params.idempotency_key));
+                return Ok(SendOutput::One(Box::new(output)));
             }
         }
+
         let expects_reply =
             agent.is_some() && (params.reply_to.is_none() || params.metadata.is_some());
         let wakes_on_reply = expects_reply && self.link().can_be_woken();
-        let Some(until) = until else {
-            return Ok(with_wake_note(Value::Object(shown), wakes_on_reply));
-        };
         let key = params.idempotency_key;
-        let wait_result =
-            self.wait_for_outcome(session, &result, key.clone(), until, shown.clone()).await;
-        // The send succeeded, so a failed wait must not look like a failed send.
-        Ok(wait_result.map(|shown| with_wake_note(shown, wakes_on_reply)).unwrap_or_else(|error| {
-            shown.insert("outcome".into(), Outcome::Pending.as_str().into());
-            insert_if_some(&mut shown, "key", key.as_ref().map(Printable::as_str));
-            shown.insert("note".into(), notes::wait_failed(error.code).into());
-            Value::Object(shown)
-        }))
+        if let Some(until) = until
+            && let Err(error) = self
+                .wait_for_outcome(session, &result, key.clone(), until, wakes_on_reply, &mut output)
+                .await
+        {
+            // The send succeeded, so a failed wait must not look like a failed send.
+            output.wait = Some(WaitOutput::pending(key));
+            output.notes = Notes::one(notes::wait_failed(error.code));
+        } else if wakes_on_reply && may_still_be_answered(&output) {
+            output.notes.push(notes::WAKES);
+        }
+        Ok(SendOutput::One(Box::new(output)))
     }
 
     /// Returns why the relay or the judge is delaying the message just sent, if it is. In a team, it waits for the
@@ -314,43 +316,47 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
     }
 
-    pub(crate) fn send_result(
+    pub(crate) fn render_sent(
         &self,
         result: &SendResult,
         place: &ResolvedToolAddress,
         ask: bool,
         suggested: bool,
-        is_cut_off: bool,
-    ) -> Map<String, Value> {
-        let line = !matches!(place, ResolvedToolAddress::Agent(_));
-        let mut note = match (line, suggested) {
+        is_offline: bool,
+    ) -> SentMessage {
+        let is_chat = !matches!(place, ResolvedToolAddress::Agent(_));
+        let mut notes = Notes::one(match (is_chat, suggested) {
             (true, true) => notes::SUGGESTED.to_owned(),
             (true, false) => notes::POSTED.to_owned(),
-            (false, _) if is_cut_off => notes::CUT_OFF.to_owned(),
+            (false, _) if is_offline => notes::DEVICE_OFFLINE.to_owned(),
             (false, _) => notes::send_note(result),
-        };
+        });
         if ask
             && !matches!(result.stage, Stage::Rejected | Stage::Expired)
             && !self.link().can_be_woken()
         {
-            note = format!("{note} {}", notes::TASK);
+            notes.push(notes::CHECK_TASK_STATE);
         }
         let from = result.to.as_str();
-        let mut fields = Map::new();
-        fields.insert("to".into(), from.into());
-        fields.insert("id".into(), result.envelope_id.as_str().into());
-        fields.insert("stage".into(), json!(result.stage));
-        fields.insert("messageId".into(), self.a2a_id_text(&result.message_id, from).into());
-        fields.insert("contextId".into(), self.render_a2a_id(&result.context_id, from).into());
-        insert_if_some(&mut fields, "taskId", result.task_id.as_ref().map(Ulid::as_str));
-        insert_if_some(&mut fields, "code", result.code.map(messaging_core::code::Code::as_str));
-        let delivery_expectation = match result.stage {
-            Stage::Held => Some(json!("on_consent")),
-            _ => result.expect.map(|expect| json!(expect)),
+        let expect = match result.stage {
+            Stage::Held => Some(ExpectedDelivery::OnConsent),
+            _ => result.expect.map(ExpectedDelivery::Estimated),
         };
-        insert_if_some(&mut fields, "expect", delivery_expectation);
-        fields.insert("note".into(), note.into());
-        fields
+
+        SentMessage {
+            to: result.to.clone(),
+            id: result.envelope_id,
+            stage: result.stage,
+            message_id: self.a2a_id_text(&result.message_id, from),
+            context_id: self.render_a2a_id(&result.context_id, from),
+            task_id: result.task_id,
+            code: result.code,
+            expect,
+            upload: None,
+            waiting: None,
+            wait: None,
+            notes,
+        }
     }
 
     /// Looks up the task with this id in which the session has `role`.
@@ -376,7 +382,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         arguments: &Value,
     ) -> Result<Printable<1, 128>, ToolError> {
         // A client's call id may be an integer too large for wire JSON. If so, hash it as a string.
-        let id = if jcs::canonical(call).is_ok() { call.clone() } else { json!(call.to_string()) };
+        let id = if jcs::canonical(call).is_ok() { call.clone() } else { call.to_string().into() };
         let key_input = json!({ "instance": self.options().instance, "id": id, "args": arguments });
         let invalid_json_error = || {
             ToolError::new(
@@ -391,33 +397,23 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 }
 
 /// Adds to a send's note that it may need approval, and names a share that could answer sooner.
-fn with_recipient_advice(note: &str, contacts: &Contacts, sent: &SendResult) -> String {
+fn add_recipient_advice(send_notes: &mut Notes, contacts: &Contacts, sent: &SendResult) {
     let needs_approval = contacts.may_ask_first(&sent.to);
-    let note = if needs_approval { format!("{} {note}", notes::FIRST) } else { note.to_owned() };
+    if needs_approval {
+        send_notes.push_front(notes::MAY_NEED_APPROVAL);
+    }
 
     let is_delayed = needs_approval
         || matches!(sent.expect, Some(Expect::Offline | Expect::Kept | Expect::NextPrompt));
-    match contacts.alternative_share(&sent.to) {
-        Some(share) if is_delayed && sent.task_id.is_none() => {
-            format!("{note} {}", notes::suggest_share(share))
-        }
-        _ => note,
+    if is_delayed && sent.task_id.is_none() {
+        send_notes.extend(contacts.alternative_share(&sent.to).map(notes::suggest_share));
     }
 }
 
-/// Tells the agent that it need not poll, if the answer is still to come and `wakes` it.
-fn with_wake_note(mut shown: Value, wakes: bool) -> Value {
-    let has_failed = matches!(shown["stage"].as_str(), Some("rejected" | "expired"));
-    let is_pending = matches!(shown["outcome"].as_str(), None | Some("pending" | "held"));
-    if wakes
-        && is_pending
-        && !has_failed
-        && let Some(note) = shown["note"].as_str()
-    {
-        let note = note.replace(notes::UNANSWERED, "No answer yet.");
-        shown["note"] = format!("{note} {}", notes::WAKES).into();
-    }
-    shown
+fn may_still_be_answered(sent: &SentMessage) -> bool {
+    let outcome = sent.wait.as_ref().map(|wait| wait.outcome);
+    !matches!(sent.stage, Stage::Rejected | Stage::Expired)
+        && matches!(outcome, None | Some(Outcome::Pending | Outcome::Held))
 }
 
 /// Whether an address names the executor of a task.

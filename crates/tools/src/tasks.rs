@@ -16,27 +16,27 @@ use messaging_ipc::params::task::{
     ArtifactParam, Cancel as CancelParams, ListTasks, Update as UpdateParams,
 };
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::{ConsentClass, Part, TaskListItem, TaskRole};
-use serde_json::{Map, Value, json};
+use messaging_ipc::shapes::{Part, TaskRole};
+use serde_json::Value;
 
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{
     TaskCancelToolArgs, TaskRoleFilter, TaskUpdateToolArgs, TasksToolArgs, state_word,
 };
 use crate::error::ToolError;
-use crate::fencing::{from_of, insert_if_some};
 use crate::link::{AgentLink, ToolSession};
 use crate::output_budget::OutputBudget;
-use crate::read_task::describe_delivery_stage;
+use crate::results::Notes;
+use crate::results::tasks::{TaskCancelOutput, TaskUpdateOutput, TasksOutput};
 use crate::{AgentTools, notes};
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn tasks(
         &self,
         session: &ToolSession,
-        asked: TasksToolArgs,
-    ) -> Result<Value, ToolError> {
-        let peer = match asked.with.clone() {
+        args: TasksToolArgs,
+    ) -> Result<TasksOutput, ToolError> {
+        let peer = match args.with.clone() {
             None => None,
             Some(with) => match self.resolve_address(with, session).await? {
                 ResolvedToolAddress::Agent(address) => {
@@ -45,11 +45,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 _ => return Err(ToolError::invalid_field("with", "an agent")),
             },
         };
-        let state = asked.state.map(|state| List::new(state.states())).transpose();
+        let state = args.state.map(|state| List::new(state.states())).transpose();
 
         let mut params = ListTasks {
             key: session.key.clone(),
-            role: asked.role.map(|role| match role {
+            role: args.role.map(|role| match role {
                 TaskRoleFilter::Mine => TaskRole::Requester,
                 TaskRoleFilter::Asked => TaskRole::Executor,
             }),
@@ -57,8 +57,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             context_id: None,
             peer,
             updated_after: None,
-            limit: Count::clamped(asked.limit.value()),
-            cursor: asked.cursor.clone(),
+            limit: Count::clamped(args.limit.value()),
+            cursor: args.cursor.clone(),
         };
         let mut page = self.call_daemon::<TaskList>(&params).await?;
 
@@ -68,11 +68,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         for task in &page.tasks {
             let class = self.request_consent_class(session, task.role, task.request_id).await?;
             consent_classes.extend(class.map(|class| (task.id, class)));
-            let value = self.task_list_row(session, task, class);
-            if !output_budget.reserve(&value) {
+            let summary = self.render_task_summary(session, task, class);
+            if !output_budget.reserve(&summary) {
                 break;
             }
-            rendered_tasks.push((task.id, value));
+            rendered_tasks.push(summary);
         }
 
         if rendered_tasks.len() < page.tasks.len() {
@@ -87,46 +87,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     // The task may have arrived since the first fetch.
                     None => self.request_consent_class(session, task.role, task.request_id).await?,
                 };
-                rendered_tasks.push((task.id, self.task_list_row(session, task, consent_class)));
+                rendered_tasks.push(self.render_task_summary(session, task, consent_class));
             }
         }
-        for (id, _) in &rendered_tasks {
-            self.mark_task_shown(id);
+        for task in &rendered_tasks {
+            self.mark_task_shown(&task.task_id);
         }
 
-        let tasks: Vec<Value> = rendered_tasks.into_iter().map(|(_, value)| value).collect();
-        let mut answer = Map::new();
-        answer.insert("tasks".into(), tasks.into());
-        answer.insert("total".into(), page.total.into());
-        insert_if_some(&mut answer, "cursor", page.next_cursor);
-        Ok(Value::Object(answer))
-    }
-
-    fn task_list_row(
-        &self,
-        session: &ToolSession,
-        task: &TaskListItem,
-        decided: Option<ConsentClass>,
-    ) -> Value {
-        let title = task.title.as_untrusted();
-        let role = task.role;
-        let peer = &task.peer;
-        let status = &task.status;
-        let mut fields =
-            self.render_task_header(session, &task.id, role, peer, title, status, decided);
-        insert_if_some(
-            &mut fields,
-            "note",
-            describe_delivery_stage(status.state, task.delivery.as_ref()),
-        );
-        insert_if_some(
-            &mut fields,
-            "chain",
-            self.render_delegation_chain(task.chain.as_ref(), from_of(&task.peer)),
-        );
-        fields.insert("createdAt".into(), task.created_at.0.into());
-        fields.insert("updatedAt".into(), task.updated_at.0.into());
-        Value::Object(fields)
+        Ok(TasksOutput { tasks: rendered_tasks, total: page.total, cursor: page.next_cursor })
     }
 
     /// Completes an address with its device label from the contact list.
@@ -152,28 +120,28 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(crate) async fn task_update(
         &self,
         session: &ToolSession,
-        asked: TaskUpdateToolArgs,
-    ) -> Result<Value, ToolError> {
-        if asked.state.is_none() && asked.artifact.is_none() {
+        args: TaskUpdateToolArgs,
+    ) -> Result<TaskUpdateOutput, ToolError> {
+        if args.state.is_none() && args.artifact.is_none() {
             return Err(ToolError::invalid_field("state", "a state, an artifact or both"));
         }
-        if asked.text.is_some() && asked.state.is_none() {
+        if args.text.is_some() && args.state.is_none() {
             return Err(ToolError::invalid_field("text", "only with state"));
         }
-        if (asked.append || asked.last.is_some()) && asked.artifact.is_none() {
+        if (args.append || args.last.is_some()) && args.artifact.is_none() {
             return Err(ToolError::invalid_field("append", "append and last need an artifact"));
         }
 
-        let is_unnamed = asked.artifact.as_ref().is_some_and(|artifact| artifact.id.is_none());
-        let message = match asked.text {
+        let is_unnamed = args.artifact.as_ref().is_some_and(|artifact| artifact.id.is_none());
+        let message = match args.text {
             Some(text) => Some(crate::files::text_only_parts(Part::text(text.into_string()))?),
             None => None,
         };
         let task_id =
-            self.resolve_task("taskId", asked.task_id, &session.key, TaskRole::Executor).await?;
+            self.resolve_task("taskId", args.task_id, &session.key, TaskRole::Executor).await?;
 
         let mut stored_files = Vec::new();
-        let artifact = match asked.artifact {
+        let artifact = match args.artifact {
             Some(artifact) => {
                 let text = artifact.text.map(|text| Part::text(text.into_string()));
                 let name = artifact.name.map(|name| Str::new(name.into_string())).transpose();
@@ -202,11 +170,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let params = UpdateParams {
             key: session.key.clone(),
             task_id,
-            state: asked.state.map(|state| state.0),
+            state: args.state.map(|state| state.0),
             message,
             artifact,
-            append: asked.append,
-            last_chunk: asked.last,
+            append: args.append,
+            last_chunk: args.last,
             metadata: None,
         };
         let update_result = self.call_daemon::<Update>(&params).await;
@@ -225,27 +193,29 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             self.mark_read(session, task.request_id).await;
         }
 
-        let mut fields = Map::new();
-        fields.insert("taskId".into(), task.id.as_str().into());
-        fields.insert("state".into(), state_word(task.status.state).into());
         // Return the generated id, which later chunks of the artifact need.
-        let made = if is_unnamed { task.artifacts.last() } else { None };
-        let id = made.and_then(|made| made.members().get("artifactId")).and_then(Value::as_str);
-        insert_if_some(&mut fields, "artifactId", id);
-        fields.insert("note".into(), notes::UPDATED.into());
-        Ok(Value::Object(fields))
+        let artifact = if is_unnamed { task.artifacts.last() } else { None };
+        let id = artifact
+            .and_then(|artifact| artifact.members().get("artifactId"))
+            .and_then(Value::as_str);
+        Ok(TaskUpdateOutput {
+            task_id: task.id,
+            state: state_word(task.status.state),
+            artifact_id: id.map(str::to_owned),
+            notes: Notes::one(notes::UPDATED),
+        })
     }
 
     pub(crate) async fn task_cancel(
         &self,
         session: &ToolSession,
-        asked: TaskCancelToolArgs,
-    ) -> Result<Value, ToolError> {
-        let reason = asked.reason.map(|reason| Str::new(reason.into_string())).transpose();
+        args: TaskCancelToolArgs,
+    ) -> Result<TaskCancelOutput, ToolError> {
+        let reason = args.reason.map(|reason| Str::new(reason.into_string())).transpose();
         let params = CancelParams {
             key: session.key.clone(),
             task_id: self
-                .resolve_task("taskId", asked.task_id, &session.key, TaskRole::Requester)
+                .resolve_task("taskId", args.task_id, &session.key, TaskRole::Requester)
                 .await?,
             reason: reason.map_err(|_| ToolError::invalid_field("reason", "too long"))?,
         };
@@ -260,11 +230,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         } else if cancel_result.task.status.state == TaskState::Canceled {
             notes::CANCELED
         } else {
-            notes::CANCEL_NOT
+            notes::ALREADY_ENDED
         };
-        Ok(json!({
-            "taskId": cancel_result.task.id.as_str(), "state": state_word(cancel_result.task.status.state),
-            "sent": cancel_result.sent, "note": note,
-        }))
+        Ok(TaskCancelOutput {
+            task_id: cancel_result.task.id,
+            state: state_word(cancel_result.task.status.state),
+            sent: cancel_result.sent,
+            notes: Notes::one(note),
+        })
     }
 }

@@ -8,6 +8,7 @@ mod lists;
 mod placeholders;
 mod reading;
 mod references;
+mod results;
 mod sending;
 
 use std::future::Future;
@@ -21,9 +22,10 @@ use messaging_core::ids::{ChannelName, SessionAddress, SessionName};
 use messaging_core::testing::SeededRandom;
 use messaging_ipc::methods::Method;
 use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::Worker;
 use serde_json::{Value, json};
 
-use crate::link::{AgentLink, LinkError, ToolSession};
+use crate::link::{AgentLink, LinkError, SpawnRequest, ToolSession};
 use crate::{ANSWER_BYTES, AgentTools, AgentToolsOptions, ToolCallResult};
 
 const KEY: &str = "kkkkkkkkkkkkkkkkkkkkkkkk";
@@ -59,6 +61,14 @@ impl AgentLink for MockToolsDaemon {
         self.clock.store(until, Ordering::Relaxed);
     }
 
+    fn has_workers(&self) -> bool {
+        true
+    }
+
+    async fn spawn(&self, _: &ToolSession, _: SpawnRequest) -> Result<Worker, LinkError> {
+        Ok(serde_json::from_value(results::ended_worker()).unwrap())
+    }
+
     async fn call(&self, method: Method, params: Value) -> Result<Value, LinkError> {
         self.calls.lock().unwrap().push((method.name().to_owned(), params.clone()));
         (self.script)(method.name(), &params).map_err(|code| LinkError::new(code, code.meaning()))
@@ -88,7 +98,10 @@ fn tools(
 
 impl ToolsUnderTest {
     fn run(&self, tool: &str, arguments: Value) -> ToolCallResult {
-        wait(self.call(&format!("messaging_{tool}"), arguments, &json!(1))).unwrap()
+        let tool = format!("messaging_{tool}");
+        let answer = wait(self.call(&tool, arguments, &json!(1))).unwrap();
+        results::assert_fits_schema(&tool, &answer);
+        answer
     }
 
     #[track_caller]

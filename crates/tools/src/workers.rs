@@ -19,20 +19,25 @@ use messaging_ipc::params::worker::{GetObserved, ListWorkers, StopWorkers, WaitF
 use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::{Activity, ActivityState, WorkState, Worker};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::AgentTools;
 use crate::error::ToolError;
 use crate::link::{AgentLink, SpawnRequest, ToolSession};
 use crate::output_budget::OutputBudget;
+use crate::results::Notes;
+use crate::results::workers::{
+    EndedWorkerOutput, NoteOutput, PeekOutput, PeekedStatus, PeekedTurn, SpawnOutput,
+    WorkerListOutput, WorkerOutput, WorkersOutput,
+};
+use crate::{AgentTools, notes};
 
 /// The longest wait in a single daemon call, in ms. Between calls, a wait checks for permission
 /// prompts.
 const POLL_MS: u64 = 1_000;
 /// The shortest piece of an output that is worth showing, in bytes.
-const LEAST_OUTPUT: usize = 64;
+const MIN_OUTPUT_BYTES: usize = 64;
 
-const LIST: &str = "call messaging_workers with action list.";
+const LIST_REMEDY: &str = "call messaging_workers with action list.";
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -66,7 +71,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         session: &ToolSession,
         mut request: SpawnRequest,
         (call, arguments): (&Value, &Value),
-    ) -> Result<Value, ToolError> {
+    ) -> Result<SpawnOutput, ToolError> {
         request.key =
             Some(request.key.map_or_else(|| self.derive_idempotency_key(call, arguments), Ok)?);
         if let Some(name) = request.resume.clone() {
@@ -79,34 +84,38 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 "ask your person to install that harness, or choose another.",
             )
         })?;
-        Ok(json!({ "worker": self.render_worker(&worker, "", self.max_answer_bytes() / 4) }))
+        Ok(SpawnOutput { worker: self.render_worker(&worker, "", self.max_answer_bytes() / 4) })
     }
 
     pub(crate) async fn note(
         &self,
         session: &ToolSession,
         note: NoteToolArgs,
-    ) -> Result<Value, ToolError> {
+    ) -> Result<NoteOutput, ToolError> {
         let NoteToolArgs { title, state, now } = note;
         let updated_note = self
             .call_daemon::<SessionNote>(&SetNote { key: session.key.clone(), title, state, now })
             .await?;
         let sanitize = |text: Option<PeerText>| text.map(|text| neutral(text.as_untrusted()));
-        Ok(
-            json!({"title": sanitize(updated_note.title), "state": updated_note.state, "now": sanitize(updated_note.now)}),
-        )
+        Ok(NoteOutput {
+            title: sanitize(updated_note.title),
+            state: updated_note.state,
+            now: sanitize(updated_note.now),
+        })
     }
 
     pub(crate) async fn workers(
         &self,
         session: &ToolSession,
-        asked: WorkersToolArgs,
-    ) -> Result<Value, ToolError> {
+        args: WorkersToolArgs,
+    ) -> Result<WorkersOutput, ToolError> {
         let key = session.key.clone();
-        let names = asked.names.map(List::into_vec).unwrap_or_default();
-        let wait_ms = asked.wait.value() * 1_000;
-        let workers = match (asked.action, &names[..]) {
-            (WorkersToolAction::Peek, [name]) => return self.peek(session, name).await,
+        let names = args.names.map(List::into_vec).unwrap_or_default();
+        let wait_ms = args.wait.value() * 1_000;
+        let workers = match (args.action, &names[..]) {
+            (WorkersToolAction::Peek, [name]) => {
+                return self.peek(session, name).await.map(WorkersOutput::Peek);
+            }
             (WorkersToolAction::Peek, _) => {
                 return Err(ToolError::invalid_field("names", "peek needs exactly one name"));
             }
@@ -125,11 +134,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     all: false,
                 })
                 .await
-                .map_err(|error| replace_not_found_remedy(error, LIST))?;
+                .map_err(|error| replace_not_found_remedy(error, LIST_REMEDY))?;
                 self.wait_for_workers(session, names, wait_ms).await?
             }
         };
-        Ok(self.render_workers(session, &workers).await)
+        Ok(WorkersOutput::List(self.render_workers(session, &workers).await))
     }
 
     async fn wait_for_workers(
@@ -147,7 +156,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let wait_result = self
                 .call_daemon::<WorkerWait>(&params)
                 .await
-                .map_err(|error| replace_not_found_remedy(error, LIST))?;
+                .map_err(|error| replace_not_found_remedy(error, LIST_REMEDY))?;
             names = wait_result.workers.iter().map(|worker| worker.name.clone()).collect();
             if wait_result.done
                 || remaining_ms <= POLL_MS
@@ -180,28 +189,20 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Adds the call that a worker wants approved, and the command that the person must run.
-    fn with_prompt(
-        &self,
-        mut shown: Value,
-        name: &SessionName,
-        prompt: Option<&Activity>,
-    ) -> Value {
-        let Some(prompt) = prompt else { return shown };
-        if let Some(call) = prompt.call() {
-            shown["call"] =
-                self.fence_text(call.as_untrusted(), name.as_str(), FenceKind::Status).into();
-        }
-        shown["note"] = format!(
+    fn add_prompt(&self, worker: &mut WorkerOutput, prompt: &Activity) {
+        let name = &worker.name;
+        worker.call = prompt
+            .call()
+            .map(|call| self.fence_text(call.as_untrusted(), name.as_str(), FenceKind::Status));
+        worker.notes.push(format!(
             "It waits for approval of this call. Ask your person to run `messaging allow {name}` or `messaging deny {name}` in \
              their own terminal, and wait again."
-        )
-        .into();
-        shown
+        ));
     }
 
     /// Renders as many workers as fit, and acknowledges their results so that the harness's hooks
     /// do not show them again.
-    async fn render_workers(&self, session: &ToolSession, workers: &[Worker]) -> Value {
+    async fn render_workers(&self, session: &ToolSession, workers: &[Worker]) -> WorkerListOutput {
         let mut observed = Vec::new();
         for worker in workers {
             let get_params = GetObserved { key: session.key.clone(), task: worker.task };
@@ -210,16 +211,20 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
         let prompts = self.pending_approvals(session).await;
 
+        // Shorten the outputs before leaving out a worker, because `messaging_read` has the rest.
         let mut bytes = self.max_answer_bytes();
         let rendered_workers = loop {
             let mut output_budget = OutputBudget::new(self.max_answer_bytes());
             let shown = workers.iter().zip(&observed).map(|(worker, facts)| {
-                let worker_json = self.render_worker(worker, facts, bytes);
-                self.with_prompt(worker_json, &worker.name, prompts.get(&worker.name))
+                let mut output = self.render_worker(worker, facts, bytes);
+                if let Some(prompt) = prompts.get(&worker.name) {
+                    self.add_prompt(&mut output, prompt);
+                }
+                output
             });
-            let shown: Vec<Value> =
+            let shown: Vec<WorkerOutput> =
                 shown.take_while(|worker| output_budget.reserve(worker)).collect();
-            if shown.len() == workers.len() || bytes <= LEAST_OUTPUT {
+            if shown.len() == workers.len() || bytes <= MIN_OUTPUT_BYTES {
                 break shown;
             }
             bytes /= 2;
@@ -236,51 +241,66 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             .iter()
             .take(rendered_workers.len())
             .for_each(|worker| self.mark_task_shown(&worker.task));
-        let omitted_names: Vec<_> =
-            workers.iter().skip(rendered_workers.len()).map(|worker| &worker.name).collect();
-        match omitted_names[..] {
-            [] => json!({ "workers": rendered_workers }),
-            _ => json!({ "workers": rendered_workers, "leftOut": omitted_names }),
-        }
+        let left_out =
+            workers.iter().skip(rendered_workers.len()).map(|worker| worker.name.clone()).collect();
+        WorkerListOutput { workers: rendered_workers, left_out }
     }
 
     /// Renders a worker, fencing the texts that it wrote. Includes at most the last `bytes` bytes
     /// of its output.
-    fn render_worker(&self, worker: &Worker, observed: &str, bytes: usize) -> Value {
+    fn render_worker(&self, worker: &Worker, observed: &str, bytes: usize) -> WorkerOutput {
         let author =
             worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
-        let mut worker_json = json!(worker);
-        worker_json["title"] =
-            self.fence_text(worker.title.as_untrusted(), author, FenceKind::Name).into();
-        for (name, text) in [
-            ("cwd", &worker.cwd),
-            ("conversation", &worker.conversation),
-            ("branch", &worker.branch),
-        ] {
-            worker_json[name] = json!(text.as_deref().map(neutral));
+        let fence_unless_empty =
+            |text: &str, kind| (!text.is_empty()).then(|| self.fence_text(text, author, kind));
+        let fence_tail = |text: &PeerText| {
+            fence_unless_empty(tail(text.as_untrusted(), bytes), FenceKind::Artifact)
+                .unwrap_or_default()
+        };
+
+        let is_cut =
+            worker.result.as_ref().is_some_and(|result| result.output.as_untrusted().len() > bytes);
+        let result = worker.result.as_ref().map(|result| EndedWorkerOutput {
+            reason: result.reason,
+            exit: result.exit,
+            signal: result.signal,
+            output: fence_tail(&result.output),
+            stderr: fence_tail(&result.stderr),
+            cut: result.cut || is_cut,
+            unread: result.unread.clone(),
+            ended_at: result.ended_at,
+            branch: result.branch.as_deref().map(neutral),
+            observed: fence_unless_empty(observed, FenceKind::Status),
+        });
+
+        WorkerOutput {
+            name: worker.name.clone(),
+            address: worker.address.clone(),
+            parent: worker.parent.clone(),
+            depth: worker.depth,
+            task: worker.task,
+            scope: worker.scope,
+            title: self.fence_text(worker.title.as_untrusted(), author, FenceKind::Name),
+            steer_key: worker.steer_key.clone(),
+            state: worker.state,
+            pid: worker.pid,
+            keeper_pid: worker.keeper_pid,
+            started_at: worker.started_at,
+            cwd: worker.cwd.as_deref().map(neutral),
+            harness: worker.harness.clone(),
+            conversation: worker.conversation.as_deref().map(neutral),
+            branch: worker.branch.as_deref().map(neutral),
+            result,
+            call: None,
+            notes: if is_cut { Notes::one(notes::OUTPUT_CUT) } else { Notes::default() },
         }
-        let Some(result) = &worker.result else { return worker_json };
-        if !observed.is_empty() {
-            worker_json["result"]["observed"] =
-                self.fence_text(observed, author, FenceKind::Status).into();
-        }
-        if let Some(branch) = &result.branch {
-            worker_json["result"]["branch"] = neutral(branch).into();
-        }
-        for (name, text) in [("output", &result.output), ("stderr", &result.stderr)] {
-            let text = tail(text.as_untrusted(), bytes);
-            let fenced =
-                (!text.is_empty()).then(|| self.fence_text(text, author, FenceKind::Artifact));
-            worker_json["result"][name] = fenced.unwrap_or_default().into();
-        }
-        if result.output.as_untrusted().len() > bytes {
-            worker_json["result"]["cut"] = true.into();
-            worker_json["note"] = "Only the end of the output fits here; messaging_read with the task's id has all of it.".into();
-        }
-        worker_json
     }
 
-    async fn peek(&self, session: &ToolSession, name: &SessionName) -> Result<Value, ToolError> {
+    async fn peek(
+        &self,
+        session: &ToolSession,
+        name: &SessionName,
+    ) -> Result<PeekOutput, ToolError> {
         let key = session.key.clone();
         let agent = name.clone();
         let peeked = self
@@ -299,16 +319,23 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 kind,
             )
         };
-        let status = peeked.status.map(|status| json!({"state": status.state, "note": status.note.map(|note| fence_tail(&note, FenceKind::Presence))}));
+        let status = peeked.status.map(|status| PeekedStatus {
+            state: status.state,
+            note: status.note.map(|note| fence_tail(&note, FenceKind::Presence)),
+        });
         let turns = peeked.turns.iter();
-        let turns = turns.map(|turn| json!({"role": turn.role, "at": turn.at, "text": fence_tail(&turn.text, FenceKind::Message)}));
-        Ok(json!({
-            "agent": name,
-            "title": peeked.title.map(|title| fence_tail(&title, FenceKind::Name)),
-            "status": status,
-            "output": peeked.output.map(|output| fence_tail(&output, FenceKind::Artifact)),
-            "turns": turns.collect::<Vec<_>>(),
-        }))
+        let turns = turns.map(|turn| PeekedTurn {
+            role: turn.role,
+            at: turn.at,
+            text: fence_tail(&turn.text, FenceKind::Message),
+        });
+        Ok(PeekOutput {
+            agent: name.clone(),
+            title: peeked.title.map(|title| fence_tail(&title, FenceKind::Name)),
+            status,
+            output: peeked.output.map(|output| fence_tail(&output, FenceKind::Artifact)),
+            turns: turns.collect::<Vec<_>>(),
+        })
     }
 }
 

@@ -3,7 +3,9 @@
 
 use serde_json::{Value, json};
 
-use super::{ToolDefinition, integer_schema, object_schema, string_schema, with_hint};
+use super::{
+    ResultSchema, ToolDefinition, integer_schema, object_schema, string_schema, with_hint,
+};
 
 /// The tools that a client lists only if its person has turned workers on.
 pub const WORKER_TOOLS: [ToolDefinition; 3] = [
@@ -16,7 +18,10 @@ pub const WORKER_TOOLS: [ToolDefinition; 3] = [
         destructive: true,
         idempotent: false,
         input: spawn_in,
-        output: || (json!(["worker"]), json!({ "worker": { "type": "object" } })),
+        output: || ResultSchema {
+            required: &["worker"],
+            properties: json!({ "worker": { "type": "object" } }),
+        },
     },
     ToolDefinition {
         name: "messaging_workers",
@@ -26,8 +31,9 @@ pub const WORKER_TOOLS: [ToolDefinition; 3] = [
         destructive: true,
         idempotent: true,
         input: workers_in,
-        output: || {
-            (json!([]), json!({ "workers": { "type": "array" }, "agent": { "type": "string" } }))
+        output: || ResultSchema {
+            required: &[],
+            properties: json!({ "workers": { "type": "array" }, "agent": { "type": "string" } }),
         },
     },
     ToolDefinition {
@@ -38,7 +44,7 @@ pub const WORKER_TOOLS: [ToolDefinition; 3] = [
         destructive: false,
         idempotent: true,
         input: note_in,
-        output: || (json!(["title", "state", "now"]), json!({})),
+        output: || ResultSchema { required: &["title", "state", "now"], properties: json!({}) },
     },
 ];
 

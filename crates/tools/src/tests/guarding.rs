@@ -80,6 +80,7 @@ fn guarded(tools: &ToolsUnderTest, tool: &str, arguments: Value) -> Result<Value
     ))
     .unwrap();
     assert_eq!(answer.news, None);
+    results::assert_fits_schema(&tool, &answer);
     answer.result.map_err(|error| error.code)
 }
 

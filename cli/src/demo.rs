@@ -23,10 +23,10 @@ use messaging_runtime::process;
 use messaging_runtime::stop::TerminationSignals;
 use serde_json::json;
 
-use crate::commands::ui;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
+use crate::prompt;
 use crate::render::CliOutput;
 use printer::DemoPrinter;
 use processes::DemoProcesses;
@@ -87,7 +87,7 @@ pub(crate) async fn run(
 /// Opens the terminal interface on a small live scene, and stops the scene when the interface
 /// closes.
 pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput, CliError> {
-    ui::require_terminal(context)?;
+    prompt::require_terminal(context)?;
     let mut termination_signals = TerminationSignals::listen();
     let mut processes = DemoProcesses::create(keep)?;
     let shell = DemoShell::new(context, processes.path());

@@ -12,6 +12,9 @@
 //! `context` holds the settings, the terminal and the daemon connection. `environment` reads the
 //! variables, `mailbox` is the terminal's own session, and `control` manages the daemon's process.
 //! `address` and `body` parse a message's recipient and content.
+//! # What commands share
+//! A command may run another through its `…Args` type. Everything else that two commands need is
+//! in a module beside `commands`, named for its subject, such as `sending`, `team` or `health`.
 //! # Output
 //! `render` formats tables, key-value lists, times and JSON, and `qr` draws QR codes. `screen` describes the
 //! terminal, and `prompt` and `progress` write to stderr. `error`, `remedy` and `exit` define
@@ -19,23 +22,32 @@
 #![forbid(unsafe_code)]
 
 mod access;
+mod account;
 mod address;
 mod args;
 mod body;
 mod candidates;
+mod chat_view;
 mod commands;
 mod complete;
+mod config_file;
 mod context;
 mod control;
+mod conversations;
 mod demo;
+mod devices;
 mod environment;
 mod error;
 mod event_loop;
 mod exit;
 mod files;
 mod globals;
+mod grants;
 mod groups;
 mod guarded_text;
+mod harness_setup;
+mod health;
+mod home;
 mod input;
 mod item;
 mod last_chat;
@@ -43,21 +55,30 @@ mod mailbox;
 #[cfg(test)]
 #[cfg(unix)]
 mod manual_tests;
+mod network;
+mod offers;
 mod pager;
+mod phone_page;
 mod program;
 mod progress;
 mod prompt;
+mod protected_folders;
 mod qr;
 mod reference;
 mod remedy;
 mod render;
 mod screen;
+mod sending;
+mod shares;
 mod shell_completion;
+mod status_report;
 mod tailscale;
+mod team;
 mod typo;
 mod untrusted;
 mod usage;
 mod waiting;
+mod workers;
 
 pub use messaging_worker::run_if_keeper;
 

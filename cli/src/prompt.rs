@@ -1,11 +1,14 @@
 //! Questions to the person at the terminal.
 //! Spec: §11
 
+pub(crate) mod plan;
+
 use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 
 use messaging_runtime::terminal::{EchoOffGuard, KEYBOARD, discard_typed};
 use tokio::task::JoinHandle;
 
+use crate::context::CliContext;
 use crate::error::CliError;
 use crate::{render, screen};
 
@@ -160,6 +163,19 @@ impl Drop for PromptLineGuard {
             write("\n");
         }
     }
+}
+
+/// Checks that there is a terminal to draw on and read from.
+pub(crate) fn require_terminal(context: &CliContext) -> Result<(), CliError> {
+    let has_terminal =
+        context.screen.tty && std::io::stdin().is_terminal() && !context.environment.dumb;
+    if has_terminal && !context.globals.json {
+        return Ok(());
+    }
+    Err(CliError::usage(
+        "the interface needs a terminal that can move its cursor, and has no JSON output",
+        "for a script, use `messaging watch --json`.",
+    ))
 }
 
 #[cfg(test)]

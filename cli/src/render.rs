@@ -1,9 +1,14 @@
 //! Results as text: tables, facts, times, JSON.
 //! Spec: §11
 
+pub(crate) mod agents;
+pub(crate) mod approval;
 mod json;
 mod key_value;
+pub(crate) mod message;
+pub(crate) mod path;
 mod table;
+pub(crate) mod task;
 mod time;
 pub(crate) mod workers;
 

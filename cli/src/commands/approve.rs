@@ -2,7 +2,7 @@
 //! Spec: §11, §15.3 "Approving a device by link"
 
 use messaging_core::code::Code;
-use messaging_core::directory::{DeviceKind, LinkRequest};
+use messaging_core::directory::LinkRequest;
 use messaging_core::keys::fingerprint;
 use messaging_core::limits::TICKET_CHARS;
 use messaging_ipc::current::call;
@@ -11,8 +11,9 @@ use messaging_ipc::params::device::{Approve as Params, ApprovePreview};
 use messaging_ipc::results::device::ApproveAsk;
 use messaging_ipc::scalars::Sas;
 
-use super::device::history;
+use crate::account::sign_in;
 use crate::context::CliContext;
+use crate::devices::{device_kind_name, history};
 use crate::error::CliError;
 use crate::input::PastedInput;
 use crate::prompt;
@@ -57,7 +58,7 @@ impl ApproveArgs {
             Some(text) => PastedInput::of(text),
         };
         let link = pasted_link.extract_secret::<LinkRequest>()?;
-        let daemon = context.connect_for(super::login::POLL_TIMEOUT).await?;
+        let daemon = context.connect_for(sign_in::POLL_TIMEOUT).await?;
         let preview = ApprovePreview { link: link.clone(), sas: None };
         let approval_request = daemon.call::<call::DeviceApprovePreview>(&preview).await?;
         let existing_devices = daemon.call::<call::DeviceList>(&Nothing {}).await?.devices;
@@ -114,14 +115,4 @@ fn describe_link_request(ask: &ApproveAsk, is_taken: bool) -> KeyValueList {
     facts.add("Fingerprint", fingerprint(&ask.device));
     facts.add("Compare", "both with the new device's screen, and stop if they differ");
     facts
-}
-
-/// Returns a one-word name for a device kind.
-pub(in crate::commands) const fn device_kind_name(of: DeviceKind) -> &'static str {
-    match of {
-        DeviceKind::JellyHost => "host",
-        DeviceKind::Laptop => "laptop",
-        DeviceKind::Server => "server",
-        DeviceKind::Other => "other",
-    }
 }

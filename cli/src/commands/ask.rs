@@ -7,7 +7,6 @@ use std::cell::Cell;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use self::progress::{AnswerObstacle, QuestionProgress};
 use clap_complete::ArgValueCompleter;
 use messaging_core::asked::{Outcome, Seen};
 use messaging_core::code::Code;
@@ -28,19 +27,18 @@ use messaging_runtime::entropy::SystemRandom;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
-use super::read::render_received;
-use super::send::{
-    JUDGED, MailOrTask, MessageArgs, SubmittedMessage, is_share, missing_grant_remedy,
-    recipient_advice,
-};
-use super::task;
+use self::progress::{AnswerObstacle, QuestionProgress};
 use crate::address::CliRecipient;
 use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
+use crate::render::message::render_received;
+use crate::render::{CliOutput, task};
+use crate::sending::missing_grant::missing_grant_remedy;
+use crate::sending::outcome::{self, is_share, recipient_advice};
+use crate::sending::{JUDGED, MailOrTask, MessageArgs, SubmittedMessage};
 use crate::{complete, remedy};
 
 /// Ask an agent a question and wait for the answer
@@ -291,8 +289,7 @@ async fn poll_status(
         None => None,
     };
     let state = task.as_ref().map(|found| found.task.status.state);
-    let is_approved =
-        stage == Stage::Held && super::sent::is_approved(link, result.envelope_id).await;
+    let is_approved = stage == Stage::Held && outcome::is_approved(link, result.envelope_id).await;
     let seen = Seen {
         stage: if is_approved { Stage::Delivered } else { stage },
         task: state,
@@ -407,7 +404,7 @@ async fn build_outcome_report(
     let mut note = None;
     let text = match look.outcome {
         Outcome::Reply => match &look.task {
-            Some(found) => task::show::report_task(&context.screen, &names, found).text,
+            Some(found) => task::report_task(&context.screen, &names, found).text,
             None => {
                 let answer = read_reply(posted).await?;
                 set_field("answer", jcs::to_value(&answer).unwrap_or_default());
@@ -456,7 +453,7 @@ async fn build_outcome_report(
             match (&look.task, look.code) {
                 (Some(found), None) if found.task.status.state.is_terminal() => {
                     exit_code = CliExitCode::Failed;
-                    task::show::report_task(&context.screen, &names, found).text
+                    task::report_task(&context.screen, &names, found).text
                 }
                 // A refusal in the send's own result must come from this device, because the
                 // recipient's refusal arrives later, as a receipt.

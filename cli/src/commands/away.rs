@@ -6,9 +6,9 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetAway;
 use serde_json::json;
 
-use super::protected_folders::FolderAccessRequest;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::protected_folders::FolderAccessRequest;
 use crate::render::CliOutput;
 
 /// Make Codex windows and headless runs wait for your answer to a permission prompt

@@ -8,13 +8,7 @@ mod members;
 mod repair;
 mod show;
 
-use messaging_core::code::Code;
-use messaging_core::ids::ChannelName;
-use messaging_ipc::latest::ConversationView;
-use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::ConversationKind;
-
-use crate::context::{CliContext, DaemonLink};
+use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
 
@@ -55,25 +49,4 @@ impl ChannelCommand {
             Self::Leave(command) => command.run(context).await,
         }
     }
-}
-
-/// Returns this person's channels, most recently active first.
-async fn list_channels(link: &DaemonLink<'_>) -> Result<Vec<ConversationView>, CliError> {
-    let mut conversations = super::chat::list_conversations(link).await?;
-    conversations.retain(|view| view.kind == ConversationKind::Channel);
-    Ok(conversations)
-}
-
-/// Finds a channel by name.
-pub(super) async fn find(
-    link: &DaemonLink<'_>,
-    name: &ChannelName,
-) -> Result<ConversationView, CliError> {
-    let wanted_room = Room::Channel(name.clone());
-    let channel_view =
-        list_channels(link).await?.into_iter().find(|view| view.conversation == wanted_room);
-    channel_view.ok_or_else(|| {
-        CliError::new(Code::NotFound, "you are not in a channel of that name")
-            .with_remedy("check `messaging channel list`.")
-    })
 }

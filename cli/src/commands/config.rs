@@ -2,15 +2,10 @@
 //! Spec: §11, §8.5
 
 mod check;
-pub(super) mod file;
 mod get;
-mod keys;
 mod path;
 mod set;
 mod unset;
-
-pub(in crate::commands) use check::{ConfigCheckOutcome, check_file};
-pub(in crate::commands) use file::ConfigFile;
 
 use crate::context::CliContext;
 use crate::error::CliError;

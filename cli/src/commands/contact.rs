@@ -2,7 +2,7 @@
 //! Spec: §11
 
 mod card;
-pub(in crate::commands) mod list;
+mod list;
 mod request;
 
 use crate::context::CliContext;

@@ -2,12 +2,9 @@
 //! Spec: §11, §8.1
 
 mod install;
-mod launchd;
-pub(super) mod logout;
 mod logs;
 mod repair;
 mod restart;
-pub(super) mod service;
 mod start;
 mod status;
 mod stop;

@@ -4,8 +4,8 @@
 mod add;
 mod approver;
 mod bind;
-pub(in crate::commands) mod history;
-pub(in crate::commands) mod list;
+mod history;
+mod list;
 mod remove;
 mod status;
 

@@ -5,13 +5,13 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::input;
 
-use super::chat::ChatViewArgs;
-use super::send::MessageArgs;
 use crate::address::{CliRecipient, suggest_teammate};
+use crate::chat_view::ChatViewArgs;
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::sending::MessageArgs;
 
 /// Send or read direct messages
 ///

@@ -1,32 +1,16 @@
 //! `messaging doctor`.
 //! Spec: §11
 
-mod ancestry;
-mod encryption;
-mod files;
 mod fix;
-mod harnesses;
-mod network;
-mod platform;
-mod running;
-mod tau;
 
-pub(super) use harnesses::explain_missing_hooks;
-pub(super) use platform::{LOCAL_HOME, shared_home_warning};
-
-use messaging_client::{ClientError, Socket, hello};
-use messaging_harness::table::Harness;
-use messaging_ipc::hello::{Mismatch, release};
-use messaging_runtime::process::is_replaced;
 use serde_json::{Value, json};
 
-use super::status::StatusCommandData;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
+use crate::health::{DoctorCheck, DoctorCheckStatus, run_checks};
 use crate::pager;
 use crate::render::CliOutput;
-use crate::screen::{OutputSettings, TextStyle};
 
 /// Find problems in this device's setup, and suggest a fix
 ///
@@ -48,99 +32,6 @@ pub(crate) struct DoctorArgs {
     /// Keep the checks in their own order, and show them in a pager
     #[arg(long)]
     full: bool,
-}
-
-/// The outcome of a check.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum DoctorCheckStatus {
-    Ok,
-    Warn,
-    Fail,
-}
-
-/// The result of one check.
-#[derive(Clone, Debug)]
-struct DoctorCheck {
-    id: &'static str,
-    state: DoctorCheckStatus,
-    /// The machine-readable code of the problem.
-    code: Option<&'static str>,
-    message: String,
-    next: Option<String>,
-}
-
-impl DoctorCheck {
-    fn ok(id: &'static str, message: impl Into<String>) -> Self {
-        Self { id, state: DoctorCheckStatus::Ok, code: None, message: message.into(), next: None }
-    }
-
-    fn warn(id: &'static str, message: impl Into<String>, next: impl Into<String>) -> Self {
-        let remedy = Some(next.into());
-        Self {
-            id,
-            state: DoctorCheckStatus::Warn,
-            code: None,
-            message: message.into(),
-            next: remedy,
-        }
-    }
-
-    fn fail(id: &'static str, message: impl Into<String>, next: impl Into<String>) -> Self {
-        let remedy = Some(next.into());
-        Self {
-            id,
-            state: DoctorCheckStatus::Fail,
-            code: None,
-            message: message.into(),
-            next: remedy,
-        }
-    }
-
-    /// Adds a problem code, unless the check passed.
-    fn with_code(self, code: &'static str) -> Self {
-        let code = (self.state != DoctorCheckStatus::Ok).then_some(code);
-        Self { code, ..self }
-    }
-
-    /// Orders the passed checks first, and then the problems from the worst.
-    fn sort_rank(&self) -> u8 {
-        match (self.state, self.code) {
-            (DoctorCheckStatus::Ok, _) => 0,
-            // An unreachable daemon is more often a symptom than the cause.
-            (DoctorCheckStatus::Fail, Some("daemon_unavailable")) => 3,
-            (DoctorCheckStatus::Fail, _) if self.id == "host" => 1,
-            (DoctorCheckStatus::Fail, _) => 2,
-            (_, Some("setup_unsafe")) => 4,
-            (_, Some(code)) if harnesses::BLOCKING.contains(&code) => 5,
-            (_, Some("only_admin")) => 7,
-            _ => 6,
-        }
-    }
-
-    fn to_json(&self) -> Value {
-        let state = match self.state {
-            DoctorCheckStatus::Ok => "ok",
-            DoctorCheckStatus::Warn => "warn",
-            DoctorCheckStatus::Fail => "fail",
-        };
-        let mut check_json = json!({"id": self.id, "state": state, "message": self.message});
-        for (name, value) in [("code", self.code), ("next", self.next.as_deref())] {
-            if let (Some(value), Some(members)) = (value, check_json.as_object_mut()) {
-                members.insert(name.to_owned(), value.into());
-            }
-        }
-        check_json
-    }
-
-    fn render_line(&self, screen: &OutputSettings) -> String {
-        let status_label = match self.state {
-            DoctorCheckStatus::Ok => screen.paint(TextStyle::Good, "ok  "),
-            DoctorCheckStatus::Warn => screen.paint(TextStyle::Warn, "warn"),
-            DoctorCheckStatus::Fail => screen.paint(TextStyle::Bad, "fail"),
-        };
-        let code_prefix = self.code.map(|code| format!("{code}: ")).unwrap_or_default();
-        format!("{status_label}  {}: {code_prefix}{}\n", self.id, self.message)
-    }
 }
 
 impl DoctorArgs {
@@ -173,165 +64,5 @@ impl DoctorArgs {
             exit: if has_failure { CliExitCode::Unwell } else { CliExitCode::Done },
             ..report
         }
-    }
-}
-
-async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>, CliError> {
-    let home = context.home()?;
-    let socket_location = context.socket_location()?;
-    let mut checks =
-        vec![files::check_home(&home), files::check_folder("run", socket_location.folder())];
-    let hello_result = hello(&socket_location, Socket::Admin).await;
-    checks.push(check_daemon(&hello_result));
-    checks.push(files::check_disk(&home));
-    let pid = hello_result.as_ref().ok().map(|hello| hello.pid);
-    let socket_denied = hello_result.as_ref().is_err_and(is_socket_denied);
-    if !socket_denied {
-        // If a sandbox hides the socket, there is no way to tell whether the lock's process
-        // responds.
-        checks.push(files::check_lock_file(socket_location.folder(), pid));
-    }
-    if pid.is_some() {
-        checks.extend(files::check_sockets(&socket_location));
-    }
-
-    checks.push(files::check_config(&home));
-    checks.extend(files::check_offers_file(&home));
-    checks.extend(files::check_shares_file(&home));
-    checks.extend(files::check_web_settings(&home));
-    checks.extend(files::check_push_failures(&home));
-    checks.push(files::check_key_file(&home));
-    checks.extend(ancestry::check(context.caller()));
-
-    let is_compatible_daemon =
-        hello_result.is_ok_and(|hello| !hello.is_older() && hello.admit().is_ok());
-    let link = if is_compatible_daemon { Some(context.connect().await?) } else { None };
-    let mut status = None;
-    if let Some(link) = &link {
-        let overview = StatusCommandData::fetch(link, false).await?;
-        checks.extend(running::run_daemon_checks(&overview, &context.screen));
-        status = Some(overview.status);
-    } else {
-        checks.push(files::check_store(&home, pid.is_some() || socket_denied));
-    }
-
-    checks.push(files::store_log(&home));
-    checks.push(files::check_log(&home, context.screen.now));
-    checks.extend(harnesses::check_all_harnesses(context, link.as_ref()).await);
-    checks.extend(
-        super::keyring_advice::keyring_advice(context)
-            .map(|advice| DoctorCheck::ok("keyring", advice)),
-    );
-    if !context.caller().is_agent() && super::keyring_advice::is_keyring_closed(context) {
-        let message = "the keyring with this device's keys is locked or does not answer, so the daemon cannot start";
-        checks.push(
-            DoctorCheck::warn(
-                "keyring",
-                message,
-                "unlock it, for example by logging in to the desktop.",
-            )
-            .with_code("keyring_locked"),
-        );
-    }
-    checks.extend(platform::run_platform_checks(context, &home, status.as_deref()).await);
-    checks.extend(tau::run_tau_checks(&home).await);
-    Ok(checks)
-}
-
-/// Lists what keeps a new setup from working, each as the check's id, and the problem with its remedy.
-pub(super) async fn setup_problems(
-    context: &CliContext,
-    with_harnesses: bool,
-) -> Result<Vec<(&'static str, String)>, CliError> {
-    let is_obstacle = |check: &DoctorCheck| match Harness::parse(check.id) {
-        Some(_) => {
-            with_harnesses && check.code.is_some_and(|code| harnesses::BLOCKING.contains(&code))
-        }
-        None => check.state == DoctorCheckStatus::Fail,
-    };
-    let blocking_checks = run_checks(context).await?.into_iter().filter(is_obstacle);
-    Ok(blocking_checks
-        .map(|check| (check.id, format!("{}; {}", check.message, check.next.unwrap_or_default())))
-        .collect())
-}
-
-/// Whether access to the socket was denied, so a daemon may still be running.
-fn is_socket_denied(error: &ClientError) -> bool {
-    *error == ClientError::DENIED
-}
-
-fn check_daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> DoctorCheck {
-    let id = "daemon";
-    match greeting {
-        Ok(hello) if hello.is_older() => {
-            let message = format!(
-                "the daemon is still version {}, but this program is version {}",
-                messaging_core::peer_text::one_line(&hello.version, 40),
-                release()
-            );
-            DoctorCheck::warn(id, message, "run `messaging daemon restart`.")
-                .with_code("daemon_mismatch")
-        }
-        // Two builds of the same version send the same hello, so also check whether the running
-        // binary was replaced.
-        Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {
-            let message =
-                format!("process {} is running a binary that has since been replaced", hello.pid);
-            DoctorCheck::warn(id, message, "run `messaging daemon restart`.")
-                .with_code("program_replaced")
-        }
-        Ok(hello) if hello.clone().admit().is_ok() => {
-            let daemon_version = messaging_core::peer_text::one_line(&hello.version, 40);
-            DoctorCheck::ok(
-                id,
-                format!("version {daemon_version} is running, process {}", hello.pid),
-            )
-        }
-        Ok(hello) => {
-            let found = messaging_core::peer_text::one_line(&hello.version, 40);
-            let message =
-                format!("the daemon is version {found}, but this program is version {}", release());
-            let code = messaging_core::code::Code::DaemonMismatch;
-            DoctorCheck::fail(id, message, crate::remedy::for_code(code)).with_code(code.as_str())
-        }
-        Err(error) if is_socket_denied(error) => {
-            let remedy = "run the command outside the sandbox, or allow the sandbox to use the sockets in run/; do not start a second daemon.";
-            DoctorCheck::fail(id, error.message(), remedy).with_code("socket_unreachable")
-        }
-        Err(error) if matches!(error, ClientError::Untrusted(_)) => DoctorCheck::fail(
-            id,
-            error.message(),
-            "first fix the problems reported for the home and its run/ folder.",
-        )
-        .with_code(error.code().as_str()),
-        Err(error @ (ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello))) => {
-            // The daemon is hung or suspended, and a restart would not stop it.
-            let next = "run `messaging daemon stop`, which explains what to check.";
-            DoctorCheck::fail(id, error.message(), next).with_code(error.code().as_str())
-        }
-        Err(error) => DoctorCheck::fail(id, error.message(), crate::remedy::for_code(error.code()))
-            .with_code(error.code().as_str()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_check_is_one_line() {
-        let check = DoctorCheck::warn("relay", "not reached", "wait.");
-        assert_eq!(check.render_line(&OutputSettings::pipe()), "warn  relay: not reached\n");
-        let coded = check.clone().with_code("clock_skew");
-        assert_eq!(
-            coded.render_line(&OutputSettings::pipe()),
-            "warn  relay: clock_skew: not reached\n"
-        );
-        assert_eq!(coded.to_json()["code"], "clock_skew");
-        assert_eq!(DoctorCheck::ok("relay", "welcomed").with_code("clock_skew").code, None);
-        assert_eq!(
-            check.to_json(),
-            json!({"id": "relay", "state": "warn", "message": "not reached", "next": "wait."})
-        );
     }
 }

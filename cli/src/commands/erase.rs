@@ -8,7 +8,7 @@ use messaging_ipc::params::identity::Erase as Params;
 use messaging_ipc::results::identity::{ErasePreview, Erased};
 use messaging_ipc::shapes::LoginState;
 
-use super::login::{POLL_TIMEOUT, wait_for_sign_in};
+use crate::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::prompt;

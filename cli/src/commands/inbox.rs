@@ -10,13 +10,13 @@ use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
 
-use crate::commands::status::{fetch_waiting_counts, waiting_note};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
 use crate::screen::TextStyle;
+use crate::status_report::waiting_counts::{fetch_waiting_counts, waiting_note};
 use crate::untrusted::author;
 
 /// List the messages that agents sent to you, newest first

@@ -7,30 +7,31 @@
 //! is idempotent, so the next run finishes an interrupted one.
 
 mod harnesses;
-mod membership;
-pub(super) mod switch;
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
 use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::{DaemonStatus, RealmKind};
+use messaging_ipc::shapes::DaemonStatus;
 use serde_json::json;
 
-use super::config::ConfigFile;
-use super::device::history;
-use super::doctor::{LOCAL_HOME, shared_home_warning};
-use super::network::NetworkVariablesPlan;
-use super::plan::confirm;
-use super::startup::DaemonStartupPlan;
-use super::status::PERSONAL;
+use crate::config_file::ConfigFile;
 use crate::context::CliContext;
+use crate::control::startup::DaemonStartupPlan;
+use crate::devices::history;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
+use crate::health;
+use crate::health::platform::{LOCAL_HOME, shared_home_warning};
+use crate::home::{keyring_advice, switch};
 use crate::mailbox::CliMailbox;
-use crate::render::{self, CliOutput, KeyValueList};
+use crate::network::NetworkVariablesPlan;
+use crate::prompt::plan::confirm;
+use crate::render::{self, CliOutput, KeyValueList, path};
+use crate::status_report::PERSONAL;
+use crate::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
+use crate::team::relay;
 use harnesses::InitHarnessPlan;
-use membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
 
 /// Set up everything: the daemon, a team, and your coding agents
 ///
@@ -65,7 +66,7 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "URL", value_parser = messaging_core::input::relay_url)]
     relay: Option<RelayUrl>,
     /// Accept only the relay with this pin, instead of asking certificate authorities
-    #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = super::team::relay::parse_pin, requires = "relay")]
+    #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = relay::parse_pin, requires = "relay")]
     key: Option<Hash>,
     /// Do not install the user service; agents then start the daemon
     #[arg(long)]
@@ -89,7 +90,7 @@ impl InitArgs {
             person: self.person,
             label: self.label,
             invite,
-            relay: self.relay.map(|url| super::team::relay::with_tls_if_pinned(url, self.key)),
+            relay: self.relay.map(|url| relay::with_tls_if_pinned(url, self.key)),
             key: self.key,
         };
         let mut startup_plan = DaemonStartupPlan::plan(context, !self.no_service).await?;
@@ -139,13 +140,13 @@ impl InitArgs {
         if self.join.is_some() {
             history::offer_links(context, &link, |_| true).await;
         }
-        let mut problems = super::doctor::setup_problems(context, !self.no_setup).await?;
+        let mut problems = health::setup_problems(context, !self.no_setup).await?;
         problems.retain(|(id, why)| !harness_plan.mark_broken(id, why.clone()));
 
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let names = DisplayNames::of(&link, &status.identity).await;
         let mut facts = team_facts(&status, &names);
-        facts.add_optional("Archive", archive.as_deref().map(super::setup::display_path));
+        facts.add_optional("Archive", archive.as_deref().map(path::display_path));
         facts.add("Daemon", startup_plan.describe_autostart());
         facts.add_optional(
             "Resumed",
@@ -159,7 +160,7 @@ impl InitArgs {
         {
             facts.add("Chats", "kept for good; `retention.transcriptDays` sets a limit");
         }
-        facts.add_optional("Keys", super::keyring_advice::keyring_advice(context));
+        facts.add_optional("Keys", keyring_advice::keyring_advice(context));
         for (_, why) in &problems {
             facts.add("Problem", why);
         }
@@ -192,26 +193,6 @@ impl InitArgs {
             ..CliOutput::new(document, text).with_note(next_steps(&status, &harness_plan))
         })
     }
-}
-
-/// Starts the daemon, and gives a new home a personal team, without a question. A host's daemon is left alone.
-pub(super) async fn prepare_home(context: &CliContext) -> Result<(), CliError> {
-    // The plan fails for a daemon that is not this command's to start.
-    let Ok(startup_plan) = DaemonStartupPlan::plan(context, false).await else { return Ok(()) };
-    if !startup_plan.is_running {
-        startup_plan.start(context).await?;
-        context.print_note("Started the daemon.");
-    }
-
-    let status = membership::fetch_daemon_status(&context.connect().await?).await?;
-    if status.realm.kind == RealmKind::None && status.relay.url.is_none() {
-        InitTeamPlan::plan(context, InitTeamOptions::default())
-            .await?
-            .apply(context, &startup_plan)
-            .await?;
-        context.print_note("Created a personal team. `messaging init` sets up the rest.");
-    }
-    Ok(())
 }
 
 /// Whether to offer desktop notifications: this is a desktop, the setting is unset, and the daemon

@@ -11,10 +11,12 @@ use messaging_ipc::params::device::Link as Params;
 use messaging_ipc::results::device::Linked;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
-use super::inviter::InvitingDevice;
-use super::login::{DeviceLabelArgs, SignInStep, describe_identity, ensure_joined};
-use crate::commands::device::history;
+use crate::account::realm::ensure_joined;
+use crate::account::sign_in::describe_identity;
+use crate::account::staging::SignInStep;
 use crate::context::CliContext;
+use crate::devices::inviter::InvitingDevice;
+use crate::devices::{DeviceLabelArgs, history};
 use crate::error::CliError;
 use crate::qr;
 use crate::render::{CliOutput, KeyValueList, format_future_time, safe_line};

@@ -5,30 +5,24 @@
 //! by someone else can never complete a sign-in.
 
 mod cancel;
-mod realm;
-mod sign_in;
-mod staging;
 mod status;
 
-use clap::ValueEnum;
 use messaging_core::code::Code;
-use messaging_core::ids::{Label, RelayUrl};
+use messaging_core::ids::RelayUrl;
 use messaging_ipc::current::call;
-use messaging_ipc::error::UNBOUND;
 use messaging_ipc::latest::Cause;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::{Login as Params, OwnKind};
-use messaging_ipc::shapes::{Binding, DeviceKind, DeviceStatus};
+use messaging_ipc::params::device::Login as Params;
+use messaging_ipc::shapes::Binding;
 
-pub(in crate::commands) use realm::ensure_joined;
-pub(in crate::commands) use sign_in::{POLL_TIMEOUT, describe_identity, wait_for_sign_in};
-pub(in crate::commands) use staging::{SignInStep, note_staged_sign_in, stop_staged_daemon};
-
-use super::status::current_relay_error_cause;
-use super::team;
+use crate::account::realm::{self, ensure_joined};
+use crate::account::sign_in::{self, POLL_TIMEOUT, describe_identity, wait_for_sign_in};
+use crate::account::staging::SignInStep;
 use crate::context::CliContext;
-use crate::error::{CliError, ELSEWHERE};
+use crate::devices::DeviceLabelArgs;
+use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::status_report::current_relay_error_cause;
 
 /// Sign in to a key directory through a browser
 ///
@@ -79,58 +73,6 @@ struct LoginStartArgs {
     /// Print the sign-in URL and code, then exit
     #[arg(long)]
     no_wait: bool,
-}
-
-/// How a device is called in its person's list, and which of the kinds `K` it is.
-#[derive(Debug, clap::Args)]
-pub(in crate::commands) struct DeviceLabelArgs<K: ValueEnum + Send + Sync + 'static = DeviceKindArg>
-{
-    /// Set this device's label [default: the current label, else the host name]
-    #[arg(long, value_name = "LABEL")]
-    pub(in crate::commands) label: Option<Label>,
-    /// Set the kind of device [default: the current kind, else laptop]
-    #[arg(long, value_name = "KIND")]
-    pub(in crate::commands) kind: Option<K>,
-}
-
-/// What a device that no host runs can be.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(in crate::commands) enum DeviceKindArg {
-    Laptop,
-    Server,
-    Other,
-}
-
-impl DeviceLabelArgs {
-    /// Whether neither option was given.
-    fn is_unset(&self) -> bool {
-        self.label.is_none() && self.kind.is_none()
-    }
-
-    /// Resolves the device's label and kind. The label is the given one, else the current one, else
-    /// the host name.
-    ///
-    /// Errors: `invalid_state` for a removed device, which can never rejoin.
-    pub(in crate::commands) fn resolve_label_and_kind(
-        self,
-        device: &DeviceStatus,
-    ) -> Result<(Option<Label>, OwnKind), CliError> {
-        if device.binding == Binding::Removed {
-            return Err(CliError::new(Code::UnknownDevice, UNBOUND).with_remedy(ELSEWHERE));
-        }
-        let kind = match (self.kind, device.device_kind) {
-            (Some(DeviceKindArg::Laptop), _) | (None, None | Some(DeviceKind::Laptop)) => {
-                OwnKind::Laptop
-            }
-            (Some(DeviceKindArg::Server), _) | (None, Some(DeviceKind::Server)) => OwnKind::Server,
-            (Some(DeviceKindArg::Other), _) | (None, Some(_)) => OwnKind::Other,
-        };
-        let label = match self.label {
-            None if device.binding == Binding::None => Some(team::label_or_default(None)?),
-            label => label,
-        };
-        Ok((label, kind))
-    }
 }
 
 impl LoginArgs {

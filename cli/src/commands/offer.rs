@@ -7,17 +7,15 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ListAgents;
-use messaging_ipc::params::offer::{OFFER_CLIENT, RemoveOffer};
-use messaging_ipc::params::people::OnePerson;
-use messaging_ipc::results::people::PersonDetail;
+use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_runtime::exit_with_parent;
 use messaging_worker::home_file::HomeFileError;
 use messaging_worker::offer::{self, OfferRequester, OffersFile};
 use serde_json::{Value, json};
 
-use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+use crate::offers::{look_up_person, remove};
 use crate::render::{CliOutput, OutputTable, TableCell};
 
 /// Let your other devices start workers on this one
@@ -89,11 +87,6 @@ async fn serve(context: &CliContext) -> Result<CliOutput, CliError> {
     Ok(CliOutput::already_printed())
 }
 
-/// Removes an offer while the daemon is stopped. The daemon cancels its tasks at the next start.
-pub(super) fn remove_stored(home: &std::path::Path, name: &SessionName) -> Result<(), CliError> {
-    Ok(OffersFile::change(home, |offers| drop(offers.remove(name)))?)
-}
-
 async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     let offers = OffersFile::read(&context.home()?)?;
     let link = context.connect().await?;
@@ -136,15 +129,6 @@ async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     Ok(CliOutput::new(json!({"offers": offers_json}), table.render(&context.screen)))
 }
 
-pub(super) async fn look_up_person(
-    link: &DaemonLink<'_>,
-    person: &str,
-) -> Result<PersonDetail, CliError> {
-    let person_params =
-        OnePerson { person: CliRecipient::parse(person)?.resolve_person(link).await? };
-    link.call::<call::PeopleGet>(&person_params).await
-}
-
 /// Whether a listed device is known to have left its team or account.
 async fn is_requester_removed(link: &DaemonLink<'_>, requester: &OfferRequester) -> bool {
     let (person, _) = requester.name.rsplit_once('@').unwrap_or_default();
@@ -154,21 +138,4 @@ async fn is_requester_removed(link: &DaemonLink<'_>, requester: &OfferRequester)
         }
         Err(fault) => fault.code == Code::NotFound,
     }
-}
-
-/// Removes an offer, cancels its tasks and stops its workers.
-pub(super) async fn remove(context: &CliContext, name: SessionName) -> Result<CliOutput, CliError> {
-    let link = context.connect().await?;
-    let home = context.home()?;
-    // The file changes first, because the call restarts the server, which reads it.
-    let was_stored = OffersFile::change(&home, |offers| offers.remove(&name).is_some())?;
-    match link.call::<call::OfferRemove>(&RemoveOffer { name: name.clone() }).await {
-        Err(fault) if fault.code == Code::NotFound && was_stored => {}
-        removed => {
-            removed.map_err(|fault| {
-                fault.with_remedy_for_code(Code::NotFound, "see `messaging offer list`.")
-            })?;
-        }
-    }
-    Ok(CliOutput::new(json!({"removed": name}), format!("removed the offer {name}\n")))
 }

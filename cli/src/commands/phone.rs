@@ -5,9 +5,10 @@ use std::path::Path;
 
 use messaging_web::{WebListenAddress, WebSettings};
 
-use super::web;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::phone_page;
+use crate::prompt::plan;
 use crate::render::CliOutput;
 use crate::tailscale::{TailscaleCli, TailscaleRoute};
 
@@ -39,7 +40,7 @@ impl PhoneArgs {
             return Ok(CliOutput::declined());
         }
 
-        let pairing = web::pair(context, &home).await?;
+        let pairing = phone_page::pair(context, &home).await?;
         Ok(pairing.with_note(
             "Next: turn on Tailscale on the phone, and scan the code. On an iPhone, add the page to the Home Screen first, \
              and type the code there.",
@@ -78,15 +79,14 @@ impl PhoneArgs {
                 .to_owned(),
         );
         if matches!(settings.listen, WebListenAddress::Port(_)) {
-            steps.push(format!("Warning: {}", web::EXPOSED));
+            steps.push(format!("Warning: {}", phone_page::EXPOSED));
         }
-        if (settings_changed || opening.is_some()) && !super::plan::confirm(context, &steps).await?
-        {
+        if (settings_changed || opening.is_some()) && !plan::confirm(context, &steps).await? {
             return Ok(None);
         }
 
         // The page starts first, so that Tailscale never forwards to another program's port.
-        web::start(context, &link, home, &settings).await?;
+        phone_page::start(context, &link, home, &settings).await?;
         if let Some(opening) = opening {
             opening.apply().await?;
         }
@@ -98,7 +98,9 @@ impl PhoneArgs {
             (Some(port), _) => WebListenAddress::Port(port),
             (None, Some(last)) if last.tailscale => last.listen,
             // Tailscale's Mac apps are sandboxed, and cannot open our socket.
-            _ if cfg!(any(target_os = "macos", windows)) => WebListenAddress::Port(web::PORT),
+            _ if cfg!(any(target_os = "macos", windows)) => {
+                WebListenAddress::Port(phone_page::PORT)
+            }
             _ => WebListenAddress::Socket(WebSettings::folder(home).join("page.sock")),
         }
     }

@@ -6,10 +6,7 @@ use std::path::PathBuf;
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
-use messaging_core::ids::Reference;
-use messaging_core::ids::{SessionName, Ulid};
-use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
-use messaging_core::prefilter::{self, Flag};
+use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::OneLine;
@@ -17,21 +14,16 @@ use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::scalars::SessionKey;
-use messaging_ipc::shapes::{A2aObject, InboxItem, Kinship, StageAt, TaskOrMessage};
+use messaging_ipc::shapes::{A2aObject, InboxItem, StageAt};
 
-use super::task;
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::MailboxItemRef;
-use crate::last_chat;
 use crate::mailbox::CliMailbox;
-use crate::render::{
-    CliOutput, KeyValueList, format_past_time, safe_line, timestamp, truncate_to_width,
-    wrap_with_prefix,
-};
-use crate::screen::OutputSettings;
+use crate::render::message::{attachments_section, render_body, render_received};
+use crate::render::{CliOutput, KeyValueList, format_past_time, task, wrap_with_prefix};
 use crate::untrusted::author;
+use crate::{complete, last_chat};
 
 /// Read a message, or show the delivery status of one that you sent
 ///
@@ -149,11 +141,7 @@ impl ReadArgs {
             link.call::<call::TaskGet>(&GetTask { key, task_id: id, role: None }).await
         {
             (
-                task::show::report_task(
-                    &context.screen,
-                    &link.fetch_display_names(&found).await,
-                    &found,
-                ),
+                task::report_task(&context.screen, &link.fetch_display_names(&found).await, &found),
                 found.task.results(),
                 author(&found.task.peer).to_owned(),
             )
@@ -228,99 +216,6 @@ fn render_chat_message(context: &CliContext, names: &DisplayNames, of: &ChatLine
             attachments_section(&context.screen, &of.attachments())
         ),
     )
-}
-
-/// Renders a received message with its headers.
-pub(in crate::commands) fn render_received(
-    context: &CliContext,
-    names: &DisplayNames,
-    item: &InboxItem,
-    message: &A2aObject,
-) -> String {
-    let header_text = headers(context, names, item).render(&context.screen);
-    let Some(fences) = &context.screen.fences else {
-        return header_text + &render_body(&context.screen, message);
-    };
-    // A worker recognises its parent's instructions by the attributes of the fence (the tags around
-    // untrusted text).
-    let steer_key = item.steer_key.as_deref();
-    let lineage =
-        item.relation.map(|relation| Lineage { relation: relation.as_str(), key: steer_key });
-    let sender = author(&item.from);
-    let kind = match item.kind {
-        TaskOrMessage::Message => FenceKind::Message,
-        TaskOrMessage::Task => FenceKind::Task,
-    };
-    let fenced_text = fences.wrap(&message.text(), sender, kind, lineage);
-    let parent_steer_note = if item.relation == Some(Kinship::Parent) {
-        format!("{AFTER_STEER}\n")
-    } else {
-        String::new()
-    };
-    let files = attachments_section(&context.screen, message);
-    let attachment_list = context.screen.fence_for_model(files.trim(), sender, FenceKind::Name);
-    let trailing_newline = if attachment_list.is_empty() { "" } else { "\n" };
-    format!("{header_text}\n{fenced_text}\n{parent_steer_note}{attachment_list}{trailing_newline}")
-}
-
-/// Renders a message's text and attachments.
-fn render_body(screen: &OutputSettings, message: &A2aObject) -> String {
-    // Indent the text, so that it cannot imitate the surrounding output.
-    let text = wrap_with_prefix(screen.columns(), "  ", "  ", &message.text()).join("\n");
-    format!("\n{text}\n{}", attachments_section(screen, message))
-}
-
-fn attachments_section(screen: &OutputSettings, message: &A2aObject) -> String {
-    let attachment_lines = render_attachment_list(screen, message);
-    if attachment_lines.is_empty() {
-        attachment_lines
-    } else {
-        format!("\nAttachments\n{attachment_lines}")
-    }
-}
-
-/// Lists the names of the prompt injection warnings, if there are any.
-pub(in crate::commands) fn injection_warning_names(flags: &[Flag]) -> Option<String> {
-    (!flags.is_empty()).then(|| prefilter::names(flags))
-}
-
-fn headers(context: &CliContext, names: &DisplayNames, item: &InboxItem) -> KeyValueList {
-    let mut facts = KeyValueList::default();
-    facts.add("From", names.format_peer(&item.from)).add("To", &item.to);
-    let sent_timestamp = timestamp(item.sent_at);
-    let sent_time_text = if context.screen.tty {
-        format!("{} ({sent_timestamp})", format_past_time(&context.screen, item.sent_at))
-    } else {
-        sent_timestamp
-    };
-    facts.add("Sent", sent_time_text);
-    facts.add("Id", item.id);
-    facts.add_optional("Task", item.task_id.as_ref());
-    if let Some(chain) = &item.chain {
-        task::show::add_delegation_chain(&mut facts, names, chain);
-    }
-    facts.add_optional("Answers", item.reply_to.as_ref());
-    facts.add_optional("Relation", item.relation.map(Kinship::as_str));
-    facts.add_optional(
-        "Reply",
-        item.require_reply.map(|must| if must { "required" } else { "requested" }),
-    );
-    facts.add_optional("Flags", injection_warning_names(&item.flags));
-    facts
-}
-
-/// Lists the non-text parts, one per line, numbered by position.
-pub(in crate::commands) fn render_attachment_list(
-    screen: &OutputSettings,
-    message: &A2aObject,
-) -> String {
-    let mut lines = String::new();
-    for (number, words) in messaging_actions::wording::describe_attachments(message) {
-        let row = safe_line(&format!("  {number}  {}", words.join("  ")));
-        lines += &if screen.tty { truncate_to_width(&row, screen.width) } else { row };
-        lines.push('\n');
-    }
-    lines
 }
 
 fn render_sent(context: &CliContext, to: &str, history: &[StageAt]) -> String {

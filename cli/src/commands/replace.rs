@@ -7,7 +7,7 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::identity::Replace as Params;
 use messaging_ipc::results::identity::Replaced;
 
-use super::login::{POLL_TIMEOUT, describe_identity, wait_for_sign_in};
+use crate::account::sign_in::{POLL_TIMEOUT, describe_identity, wait_for_sign_in};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;

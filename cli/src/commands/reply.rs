@@ -12,11 +12,12 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::InboxStage;
 use messaging_runtime::program::quoted;
 
-use super::send::{MailOrTask, MessageArgs, is_share};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
+use crate::sending::outcome::is_share;
+use crate::sending::{MailOrTask, MessageArgs};
 use crate::{complete, last_chat, prompt};
 
 /// Reply to the newest message that you have read

@@ -5,7 +5,6 @@ mod answer;
 mod approval;
 mod contact;
 mod decide;
-mod during_wait;
 mod fresh;
 mod list;
 mod reason;
@@ -15,7 +14,6 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
 pub(super) use decide::{AllowArgs, DenyArgs};
-pub(super) use during_wait::PromptsDuringWait;
 
 /// Answer your agents' permission prompts, and requests from other people
 ///

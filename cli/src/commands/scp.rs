@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::event_loop;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
+use crate::{event_loop, home};
 
 /// Serve clients of the Swarm Communication Protocol (SCP)
 ///
@@ -73,7 +73,7 @@ impl ScpServeArgs {
         let home = context.home()?;
         let is_daemon_child = exit_with_parent::parent_if_asked();
         if !is_daemon_child {
-            event_loop::build_runtime()?.block_on(super::init::prepare_home(context))?;
+            event_loop::build_runtime()?.block_on(home::prepare_home(context))?;
         }
 
         let log = is_daemon_child

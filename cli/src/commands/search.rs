@@ -12,7 +12,7 @@ use messaging_ipc::scalars::{Count, Str};
 
 use super::mail::MailSearchArgs;
 use crate::address::CliRecipient;
-use crate::commands::chat::transcript::author;
+use crate::chat_view::transcript::author;
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;

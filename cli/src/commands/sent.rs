@@ -5,21 +5,22 @@ use std::collections::BTreeMap;
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::SessionName;
 use messaging_core::stage::Stage;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::FindLines;
-use messaging_ipc::params::inbox::{ListSent, OneSent};
+use messaging_ipc::params::inbox::ListSent;
 use messaging_ipc::results::inbox::SentItem;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::EntryCursor;
 
-use crate::context::{CliContext, DaemonLink};
+use crate::context::CliContext;
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 use crate::screen::TextStyle;
+use crate::sending::outcome::is_approved;
 use crate::{complete, waiting};
 
 /// List the messages that you sent to agents, and your chat messages that still wait
@@ -109,11 +110,6 @@ impl SentArgs {
         }
         Ok(if notes.is_empty() { report } else { report.with_note(notes.join("\n")) })
     }
-}
-
-/// Whether the recipient has approved a held message. An older daemon does not know.
-pub(super) async fn is_approved(link: &DaemonLink<'_>, id: Ulid) -> bool {
-    link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.approved)
 }
 
 fn sent_row(

@@ -4,21 +4,16 @@
 mod add;
 mod answer;
 mod list;
-mod refused;
 
 use messaging_actions::shares_file::SharesFile;
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_ipc::current::call;
 use messaging_share::{ShareError, SharedFiles};
-use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
-
-pub(super) use answer::RUNS_FOLDER;
-pub(super) use list::ListedShare;
+use crate::shares::remove;
 
 /// Let teammates ask about this repository, without your approval or an open window
 ///
@@ -121,26 +116,5 @@ fn describe_files(files: &SharedFiles) -> String {
     match files.paths.join(", ") {
         paths if paths.is_empty() => whole,
         paths => format!("{paths} of {whole}"),
-    }
-}
-
-/// Removes a share. Its questions and answers stay in the log.
-pub(super) async fn remove(context: &CliContext, name: SessionName) -> Result<CliOutput, CliError> {
-    // The daemon comes first, so that a damaged file cannot keep a share open.
-    let removed = context.connect().await?.call::<call::ShareRemove>(&name.clone().into()).await;
-    let was_stored =
-        SharesFile::remove(&context.home()?, |_, entry| entry.name.as_ref() == Some(&name))
-            .map_err(|error| {
-                CliError::local_failure(
-                    format!("the share answers nothing, but its key is not deleted: {}", error.0),
-                    "repair or delete that file.",
-                )
-            })?;
-
-    match removed {
-        Err(fault) if fault.code != Code::NotFound || !was_stored => {
-            Err(fault.with_remedy_for_code(Code::NotFound, "see `messaging share list`."))
-        }
-        _ => Ok(CliOutput::new(json!({"removed": name}), format!("removed the share {name}\n"))),
     }
 }

@@ -8,10 +8,10 @@ mod target;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 
-use super::workers::WorkerApiClient;
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::workers::caller::WorkerApiClient;
 use target::CommandTarget;
 
 /// Show what an agent or a worker did, a task, or a chat

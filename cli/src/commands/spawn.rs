@@ -4,30 +4,31 @@
 mod base;
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use clap::builder::TypedValueParser;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, GroupName, SessionName};
-use messaging_core::peer_text::one_line;
 use messaging_harness::caller;
-use messaging_harness::shell::HookShell;
 use messaging_harness::table::Harness;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::ancestry::ProcessAncestry;
-use messaging_runtime::files;
-use messaging_worker::{WorkerError, WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
+use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 use serde_json::json;
 
-use super::workers::{self, WorkerApiClient};
 use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::health::harnesses;
 use crate::render::{self, CliOutput};
-use crate::{access, complete, input, usage};
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::launch::{
+    BYPASS_HOOK_TRUST, confirm_settings, earlier_arguments, to_cli_error, worker_harness_parser,
+};
+use crate::workers::{self, text};
+use crate::{complete, conversations, input, usage};
 
 /// Start a coding agent or any command as a worker
 ///
@@ -124,14 +125,6 @@ pub(crate) struct SpawnArgs {
     mailbox: SessionName,
 }
 
-/// Codex's flag that runs hooks which the person has not trusted.
-pub(super) const BYPASS_HOOK_TRUST: &str = "--dangerously-bypass-hook-trust";
-
-pub(super) fn worker_harness_parser() -> impl TypedValueParser<Value = WorkerHarness> {
-    crate::input::harness_parser(Harness::runs_unattended)
-        .try_map(|harness| WorkerHarness::parse(harness.name()).ok_or("unknown harness"))
-}
-
 impl SpawnArgs {
     pub(super) async fn run(mut self, context: &CliContext) -> Result<CliOutput, CliError> {
         self.check_words()?;
@@ -150,7 +143,7 @@ impl SpawnArgs {
         // Refuse a mistyped channel. An agent cannot list channels, and passes on only its own.
         if !self.channels.is_empty() && !context.caller().is_agent() {
             for name in &self.channels {
-                super::channel::find(&worker_client.link, name).await?;
+                conversations::find(&worker_client.link, name).await?;
             }
         }
 
@@ -184,8 +177,7 @@ impl SpawnArgs {
             WorkerJob::Harness { preset, extra, .. }
                 if !extra.iter().any(|argument| argument == BYPASS_HOOK_TRUST) =>
             {
-                let why =
-                    super::doctor::explain_missing_hooks(context, preset.harness(), &request.cwd);
+                let why = harnesses::explain_missing_hooks(context, preset.harness(), &request.cwd);
                 why.map(|why| {
                     format!("Warning: this worker cannot be steered or ask for approval, because {why}\n")
                 })
@@ -230,11 +222,11 @@ impl SpawnArgs {
         let observations = worker_client.fetch_observations(&wait_result.workers).await;
         let report = CliOutput::new(
             json!({"worker": observations.first()}),
-            workers::render_results(context, &observations),
+            text::render_results(context, &observations),
         );
         Ok(worker_client
             .finish_wait(
-                workers::with_next_step(&worker_client, report, &observations).await,
+                text::with_next_step(&worker_client, report, &observations).await,
                 &wait_result,
             )
             .await)
@@ -436,54 +428,6 @@ fn check_channels(
     }
 }
 
-/// Asks the person about settings that a worker changed in its worktree, and records a yes.
-pub(super) async fn confirm_settings(
-    context: &CliContext,
-    cwd: &Path,
-    changed: &[String],
-) -> Result<bool, CliError> {
-    let socket_location = context.socket_location()?;
-    let worktree = files::real(cwd)
-        .ok()
-        .and_then(|cwd| messaging_worker::worktrees(&socket_location).containing(&cwd));
-    let Some(worktree) = worktree else { return Ok(true) };
-    if changed.is_empty() {
-        return Ok(true);
-    }
-    if !ask_about_settings(context, &worktree.path().to_string_lossy(), changed).await? {
-        return Ok(false);
-    }
-
-    worktree.accept_settings(cwd).map_err(|error| {
-        CliError::local_failure(
-            format!("cannot record the settings: {error}"),
-            "check the repository's permissions.",
-        )
-    })?;
-    Ok(true)
-}
-
-/// Names changed settings and their place, and returns whether the person accepts them.
-async fn ask_about_settings(
-    context: &CliContext,
-    place: &str,
-    changed: &[String],
-) -> Result<bool, CliError> {
-    let names = one_line(&changed.join(", "), 400);
-    let place = render::safe_line(place);
-    context.print_to_stderr(&format!(
-        "The harness's settings in {place} have changed, and can run commands: {names}\n"
-    ));
-
-    let with_cause = |mut fault: CliError| {
-        fault.message =
-            format!("only the person can accept the changes to {names}; {}", fault.message).into();
-        fault
-    };
-    access::require_person(context).map_err(with_cause)?;
-    context.confirm("Start the harness with these settings.").await.map_err(with_cause)
-}
-
 /// Returns the command line of an ACP agent: a harness's own followed by `words`, or else `words`.
 fn acp_command(
     harness: Option<WorkerHarness>,
@@ -517,34 +461,4 @@ fn require_resumable(old: WorkerRunRecord, may_run: bool) -> Result<WorkerRunRec
     old.resumable_folder()
         .map_err(|why| CliError::new(why.code, why.message).with_remedy("start a new worker."))?;
     Ok(old)
-}
-
-/// Names the arguments of a worker's last run, if it had any.
-pub(super) fn earlier_arguments(old: &WorkerRunRecord) -> Option<String> {
-    let command_line =
-        old.job().filter(|job| matches!(job, WorkerJob::Harness { .. }))?.command_line();
-    let line =
-        HookShell::Posix.command_line(command_line.get(1..).filter(|rest| !rest.is_empty())?);
-    let line = one_line(&messaging_core::secrets::redact(&line), 1_000);
-    Some(format!("Its last run also had these arguments, which this one lacks: -- {line}"))
-}
-
-pub(super) fn to_cli_error(refused: WorkerError) -> CliError {
-    CliError::new(refused.code, refused.message)
-        .with_remedy_for_code(Code::NotFound, "check the program's name, PATH and --cwd.")
-        .with_remedy_for_code(
-            Code::Internal,
-            "fix the cause; `messaging workers --all` shows whether a worker was recorded.",
-        )
-        .with_remedy_for_code(Code::Expired, "start it again if you still need it.")
-        .with_remedy_for_code(Code::InvalidState, "see `messaging agents` for the names in use.")
-        .with_remedy_for_code(
-            Code::Forbidden,
-            "see `messaging workers` and `messaging config get workers.max`.",
-        )
-        .with_remedy_for_code(Code::TooLarge, TextPurpose::WorkerPrompt.too_long_remedy())
-        .with_remedy_for_code(
-            Code::RateLimited,
-            "wait for a worker with `messaging workers wait --any`, or stop one.",
-        )
 }

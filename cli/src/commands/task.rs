@@ -2,12 +2,11 @@
 //! Spec: §11
 
 mod apply;
-mod authors;
 mod cancel;
-pub(in crate::commands) mod list;
+mod list;
 mod reply;
 mod send;
-pub(in crate::commands) mod show;
+mod show;
 mod wait;
 
 use crate::context::CliContext;

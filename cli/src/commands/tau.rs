@@ -13,7 +13,7 @@ use messaging_core::code::Code;
 use messaging_tau::Address;
 use messaging_tau_hub::{TauEnvironment, TauNode};
 
-use crate::commands::config::file::ConfigFile;
+use crate::config_file::ConfigFile;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;

@@ -1,7 +1,6 @@
 //! `messaging ui`.
 //! Spec: §11
 
-use std::io::IsTerminal as _;
 use std::path::Path;
 
 use messaging_client::Place;
@@ -13,6 +12,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::mailbox::CliMailbox;
+use crate::prompt::require_terminal;
 use crate::render::CliOutput;
 
 /// Open a full-screen view of requests, agents, conversations and tasks
@@ -40,19 +40,6 @@ impl UiArgs {
         context.connect().await?;
         open(context).await
     }
-}
-
-/// Checks that there is a terminal to draw on and read from.
-pub(crate) fn require_terminal(context: &CliContext) -> Result<(), CliError> {
-    let has_terminal =
-        context.screen.tty && std::io::stdin().is_terminal() && !context.environment.dumb;
-    if has_terminal && !context.globals.json {
-        return Ok(());
-    }
-    Err(CliError::usage(
-        "the interface needs a terminal that can move its cursor, and has no JSON output",
-        "for a script, use `messaging watch --json`.",
-    ))
 }
 
 /// Runs the interface on the context's home.

@@ -20,17 +20,20 @@ use messaging_web::WebSettings;
 use messaging_worker::{Worktree, WorktreeRegistry, worktrees};
 use serde_json::{Value, json};
 
-use super::config::ConfigFile;
-use super::daemon::service::DaemonUserService;
-use super::home_files::HomeFileInventory;
-use super::offer;
-use super::setup::{change_lines, describe, display_path, user_settings_dirs};
+use crate::account::staging;
+use crate::config_file::ConfigFile;
 use crate::context::CliContext;
-use crate::control;
+use crate::control::service::DaemonUserService;
 use crate::error::CliError;
+use crate::harness_setup::errors::describe;
+use crate::harness_setup::{change_lines, user_settings_dirs};
+use crate::home::inventory::HomeFileInventory;
 use crate::mailbox::CliMailbox;
+use crate::prompt::plan;
+use crate::render::path::display_path;
 use crate::render::{self, CliOutput};
 use crate::tailscale::{self, TailscaleRoute};
+use crate::{control, offers, shares};
 
 /// Undo `messaging init`: remove the harness settings and the service, and stop the daemon and workers
 ///
@@ -81,7 +84,7 @@ impl UninstallArgs {
             .filter(|worker| worker.result.is_none())
             .map(|worker| worker.name.as_str())
             .collect();
-        let offers = super::startup::offer_names(&home);
+        let offers = offers::offer_names(&home);
         let shares = SharesFile::names(&home);
         let web_settings = WebSettings::read(&home).unwrap_or_default();
         let has_web_page = web_settings.is_some();
@@ -139,7 +142,7 @@ impl UninstallArgs {
                 "Nothing is installed.\n",
             ));
         }
-        if !super::plan::confirm(context, &steps).await? {
+        if !plan::confirm(context, &steps).await? {
             return Ok(CliOutput::declined());
         }
         // A merge may have begun while the question waited.
@@ -151,13 +154,13 @@ impl UninstallArgs {
         // The offers go before the workers, or a queued task would start another worker.
         for name in offers {
             match is_running {
-                true => offer::remove(context, name).await.map(drop)?,
-                false => offer::remove_stored(&home, &name)?,
+                true => offers::remove(context, name).await.map(drop)?,
+                false => offers::remove_stored(&home, &name)?,
             }
         }
         if is_running {
             for name in shares {
-                super::share::remove(context, name).await?;
+                shares::remove(context, name).await?;
             }
         }
         if let Err(error) = SharesFile::clear(&home) {
@@ -182,7 +185,7 @@ impl UninstallArgs {
             stop_workers(context).await?;
         }
         service.as_ref().map(DaemonUserService::uninstall).transpose()?;
-        super::login::stop_staged_daemon(context).await?;
+        staging::stop_staged_daemon(context).await?;
         control::stop(context).await?;
         // Stopping a worker or the phone page may have interrupted its merge.
         check_merges().map_err(|fault| {

@@ -2,7 +2,6 @@
 //! Spec: §11 "Workers"
 
 mod attach;
-mod caller;
 mod check;
 mod clean;
 mod diff;
@@ -11,10 +10,8 @@ mod list;
 mod merge;
 mod pull_request;
 mod review;
-mod text;
 mod work;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
@@ -31,15 +28,15 @@ use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::workers::caller::{self, WorkerApiClient};
+use crate::workers::scope_parser;
+use crate::workers::text::{self, render_results, with_next_step};
 pub(super) use attach::AttachArgs;
-pub(super) use caller::WorkerApiClient;
 pub(super) use check::CheckArgs;
 pub(super) use clean::DiscardArgs;
 pub(super) use diff::DiffArgs;
 pub(super) use merge::MergeArgs;
 pub(super) use pull_request::PullRequestArgs;
-pub(super) use review::require_ended_worktree;
-pub(super) use text::{render_results, with_next_step};
 
 /// List, wait for and stop workers, and merge their work
 ///
@@ -210,12 +207,6 @@ enum WorkersCommand {
     },
 }
 
-/// Parses a scope.
-pub(super) fn scope_parser() -> impl TypedValueParser<Value = WorkerScope> {
-    let name_parser = PossibleValuesParser::new(["none", "parent", "tree", "own", "team"]);
-    name_parser.try_map(|name| WorkerScope::parse(&name).ok_or("unknown scope"))
-}
-
 impl WorkersArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mut worker_client = WorkerApiClient::open(context, &self.mailbox).await?;
@@ -258,7 +249,7 @@ impl WorkersArgs {
                     text.extend(allowed_calls.iter().map(|call| {
                         format!(
                             "  {}\n",
-                            review::fence_worker_text(context, name.as_str(), &call.one_line(400))
+                            text::fence_worker_text(context, name.as_str(), &call.one_line(400))
                         )
                     }));
                 }

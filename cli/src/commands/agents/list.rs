@@ -2,17 +2,17 @@
 //! Spec: §11
 
 use messaging_actions::needs::AgentDisplayState;
-use messaging_core::ids::{GroupName, SessionName};
+use messaging_core::ids::GroupName;
 use messaging_core::peer_text::PeerText;
-use messaging_core::task::TaskState;
 use messaging_harness::table::Harness;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{AgentView, ListAgents};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::Activity;
 
-use crate::context::{CliContext, DaemonLink};
+use crate::context::CliContext;
 use crate::error::CliError;
+use crate::render::agents::{finished_agents, hidden_agents_note};
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 use crate::screen::OutputSettings;
 use crate::untrusted;
@@ -32,38 +32,6 @@ pub(crate) struct AgentsListArgs {
     /// Also list ended agents that have no unread mail and no open tasks
     #[arg(short, long)]
     all: bool,
-}
-
-/// Lists the ended agents that have no unread mail and no open tasks.
-pub(in crate::commands) async fn finished_agents(
-    link: &DaemonLink<'_>,
-    agents: &[AgentView],
-) -> Result<Vec<SessionName>, CliError> {
-    const OPEN: [TaskState; 4] = [
-        TaskState::Submitted,
-        TaskState::Working,
-        TaskState::InputRequired,
-        TaskState::AuthRequired,
-    ];
-    let ended_agents =
-        agents.iter().filter(|agent| agent.state == AgentState::Kept && agent.unread == 0);
-    let mut names: Vec<SessionName> = ended_agents.map(|agent| agent.agent.clone()).collect();
-    if !names.is_empty() {
-        let open_tasks = crate::item::list_all_agents_tasks(link, &OPEN).await?;
-        // A task between two agents of this device is listed only under its requester, so check the
-        // peer too.
-        names.retain(|name| {
-            open_tasks
-                .iter()
-                .all(|task| task.session != *name && task.peer.agent.as_ref() != Some(name))
-        });
-    }
-    Ok(names)
-}
-
-/// Returns a note on how many ended agents are hidden from a list.
-pub(in crate::commands) fn hidden_agents_note(count: usize) -> Option<String> {
-    (count > 0).then(|| format!("Ended agents that are not shown: {count}. --all lists them."))
 }
 
 /// Returns an agent's cell in one column.

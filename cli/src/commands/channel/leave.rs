@@ -7,10 +7,10 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::channel::OneChannel;
 
 use crate::address::parse_channel_name;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::{complete, conversations};
 
 /// Leave a channel
 ///
@@ -34,7 +34,7 @@ impl ChannelLeaveArgs {
         let link = context.connect().await?;
         // Look the channel up first, to avoid asking for confirmation about one that does not
         // exist.
-        super::find(&link, &self.name).await?;
+        conversations::find(&link, &self.name).await?;
         let confirm_prompt =
             format!("Leave #{}. Its messages will be deleted from your devices.", self.name);
         if !context.confirm(&confirm_prompt).await? {

@@ -5,6 +5,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_ipc::results::conv::Conversations;
 
 use crate::context::CliContext;
+use crate::conversations;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
@@ -22,7 +23,7 @@ pub(crate) struct ChannelListArgs {}
 impl ChannelListArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let conversations = super::list_channels(&link).await?;
+        let conversations = conversations::list_channels(&link).await?;
         let mut table =
             OutputTable::new(&["CHANNEL", "MEMBERS", "CREATOR", "UNREAD", "LAST"], "No channels.");
         let names = DisplayNames::of(&link, &conversations).await;

@@ -11,10 +11,10 @@ use messaging_ipc::results::conv::ChannelChanged;
 use messaging_ipc::scalars::List;
 
 use crate::address::{self, parse_channel_name};
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::{complete, conversations};
 
 /// Add people to a channel
 ///
@@ -95,7 +95,7 @@ impl ChannelRemoveArgs {
         let names = DisplayNames::of(&link, &members.persons).await;
         // Look the channel up first, to avoid asking for confirmation about one that does not
         // exist.
-        super::find(&link, &members.name).await?;
+        conversations::find(&link, &members.name).await?;
         let confirm_prompt = format!(
             "Remove {} from #{}. The channel and its messages will be deleted from their devices.",
             names.list(members.persons.iter()),

@@ -13,7 +13,7 @@ use crate::address::parse_channel_name;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
-use crate::{complete, prompt};
+use crate::{complete, conversations, prompt};
 
 /// Make a channel's members agree about who is in it
 ///
@@ -37,7 +37,7 @@ pub(crate) struct ChannelRepairArgs {
 impl ChannelRepairArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let channel = super::find(&link, &self.name).await?;
+        let channel = conversations::find(&link, &self.name).await?;
         let names = DisplayNames::of(&link, &channel).await;
         if !context.globals.yes && !prompt::can_ask() {
             return Err(CliError::usage(

@@ -7,11 +7,11 @@ use messaging_core::ids::ChannelName;
 use messaging_ipc::shapes::ConversationView;
 
 use crate::address::parse_channel_name;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, format_past_time};
 use crate::screen::OutputSettings;
+use crate::{complete, conversations};
 
 /// Show a channel's members
 ///
@@ -31,7 +31,7 @@ pub(crate) struct ChannelShowArgs {
 impl ChannelShowArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let view = super::find(&link, &self.name).await?;
+        let view = conversations::find(&link, &self.name).await?;
         let names = DisplayNames::of(&link, &view).await;
         let text = describe_channel(&context.screen, &names, &view).render(&context.screen);
         Ok(CliOutput::of(&view, text))

@@ -3,8 +3,8 @@
 
 use serde_json::{Map, Value, json};
 
-use super::file::ConfigFile;
-use super::keys::SettingName;
+use crate::config_file::ConfigFile;
+use crate::config_file::keys::SettingName;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{self, CliOutput};

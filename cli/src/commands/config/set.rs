@@ -1,15 +1,14 @@
 //! `messaging config set`.
 //! Spec: §8.5
 
-use messaging_core::input;
-use messaging_core::json as wire;
 use messaging_core::peer_text::one_line;
+use messaging_core::{input, json as wire};
 use messaging_daemon_engine::config::{CONFIG_BYTES, DaemonConfig};
 use serde_json::{Value, json};
 
-use super::file::ConfigFile;
 use super::get::format_value;
-use super::keys::SettingName;
+use crate::config_file::ConfigFile;
+use crate::config_file::keys::SettingName;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;

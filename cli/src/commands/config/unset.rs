@@ -1,8 +1,8 @@
 //! `messaging config unset`.
 //! Spec: §8.5
 
-use super::file::ConfigFile;
-use super::keys::SettingName;
+use crate::config_file::ConfigFile;
+use crate::config_file::keys::SettingName;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;

@@ -8,11 +8,12 @@ use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{AgentView, ListAgents};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, ReachSource, SessionState};
+use messaging_ipc::shapes::{DirectoryEntry, Expect, Reach, ReachSource, SessionState};
 
-use crate::commands::agents::list::{finished_agents, hidden_agents_note};
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::grants::describe_request_policy;
+use crate::render::agents::{finished_agents, hidden_agents_note};
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 use crate::screen::{OutputSettings, TextStyle};
 
@@ -205,15 +206,6 @@ fn permission_labels(reach: &Reach, is_terminal: bool) -> [&'static str; 3] {
         describe(reach.can.agent_mail),
         describe_request_policy(reach.can.ask),
     ]
-}
-
-/// Describes how requests to a person's agents are handled.
-pub(in crate::commands) const fn describe_request_policy(ask: Ask) -> &'static str {
-    match ask {
-        Ask::Open => "run without approval",
-        Ask::Request => "need their approval",
-        Ask::No => "refused",
-    }
 }
 
 #[cfg(test)]

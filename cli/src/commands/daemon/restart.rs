@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::commands::config::check_file;
+use crate::config_file::check::check_file;
 use crate::context::CliContext;
 use crate::control;
 use crate::error::CliError;

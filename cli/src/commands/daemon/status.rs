@@ -1,10 +1,10 @@
 //! `messaging daemon status`.
 //! Spec: §11
 
-use crate::commands::status::StatusCommandData;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::status_report::StatusCommandData;
 
 /// Show the daemon's status, without unread counts
 ///

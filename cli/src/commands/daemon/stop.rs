@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use crate::commands::login::stop_staged_daemon;
+use crate::account::staging::stop_staged_daemon;
 use crate::context::CliContext;
 use crate::control::{self, DaemonStopOutcome};
 use crate::error::CliError;

@@ -4,8 +4,8 @@
 use messaging_core::peer_text::terminal_safe;
 use serde_json::json;
 
-use super::service::{DaemonUserService, ServiceManager};
 use crate::context::CliContext;
+use crate::control::service::{DaemonUserService, ServiceManager};
 use crate::error::CliError;
 use crate::render::CliOutput;
 

@@ -13,15 +13,14 @@ use messaging_ipc::shapes::Member;
 use messaging_runtime::program::quoted;
 use serde_json::json;
 
-use super::history;
 use crate::commands::approve::ApproveArgs;
-use crate::commands::inviter;
-use crate::commands::team::{self, host::RelayAddressArgs};
 use crate::context::{CliContext, DaemonLink};
+use crate::devices::{history, inviter};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::prompt;
 use crate::render::{self, CliOutput};
+use crate::team::hosted_relay::RelayAddressArgs;
+use crate::{prompt, team};
 
 const MINUTES: u64 = 15;
 const JOIN: &str = "messaging init --join -";

@@ -10,9 +10,9 @@ use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::shapes::DeviceView;
 
 use super::remove::{DeviceIdOrLabel, find};
-use crate::commands::inviter::approver_sentence;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
+use crate::devices::inviter::approver_sentence;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell};
 

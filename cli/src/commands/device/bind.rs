@@ -6,8 +6,9 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::device::{Bind as Params, Token};
 use messaging_ipc::shapes::DeviceKind;
 
-use crate::commands::login::{DeviceLabelArgs, POLL_TIMEOUT};
+use crate::account::sign_in::POLL_TIMEOUT;
 use crate::context::CliContext;
+use crate::devices::DeviceLabelArgs;
 use crate::error::CliError;
 use crate::prompt;
 use crate::render::{CliOutput, KeyValueList};

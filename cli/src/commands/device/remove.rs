@@ -9,7 +9,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Login, LoginRemove, OwnKind, Remove as Params, RemoveReason};
 use messaging_ipc::shapes::{DeviceView, RealmKind};
 
-use crate::commands::login::{POLL_TIMEOUT, wait_for_sign_in};
+use crate::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;

@@ -6,8 +6,8 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
 
-use crate::commands::approve::device_kind_name;
 use crate::context::CliContext;
+use crate::devices::device_kind_name;
 use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList, format_past_time};
 use crate::screen::{OutputSettings, TextStyle};

@@ -8,15 +8,18 @@ use messaging_harness::setup::{
 use messaging_harness::table::Harness;
 use messaging_runtime::files;
 
-use super::harnesses::scopes;
 use crate::access;
-use crate::commands::plan;
-use crate::commands::setup::{
-    SetupArgs, change_lines, describe_permissions, detect_harness_version, display_path,
-    old_version_warning, to_cli_error, user_settings_dirs,
-};
+use crate::commands::setup::SetupArgs;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::harness_setup::errors::to_cli_error;
+use crate::harness_setup::{
+    change_lines, describe_permissions, detect_harness_version, old_version_warning,
+    user_settings_dirs,
+};
+use crate::health::harnesses::scopes;
+use crate::prompt::plan;
+use crate::render::path::display_path;
 
 /// Shows one plan, and applies it. Returns false if the person declines.
 pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {

@@ -2,17 +2,15 @@
 //! Spec: §6.9 "Enforcement"
 
 use clap::ValueEnum;
-use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::input;
 use messaging_ipc::agent_list::{AgentList, ExchangeDirection, LISTED_AGENTS};
-use messaging_ipc::current::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Subject;
 use messaging_ipc::scalars::List;
 
 use crate::context::DaemonLink;
 use crate::error::CliError;
+use crate::grants::fetch_lists;
 use crate::input::parse_own_agent;
 
 /// The value of `--agents`; `None` for all.
@@ -96,20 +94,6 @@ impl AgentListArgs {
         };
         Ok(Some(list))
     }
-}
-
-/// Returns the lists of one subject or of all. An older daemon has none.
-pub(in crate::commands) async fn fetch_lists(
-    link: &DaemonLink<'_>,
-    subject: Option<&Subject>,
-) -> Result<Vec<AgentList>, CliError> {
-    let mut lists = match link.call::<call::GrantAgentsList>(&Nothing {}).await {
-        Err(error) if error.code == Code::DaemonMismatch => Vec::new(),
-        result => result?.lists,
-    };
-    lists
-        .retain(|list| subject.is_none_or(|subject| subject.person.as_ref() == Some(&list.person)));
-    Ok(lists)
 }
 
 /// Describes the list of the person `who`.

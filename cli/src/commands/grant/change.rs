@@ -2,17 +2,17 @@
 //! setting it.
 //! Spec: §11, §8.2, §6.9
 
-use messaging_core::time::Ms;
 use messaging_ipc::agent_list::AgentList;
 use messaging_ipc::current::call;
-use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
-use messaging_ipc::shapes::{Ask, GrantView};
+use messaging_ipc::params::consent::SetGrant;
+use messaging_ipc::shapes::Ask;
 use serde_json::json;
 
 use super::agents::{self, AgentListArgs};
 use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+use crate::grants::{self, fetch_grant};
 use crate::render::{CliOutput, safe_line};
 
 /// Reads the current grant for `whom`, applies `change`, previews the result, asks for
@@ -42,17 +42,6 @@ pub(super) async fn edit_grant_and_agents(
     confirm_and_set(context, &link, changes_grant.then_some(grant), list).await
 }
 
-/// Returns a grant that would leave the subject's levels as they are.
-pub(in crate::commands) async fn fetch_grant(
-    context: &CliContext,
-    link: &DaemonLink<'_>,
-    subject: Subject,
-) -> Result<SetGrant, CliError> {
-    let list_params = ListGrants { subject: Some(subject.clone()) };
-    let current_grant = link.call::<call::GrantList>(&list_params).await?.grants.into_iter().next();
-    Ok(copy_current_levels(subject, current_grant.as_ref(), context.screen.now))
-}
-
 /// Previews a grant and a list of agents, asks for confirmation, and sets them.
 pub(super) async fn confirm_and_set(
     context: &CliContext,
@@ -65,7 +54,7 @@ pub(super) async fn confirm_and_set(
         sentences.push(link.call::<call::GrantSetPreview>(grant).await?.sentence);
         // This is only a hint, so its failure must not stop a block.
         if list.is_none()
-            && agents::fetch_lists(link, Some(&grant.subject))
+            && grants::fetch_lists(link, Some(&grant.subject))
                 .await
                 .is_ok_and(|lists| !lists.is_empty())
         {
@@ -100,20 +89,6 @@ pub(super) async fn confirm_and_set(
     Ok(CliOutput::new(document, text + "\n"))
 }
 
-/// Copies the current grant's levels into a new grant. Omits expired trust, and levels that this
-/// kind of grant does not have.
-fn copy_current_levels(subject: Subject, current: Option<&GrantView>, now: Ms) -> SetGrant {
-    SetGrant {
-        subject,
-        chat: current.and_then(|grant| grant.chat),
-        agent_mail: current.and_then(|grant| grant.agent_mail),
-        ask: current.and_then(|grant| grant.ask),
-        trusted_until: current.and_then(|grant| grant.trusted_until).filter(|until| *until > now),
-        trust: None,
-        discoverable: current.and_then(|grant| grant.discoverable),
-    }
-}
-
 /// Sets the level for requests. Trust requires `open`, so any other level ends trust.
 pub(super) fn set_ask_level(grant: &mut SetGrant, ask: Option<Ask>) {
     grant.ask = ask;
@@ -126,7 +101,10 @@ pub(super) fn set_ask_level(grant: &mut SetGrant, ask: Option<Ask>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use messaging_ipc::shapes::{ChatLevel, GrantSubject};
+    use crate::grants::copy_current_levels;
+    use messaging_core::time::Ms;
+    use messaging_ipc::params::consent::Subject;
+    use messaging_ipc::shapes::{ChatLevel, GrantSubject, GrantView};
 
     fn grant(trusted_until: u64) -> GrantView {
         serde_json::from_value(json!({

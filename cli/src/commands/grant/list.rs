@@ -10,10 +10,10 @@ use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel, GrantSubject, GrantView};
 
 use super::agents;
 use crate::address::CliRecipient;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, date, format_past_time};
+use crate::{complete, grants};
 
 /// List the permissions that you have granted, newest first
 ///
@@ -42,7 +42,7 @@ impl GrantListArgs {
             Some(grantee) => Some(grantee.resolve_subject(&link).await?),
             None => None,
         };
-        let lists = agents::fetch_lists(&link, subject.as_ref()).await?;
+        let lists = grants::fetch_lists(&link, subject.as_ref()).await?;
         let grants = link.call::<call::GrantList>(&ListGrants { subject }).await?;
         let mut table = OutputTable::new(
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "SET"],

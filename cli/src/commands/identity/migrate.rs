@@ -11,9 +11,9 @@ use messaging_runtime::files::PathError;
 use messaging_runtime::secret_service;
 use serde_json::Value;
 
-use crate::commands::keyring_advice::PLAIN_TEXT;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::home::keyring_advice::PLAIN_TEXT;
 use crate::render::CliOutput;
 use crate::{control, prompt};
 

@@ -6,12 +6,14 @@ use messaging_harness::setup::{HarnessSetupPlan, InstalledHarnessSetup, SetupErr
 use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 
-use crate::commands::setup::{
-    SetupArgs, change_lines, describe, describe_permissions, detect_harness_version,
-    old_version_warning, on_path, user_settings_dirs,
-};
+use crate::commands::setup::SetupArgs;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::harness_setup::errors::describe;
+use crate::harness_setup::{
+    change_lines, describe_permissions, detect_harness_version, old_version_warning, on_path,
+    user_settings_dirs,
+};
 use crate::render::KeyValueList;
 use crate::screen::TextStyle;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use messaging_ipc::current::call;
 use messaging_ipc::shapes::{LoginPurpose, LoginState};
 
-use super::sign_in::{
+use crate::account::sign_in::{
     POLL_TIMEOUT, describe_identity, failure_remedy, poll_params, purpose_phrase,
     sign_in_instructions,
 };

@@ -7,11 +7,11 @@ use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
-use crate::commands::status::waiting_note;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 use crate::screen::TextStyle;
+use crate::status_report::waiting_counts::waiting_note;
 
 /// List unacknowledged notifications, newest first
 ///

@@ -9,11 +9,11 @@ use messaging_ipc::params::notice::Subscribe;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
-use crate::commands::status::{fetch_waiting_counts, waiting_note};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, LocalTimeFormatter, safe_line, timestamp, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
+use crate::status_report::waiting_counts::{fetch_waiting_counts, waiting_note};
 
 /// Print notifications as they arrive, starting with unacknowledged ones
 ///

@@ -20,11 +20,14 @@ use messaging_runtime::{files, program};
 use messaging_worker::offer::{OfferConfig, OfferRequester, OffersFile};
 use messaging_worker::{PlannedWorktree, WorkerHarness, worktrees};
 
-use crate::commands::protected_folders::FolderAccessRequest;
-use crate::commands::{doctor, spawn, workers};
 use crate::context::{CliContext, DaemonLink};
+use crate::control::logout;
 use crate::error::CliError;
+use crate::health::harnesses;
+use crate::offers;
+use crate::protected_folders::FolderAccessRequest;
 use crate::render::CliOutput;
+use crate::workers::{self, launch};
 
 const MAX_OFFERS: usize = 16;
 /// The longest name. A worker's name adds seven characters, and its worktree's some more.
@@ -52,7 +55,7 @@ pub(crate) struct OfferAddArgs {
     #[arg(last = true, value_name = "ARGUMENTS")]
     arguments: Vec<String>,
     /// Run this coding harness for each task
-    #[arg(long, value_name = "HARNESS", value_parser = spawn::worker_harness_parser())]
+    #[arg(long, value_name = "HARNESS", value_parser = launch::worker_harness_parser())]
     harness: WorkerHarness,
     /// Run the harness through the Agent Client Protocol, so that its permission prompts come to you
     #[arg(long)]
@@ -151,7 +154,7 @@ impl OfferAddArgs {
             ));
         }
         folder_access_request.wait(context).await;
-        crate::commands::daemon::logout::offer_lingering(context).await;
+        logout::offer_lingering(context).await;
 
         let status = link.call::<call::DaemonStatus>(&messaging_ipc::params::Nothing {}).await?;
         let label = status.released.identity.map(|me| me.label.to_string()).unwrap_or_default();
@@ -225,7 +228,7 @@ async fn resolve_requester(
     let text = messaging_core::input::value(text);
     let displayed_input = one_line(text, 200);
     let (person, label) = text.rsplit_once('@').unwrap_or(("me", text));
-    let detail = super::look_up_person(link, person).await?;
+    let detail = offers::look_up_person(link, person).await?;
     let mut devices = detail.devices.iter().filter(|device| device.current);
     let labels = devices.clone().map(|device| device.label.as_str()).collect::<Vec<_>>().join(", ");
     let device = devices
@@ -307,8 +310,8 @@ fn hooks_warning(
     arguments: &[String],
     cwd: &Path,
 ) -> Option<String> {
-    let missing_hooks_reason = doctor::explain_missing_hooks(context, preset.harness(), cwd)?;
-    let is_bypassed = arguments.iter().any(|argument| argument == spawn::BYPASS_HOOK_TRUST);
+    let missing_hooks_reason = harnesses::explain_missing_hooks(context, preset.harness(), cwd)?;
+    let is_bypassed = arguments.iter().any(|argument| argument == launch::BYPASS_HOOK_TRUST);
     (!is_bypassed).then(|| {
         format!("the workers cannot be steered or ask for approval, because {missing_hooks_reason}")
     })

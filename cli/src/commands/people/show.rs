@@ -10,13 +10,12 @@ use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};
 
 use super::search::{organisation, relation_label};
 use crate::address::CliRecipient;
-use crate::commands::contact::list::describe_request_policy;
-use crate::commands::device;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::grants::describe_request_policy;
 use crate::render::{CliOutput, KeyValueList, date, format_past_time};
 use crate::screen::{OutputSettings, TextStyle};
+use crate::{complete, devices};
 
 /// Show a person's devices, and the permissions between you and them
 ///
@@ -45,7 +44,7 @@ impl PeopleShowArgs {
         let screen = &context.screen;
         let mut text = describe_person(screen, &person_detail).render(screen);
         text += "\n";
-        text += &device::list::device_table(context, &person_detail.devices).render(screen);
+        text += &devices::device_table(context, &person_detail.devices).render(screen);
         Ok(CliOutput::of(&person_detail, text))
     }
 }

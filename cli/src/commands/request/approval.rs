@@ -15,15 +15,9 @@ use super::answer::RequestAnswerOptions;
 use crate::access::OWN_TERMINAL;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::{
-    self, CliOutput, KeyValueList, TableCell, format_future_time, format_past_time,
-    wrap_with_prefix,
-};
-use crate::screen::{self, OutputSettings};
-
-const BAR: &str = "  | ";
-/// The rows that the question below a prompt may take.
-const QUESTION_ROWS: usize = 4;
+use crate::render::approval::{allow_once_question, render_for_confirmation};
+use crate::render::{self, CliOutput, TableCell, format_past_time};
+use crate::screen::OutputSettings;
 
 /// Returns a permission prompt's row in `request list`.
 pub(super) fn approval_row(screen: &OutputSettings, approval: &Approval) -> [TableCell; 6] {
@@ -37,49 +31,6 @@ pub(super) fn approval_row(screen: &OutputSettings, approval: &Approval) -> [Tab
         TableCell::new(format_past_time(screen, approval.since)),
         TableCell::from_peer_text(&tool_call_text.trim_end().into()),
     ]
-}
-
-/// Renders a permission prompt with its full input. Each line of the model's text is prefixed with
-/// a bar.
-pub(super) fn render_approval(screen: &OutputSettings, approval: &Approval) -> String {
-    let mut facts = KeyValueList::default();
-    facts.add("Id", approval.id).add("Kind", "permission prompt").add("Agent", approval.asker());
-    for (label, value) in permission::prompt_context_rows(approval) {
-        facts.add(label, value);
-    }
-    facts.add("Came", format_past_time(screen, approval.since));
-    facts.add_optional(
-        "Ends",
-        permission::deadline(approval).map(|at| format_future_time(screen, at)),
-    );
-
-    let mut lines = Vec::new();
-    for field in permission::input_fields(approval) {
-        lines.extend(wrap_with_prefix(screen.columns(), "  ", "  ", &format!("{}:", field.label)));
-        let rows = field.text.wrap_rows(screen.columns().saturating_sub(BAR.len()));
-        lines.extend(rows.iter().map(|row| format!("{BAR}{row}")));
-    }
-    lines.extend(permission::caveats(approval).map(str::to_owned));
-    format!("{}\n{}\n", facts.render(screen), lines.join("\n"))
-}
-
-/// Renders a prompt for its question. If the start scrolls away, it is repeated at the end.
-pub(super) fn render_for_confirmation(approval: &Approval) -> String {
-    let screen = OutputSettings::for_questions();
-    let approval_text = render_approval(&screen, approval) + "\n";
-    let height = screen::prompt_terminal_size().map_or(0, |(_, rows)| rows);
-    if approval_text.lines().count() + QUESTION_ROWS <= height {
-        return approval_text;
-    }
-
-    let reminder =
-        wrap_with_prefix(screen.columns(), "", "  ", &permission::input_reminder(approval));
-    format!("{approval_text}{}\n", reminder.join("\n"))
-}
-
-pub(super) fn allow_once_question(approval: &Approval) -> String {
-    let sender_suffix = approval.sender_name().map(|sender| format!(" for {sender}"));
-    format!("Allow this call of {}{}, once.", approval.asker(), sender_suffix.unwrap_or_default())
 }
 
 /// Whether `request always` would accept this prompt from this caller.

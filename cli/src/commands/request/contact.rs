@@ -6,9 +6,9 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::consent::Subject;
 use messaging_ipc::shapes::Ask;
 
-use crate::commands::grant::change::fetch_grant;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+use crate::grants::fetch_grant;
 use crate::prompt;
 
 /// Asks in a terminal, and otherwise names the command.

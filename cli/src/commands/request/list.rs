@@ -9,10 +9,11 @@ use messaging_ipc::current::call;
 use messaging_ipc::latest::{Approval, ListRequests};
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 
-use crate::commands::read;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, wrap_with_prefix};
+use crate::render::{
+    CliOutput, OutputTable, TableCell, format_past_time, message, wrap_with_prefix,
+};
 
 /// List the requests that are waiting for your approval
 ///
@@ -131,7 +132,7 @@ fn warnings(request: &RequestView) -> (Option<PeerText>, Option<&PeerText>) {
         RequestView::Contact { flags, .. } => (flags, None),
         RequestView::Suggestion { .. } => return (None, None),
     };
-    (read::injection_warning_names(flags).map(PeerText::new), reason)
+    (message::injection_warning_names(flags).map(PeerText::new), reason)
 }
 
 /// Returns the verified sender of a message request.

@@ -9,13 +9,13 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::shapes::{HeldAsk, RequestView};
 
-use crate::commands::{read, task};
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::PendingRequestRef;
 use crate::render::{
-    CliOutput, KeyValueList, format_future_time, format_past_time, wrap_with_prefix,
+    CliOutput, KeyValueList, approval, format_future_time, format_past_time, message,
+    wrap_with_prefix,
 };
 use crate::screen::OutputSettings;
 
@@ -43,7 +43,7 @@ impl RequestShowArgs {
         if let Some(approval) = self.id.find_approval(&link).await? {
             return Ok(CliOutput::of(
                 &approval,
-                super::approval::render_approval(&context.screen, &approval),
+                approval::render_approval(&context.screen, &approval),
             ));
         }
         let request = self.id.find_request(&link).await?;
@@ -107,7 +107,7 @@ fn render_request(
             facts
                 .add("Came", format_past_time(screen, *at))
                 .add("Ends", format_future_time(screen, *exp));
-            facts.add_optional("Flags", read::injection_warning_names(flags));
+            facts.add_optional("Flags", message::injection_warning_names(flags));
             text.as_untrusted()
         }
         RequestView::Suggestion { agent, email, at, .. } => {
@@ -143,9 +143,9 @@ fn add_held_request_facts(
         .add("Came", format_past_time(screen, held.held_at))
         .add("Ends", format_future_time(screen, held.exp));
     if let Some(chain) = &held.chain {
-        task::show::add_delegation_chain(facts, names, chain);
+        message::add_delegation_chain(facts, names, chain);
     }
-    facts.add_optional("Flags", read::injection_warning_names(&held.flags));
+    facts.add_optional("Flags", message::injection_warning_names(&held.flags));
     let reason =
         messaging_actions::wording::request_reason(held).map(|reason| reason.one_line(usize::MAX));
     facts.add_optional(held.reason_label(), reason);

@@ -18,12 +18,13 @@ use messaging_share::{ShareHarness, SharedFiles};
 use serde_json::json;
 
 use super::describe_files;
-use super::refused::describe_refused;
-use crate::commands::offer::look_up_person;
-use crate::commands::protected_folders::FolderAccessRequest;
 use crate::context::{CliContext, DaemonLink};
+use crate::control::logout;
 use crate::error::CliError;
+use crate::offers::look_up_person;
+use crate::protected_folders::FolderAccessRequest;
 use crate::render::{CliOutput, safe_line};
+use crate::shares::refused::describe_refused;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ShareAddArgs {
@@ -237,7 +238,7 @@ async fn activate(
     })?;
 
     folder_access.wait(context).await;
-    crate::commands::daemon::logout::offer_lingering(context).await;
+    logout::offer_lingering(context).await;
     let next_step = format!(
         "Next: try it with `messaging ask me/{name} QUESTION`. A teammate writes your name for `me`."
     );

@@ -19,10 +19,8 @@ use serde_json::json;
 
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::shares::RUNS_FOLDER;
 
-/// The folder in the home's `harness` with each run's files. They include the harness's settings, so they are not in the
-/// system's temporary folder, which a sandboxed agent can write.
-pub(in crate::commands) const RUNS_FOLDER: &str = "share-runs";
 /// The age at which a run's folder must have been left by a killed process.
 const ABANDONED: Duration = Duration::from_secs(3_600);
 

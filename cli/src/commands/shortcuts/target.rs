@@ -11,17 +11,16 @@ use messaging_ipc::latest::ListAgents;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentState;
-use messaging_ipc::scalars::Count;
-use messaging_ipc::scalars::Target;
+use messaging_ipc::scalars::{Count, Target};
 use messaging_ipc::shapes::{TaskListItem, TaskRole};
 use messaging_worker::WorkerAwaitingReview;
 
 use crate::address::{self, CliRecipient};
 use crate::candidates;
-use crate::commands::workers::WorkerApiClient;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::item::{self, MailboxItemRef};
+use crate::workers::caller::WorkerApiClient;
 
 /// What a name stands for.
 pub(super) enum CommandTarget {

@@ -8,9 +8,10 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_worker::{WorkerRequest, WorktreeBase};
 
-use crate::commands::workers::{WorkerApiClient, require_ended_worktree};
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::{launch, require_ended_worktree};
 use crate::{access, prompt};
 
 /// Resolves a base, and asks about the programs that its unmerged work chooses. `None` if the person declines.
@@ -23,7 +24,7 @@ pub(super) async fn resolve_and_confirm(
     let name = messaging_core::input::value(name);
     let mut base = resolve(context, caller, request, name).await?;
     if !base.changed_settings.is_empty()
-        && !super::ask_about_settings(context, name, &base.changed_settings).await?
+        && !launch::ask_about_settings(context, name, &base.changed_settings).await?
     {
         return Ok(None);
     }

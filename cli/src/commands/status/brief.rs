@@ -6,9 +6,9 @@ use messaging_actions::text::{truncate_to_width, width, wrap_with_prefix};
 use messaging_actions::wording::{count_with_noun, describe_judge_failure};
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
 
-use super::{StatusCommandData, relay_remedy};
 use crate::render::{self, KeyValueList};
 use crate::screen::{OutputSettings, TextStyle};
+use crate::status_report::{StatusCommandData, relay_remedy};
 
 /// The most lines that needs take, so that the workers stay on the screen.
 const NEED_LINES: usize = 7;
@@ -23,7 +23,7 @@ struct NeedLine {
 }
 
 impl StatusCommandData {
-    pub(super) fn render_brief(&self, screen: &OutputSettings) -> String {
+    pub(crate) fn render_brief(&self, screen: &OutputSettings) -> String {
         let problems = self.problems(screen).render(screen);
         let attention_text = match &self.attention_lines()[..] {
             [] if problems.is_empty() => "Nothing needs you.\n".to_owned(),

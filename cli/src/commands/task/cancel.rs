@@ -9,13 +9,12 @@ use messaging_ipc::params::task;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::TaskRole;
 
-use crate::commands::send;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::item::{MailboxItemRef, should_search_all_agents};
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
+use crate::{complete, sending};
 
 /// Cancel one of your tasks, or a task of any agent on this device
 ///
@@ -59,7 +58,7 @@ impl TaskCancelArgs {
         };
         let check_hint = "check the task with `messaging task show`";
         let answer =
-            answer.map_err(|fault| send::explain_unknown_outcome(fault, None, check_hint))?;
+            answer.map_err(|fault| sending::explain_unknown_outcome(fault, None, check_hint))?;
         let state = task_state(answer.task.status.state);
         let text = if answer.sent && answer.task.role == TaskRole::Executor {
             format!("{state}\n")

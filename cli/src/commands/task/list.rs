@@ -16,12 +16,12 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, List as Bounded, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
-use super::authors::TaskTextFencer;
 use crate::address::CliRecipient;
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
+use crate::render::task::authors::TaskTextFencer;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 use crate::screen::TextStyle;
 

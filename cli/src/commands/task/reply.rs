@@ -13,13 +13,13 @@ use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::TaskRole;
 use messaging_worker::offer;
 
-use crate::commands::send;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
+use crate::sending::{self, outcome};
 use crate::{body, complete};
 
 /// Send an answer or a correction for a task that you requested
@@ -71,15 +71,16 @@ impl TaskReplyArgs {
         let send_params = offer::build_reply(&task, msg::Send::new(mailbox_key, to, parts));
         let sent = link.call::<MsgSend>(&send_params.into()).await;
         let send_result = sent.map_err(|fault| {
-            send::explain_unknown_outcome(fault, None, send::CHECK_SENT).with_remedy_for_code(
+            sending::explain_unknown_outcome(fault, None, sending::CHECK_SENT).with_remedy_for_code(
                 Code::InvalidState,
                 "give a new task with `messaging task send`.",
             )
         });
-        let result =
-            send::single_result(crate::files::finish_uploads(context, stored, send_result).await?)?;
+        let result = sending::single_result(
+            crate::files::finish_uploads(context, stored, send_result).await?,
+        )?;
         let recipient_name =
             link.fetch_display_names(&result.to).await.with_person_name(&result.to);
-        Ok(send::report_send(&result, &recipient_name, CliExitCode::Done, false))
+        Ok(outcome::report_send(&result, &recipient_name, CliExitCode::Done, false))
     }
 }

@@ -3,10 +3,10 @@
 
 use messaging_core::ids::Ulid;
 
-use crate::commands::send::{MailOrTask, MessageArgs};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::sending::{MailOrTask, MessageArgs};
 
 /// Give an agent a task
 ///

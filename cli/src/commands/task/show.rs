@@ -4,11 +4,9 @@
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::{artifact_name, task_state};
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::peer_text::FenceKind;
-use messaging_core::stage::{Stage, Track};
 use messaging_core::time::Ms;
 use messaging_ipc::current::call;
 use messaging_ipc::event::{Event, TaskChange};
@@ -16,20 +14,16 @@ use messaging_ipc::params::task::{Get, GetAny};
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::SessionKey;
-use messaging_ipc::shapes::{
-    A2aObject, DelegationSummary, FollowUp, TaskRecord, TaskRole, TaskStatus,
-};
+use messaging_ipc::shapes::{A2aObject, TaskStatus};
 
-use super::authors::TaskTextFencer;
-use crate::commands::read::render_attachment_list;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::{MailboxItemRef, should_search_all_agents};
 use crate::mailbox::CliMailbox;
-use crate::render::{
-    CliOutput, KeyValueList, format_past_time, truncate_to_width, wrap_with_prefix,
-};
+use crate::render::task::authors::TaskTextFencer;
+use crate::render::task::{render_unread_follow_ups, report_task};
+use crate::render::{CliOutput, truncate_to_width, wrap_with_prefix};
 use crate::screen::OutputSettings;
 
 /// Show a task's state, messages and results
@@ -231,119 +225,10 @@ fn render_status(
     wrap_with_prefix(screen.columns(), &state_prefix, "  ", &text).join("\n") + "\n"
 }
 
-/// Builds a task's report, as text and as JSON.
-pub(in crate::commands) fn report_task(
-    screen: &OutputSettings,
-    names: &DisplayNames,
-    found: &OneTask,
-) -> CliOutput {
-    let task = &found.task;
-    let mut facts = KeyValueList::default();
-    let progress =
-        messaging_actions::wording::displayed_task_state(task.status.state, task.delivery.as_ref());
-    facts
-        .add("Task", task.id)
-        .add("State", task_state(if screen.tty { progress } else { task.status.state }));
-    let peer_label = match task.role {
-        TaskRole::Requester => "Assigned to",
-        TaskRole::Executor => "Requested by",
-    };
-    facts.add(peer_label, names.format_peer(&task.peer));
-    facts.add("Since", format_past_time(screen, task.created_at));
-    facts.add("Changed", format_past_time(screen, task.updated_at));
-    if let Some(delivery) = &task.delivery {
-        let code_suffix = delivery.code.map(|code| format!(", {code}")).unwrap_or_default();
-        facts.add("Request", format!("{}{code_suffix}", screen.stage_label(delivery.stage)));
-    }
-    if let Some(summary) = &task.chain {
-        add_delegation_chain(&mut facts, names, summary);
-    }
-
-    let fencer = TaskTextFencer::new(screen, task.role, &task.peer);
-    let mut text = facts.render(screen);
-    let status = fencer.fence_status_text(&task.status);
-    if !status.is_empty() {
-        text += &render_section(screen, "Status", &status, "");
-    }
-    if let Some(late) = &task.late {
-        let heading = format!("Late result, after the task had ended: {}", task_state(late.state));
-        text += &render_section(screen, &heading, &fencer.fence_status_text(late), "");
-    }
-
-    for (at, message) in task.history.iter().enumerate() {
-        let head = if at == 0 { "Request" } else { "Then" };
-        let attachment_list = fencer
-            .fence_request_text(render_attachment_list(screen, message).trim_end_matches('\n'));
-        text += &render_section(
-            screen,
-            head,
-            &fencer.fence_request_text(&message.text()),
-            &attachment_list,
-        );
-    }
-    for artifact in &task.artifacts {
-        let name = fencer.fence_artifact_text(&artifact_name(artifact));
-        let head = truncate_to_width(&format!("Artifact {name}"), screen.columns());
-        let files = fencer
-            .fence_artifact_text(render_attachment_list(screen, artifact).trim_end_matches('\n'));
-        text +=
-            &render_section(screen, &head, &fencer.fence_artifact_text(&artifact.text()), &files);
-    }
-    text += &render_unread_follow_ups(screen, task);
-    CliOutput::of(found, text)
-}
-
-/// Adds the delegation chain and scope, if they show more than the direct requester.
-pub(in crate::commands) fn add_delegation_chain(
-    facts: &mut KeyValueList,
-    names: &DisplayNames,
-    chain: &DelegationSummary,
-) {
-    if chain.depth < 2 && chain.scope.is_none() {
-        return;
-    }
-    let addresses: Vec<String> =
-        chain.addresses.iter().map(|one| names.format_address(one)).collect();
-    facts.add("Chain", addresses.join(" > "));
-    if let Some(scope) = &chain.scope {
-        let labels: Vec<String> = scope.iter().map(ToString::to_string).collect();
-        facts
-            .add("Scope", if labels.is_empty() { "nothing".to_owned() } else { labels.join(", ") });
-    }
-}
-
-/// Renders a heading with indented text, so that the text cannot imitate a heading.
-fn render_section(screen: &OutputSettings, head: &str, text: &str, others: &str) -> String {
-    let mut block = format!("\n{head}\n");
-    if !text.is_empty() {
-        block += &wrap_with_prefix(screen.columns(), "  ", "  ", text).join("\n");
-        block.push('\n');
-    }
-    if others.is_empty() { block } else { block + others + "\n" }
-}
-
-/// Lists the follow-ups that the executor had not read when the task ended, or until then those that failed.
-fn render_unread_follow_ups(screen: &OutputSettings, task: &TaskRecord) -> String {
-    let (head, least) = match task.status.state.is_terminal() {
-        true => ("Not read before the task ended", Stage::Read),
-        false => ("Failed follow-ups", Stage::Accepted),
-    };
-    let is_unread = |sent: &&FollowUp| sent.stage.rank(Track::Mail) < least.rank(Track::Mail);
-    let unread_follow_ups: Vec<&FollowUp> =
-        task.follow_ups.iter().flatten().filter(is_unread).collect();
-    if unread_follow_ups.is_empty() {
-        return String::new();
-    }
-    let mut text = format!("\n{head}\n");
-    for sent in unread_follow_ups {
-        text += &format!("  {}  {}\n", sent.envelope_id, screen.stage_label(sent.stage));
-    }
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use messaging_actions::names::DisplayNames;
     use serde_json::{Value, json};
 
     const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";

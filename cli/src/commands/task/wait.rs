@@ -18,7 +18,7 @@ use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
+use crate::render::{CliOutput, task};
 
 /// Wait until a task ends or needs your input, then show it
 ///
@@ -68,7 +68,7 @@ impl TaskWaitArgs {
             }
             None => wait_future.await.map(|()| true)?,
         };
-        let report = show::report_task(&context.screen, &names, &fetched_task);
+        let report = task::report_task(&context.screen, &names, &fetched_task);
         let unfinished_report = |report, next: String| {
             CliOutput { exit: CliExitCode::WaitEnded, ..report }.with_note(next)
         };

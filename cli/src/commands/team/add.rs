@@ -8,6 +8,7 @@ use messaging_ipc::params::team::Add as Params;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::team;
 
 /// Add a device to the team as a member, using its device card
 ///
@@ -40,7 +41,7 @@ impl TeamAddArgs {
         }
         let add_result =
             link.call::<call::TeamAdd>(&Params { machine, enc, person, label }).await?;
-        let text = format!("added {}\n", super::member_name(&add_result.member));
+        let text = format!("added {}\n", team::member_name(&add_result.member));
         let report = CliOutput::of(&add_result, text);
         Ok(report.with_note("Next: on that device, run `messaging team claim`."))
     }

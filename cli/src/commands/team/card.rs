@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::context::CliContext;
 use crate::error::{ADD_A_RELAY, CliError};
 use crate::render::CliOutput;
+use crate::team;
 
 /// Print the team card, which identifies the team and its relay and is not secret
 ///
@@ -23,7 +24,7 @@ pub(crate) struct TeamCardArgs {}
 impl TeamCardArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let team = super::list(&link).await?;
+        let team = team::list(&link).await?;
         let no_relay_error =
             || CliError::new(Code::InvalidState, NO_RELAY).with_remedy(ADD_A_RELAY);
         let card = team.card.as_ref().ok_or_else(no_relay_error)?;

@@ -10,6 +10,7 @@ use messaging_ipc::params::team::{Create as Params, WithKey};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, KeyValueList};
+use crate::team::{self, relay};
 
 /// Create a team on a relay, with this device as its first admin
 ///
@@ -27,7 +28,7 @@ pub(crate) struct TeamCreateArgs {
     #[arg(long, value_name = "URL", value_parser = relay_url)]
     relay: RelayUrl,
     /// Accept only the relay with this pin, instead of asking certificate authorities
-    #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = super::relay::parse_pin)]
+    #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = relay::parse_pin)]
     key: Option<Hash>,
     /// Set the team's name
     #[arg(long, value_name = "TEAM")]
@@ -50,10 +51,10 @@ fn suggest_address_check(fault: CliError) -> CliError {
 
 impl TeamCreateArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        super::check_name(&self.person)?;
-        let label = super::label_or_default(self.label)?;
+        team::check_name(&self.person)?;
+        let label = team::label_or_default(self.label)?;
         let link = context.connect().await?;
-        let relay = super::relay::with_tls_if_pinned(self.relay, self.key);
+        let relay = relay::with_tls_if_pinned(self.relay, self.key);
         let params = Params { relay: relay.clone(), team: self.name, person: self.person, label };
         let created = match self.key {
             None => link.call::<call::TeamCreate>(&params).await,
@@ -67,7 +68,7 @@ impl TeamCreateArgs {
         facts.add("Team", created_team.team);
         facts.add("You", format!("{}@{}", created_team.person, created_team.label));
         // The team was created, so a failure to fetch its card is not an error.
-        facts.add_optional("Card", super::list(&link).await.ok().and_then(|team| team.card));
+        facts.add_optional("Card", team::list(&link).await.ok().and_then(|team| team.card));
         let report = CliOutput::of(&created_team, facts.render(&context.screen));
         Ok(report.with_note("Next: invite a teammate with `messaging team invite <person>`."))
     }

@@ -9,10 +9,10 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::team::Invite as Params;
 use messaging_ipc::scalars::Count;
 
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, format_future_time};
+use crate::{complete, team};
 
 /// Create an invite ticket that lets one device of a person join the team
 ///
@@ -44,12 +44,12 @@ fn parse_ttl(text: &str) -> Result<InviteLifetimeMs, DurationError> {
 
 impl TeamInviteArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        super::check_name(&self.person).map_err(|fault| {
+        team::check_name(&self.person).map_err(|fault| {
             fault.with_remedy("for another computer of yours, run `messaging device add`.")
         })?;
         let link = context.connect().await?;
         // This only affects the notes shown to the admin, so ignore a failure.
-        let (is_known, is_local) = match super::list(&link).await {
+        let (is_known, is_local) = match team::list(&link).await {
             Ok(team) => (
                 team.members.iter().any(|member| member.person == self.person),
                 team.relay.is_some_and(|relay| is_loopback_url(relay.as_str())),

@@ -7,13 +7,14 @@ use messaging_core::ticket::InviteTicket;
 use messaging_ipc::current::call;
 use messaging_ipc::params::team::Join as Params;
 
-use crate::commands::device::history;
-use crate::commands::inviter::InvitingDevice;
 use crate::context::CliContext;
+use crate::devices::history;
+use crate::devices::inviter::{InvitingDevice, suggest_asking_inviter};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::input::PastedInput;
 use crate::render::{CliOutput, KeyValueList};
+use crate::team;
 
 /// Join a team with an invite ticket
 ///
@@ -33,16 +34,9 @@ pub(crate) struct TeamJoinArgs {
     label: Option<Label>,
 }
 
-/// Names the ticket's relay if it cannot be reached. `status` cannot help, because the device has no
-/// such relay yet.
-pub(crate) fn suggest_asking_inviter(fault: CliError, ticket: &InviteTicket) -> CliError {
-    const ASK: &str = "check this device's network, and ask the person who invited you whether the relay is running.";
-    fault.with_remedy_for_code(Code::RelayUnavailable, ASK).with_relay_address(&ticket.relay)
-}
-
 impl TeamJoinArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let label = super::label_or_default(self.label)?;
+        let label = team::label_or_default(self.label)?;
         let pasted_ticket = PastedInput::read::<InviteTicket>("Ticket: ", true).await;
         // An invalid ticket is a failure. Input of an implausible size is a usage error.
         let exit_code = if pasted_ticket.has_plausible_size() {

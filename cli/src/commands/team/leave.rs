@@ -6,10 +6,11 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::OneMachine;
 
-use crate::commands::{setup, team_archive};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::home::team_archive;
+use crate::render::{CliOutput, path};
+use crate::team;
 
 /// Remove this device from the team
 ///
@@ -35,7 +36,7 @@ impl TeamLeaveArgs {
         {
             return confirm_and_archive(context).await;
         }
-        let team = super::list(&link).await?;
+        let team = team::list(&link).await?;
         let own = team.members.iter().find(|member| member.own.is_some());
         let own_member =
             own.ok_or_else(|| CliError::new(Code::NotMember, "this device is not in a team"))?;
@@ -59,7 +60,7 @@ async fn confirm_and_archive(context: &CliContext) -> Result<CliOutput, CliError
     }
     let folder = team_archive::archive_and_restart(context).await?;
     let text =
-        format!("left the team; its keys and messages are in {}\n", setup::display_path(&folder));
+        format!("left the team; its keys and messages are in {}\n", path::display_path(&folder));
     let report = CliOutput::new(serde_json::json!({"archive": folder.to_string_lossy()}), text);
     Ok(report.with_note("Next: ask an admin for an invite, and run `messaging team join`."))
 }

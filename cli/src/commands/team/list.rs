@@ -4,11 +4,12 @@
 use messaging_core::roster::Role;
 use messaging_ipc::shapes::Member;
 
-use crate::commands::status::{ADD_AN_ADMIN, role_name};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_future_time, format_past_time};
 use crate::screen::TextStyle;
+use crate::status_report::ADD_AN_ADMIN;
+use crate::team::{self, role_name};
 
 /// List the team's devices and open invites
 ///
@@ -24,7 +25,7 @@ pub(crate) struct TeamListArgs {}
 impl TeamListArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let team = super::list(&link).await?;
+        let team = team::list(&link).await?;
         let screen = &context.screen;
 
         let mut members = OutputTable::new(
@@ -46,7 +47,7 @@ impl TeamListArgs {
                 TableCell::id(invite.invite_id),
                 TableCell::new(invite.person.as_str()),
                 TableCell::new(format_future_time(screen, invite.expires)),
-                TableCell::id(inviter.map_or_else(|| invite.by.to_string(), super::member_name)),
+                TableCell::id(inviter.map_or_else(|| invite.by.to_string(), team::member_name)),
             ]);
         }
 
@@ -67,7 +68,7 @@ impl TeamListArgs {
         let note = match (admins.next(), admins.next()) {
             (Some(admin), None) if team.members.len() > 1 => Some(format!(
                 "Warning: {} is the only admin device. If it is lost, nobody can invite or remove anyone.\nNext: on it, {ADD_AN_ADMIN}",
-                super::member_name(admin)
+                team::member_name(admin)
             )),
             _ => None,
         };

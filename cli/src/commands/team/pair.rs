@@ -9,6 +9,7 @@ use messaging_ipc::params::team::{Pair as Params, WithKey};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::team;
 
 /// Ask to join a team without a ticket, by printing a device card for an admin
 ///
@@ -36,8 +37,8 @@ pub(crate) struct TeamPairArgs {
 
 impl TeamPairArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        super::check_name(&self.person)?;
-        let label = super::label_or_default(self.label)?;
+        team::check_name(&self.person)?;
+        let label = team::label_or_default(self.label)?;
         let Pinned { inner: TeamCard { relay, team, .. }, relay_key, .. } =
             crate::input::read_card(&self.team).await?;
         let link = context.connect().await?;

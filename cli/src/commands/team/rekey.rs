@@ -6,10 +6,10 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::team::OneMachine;
 
 use super::TeamDeviceRef;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::{complete, team};
 
 /// Revoke another device's encryption key, if you suspect that it was stolen
 ///
@@ -33,7 +33,7 @@ impl TeamRekeyArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let member = self.machine.find(&link).await?;
-        let member_name = super::member_name(&member);
+        let member_name = team::member_name(&member);
         let confirm_prompt = format!(
             "Revoke the encryption key of {member_name}. Messages to that device cannot be decrypted until it publishes a new key."
         );

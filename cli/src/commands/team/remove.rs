@@ -10,11 +10,12 @@ use messaging_ipc::results::team::TeamView as Team;
 use messaging_ipc::shapes::Member;
 use serde_json::json;
 
-use super::{TeamDeviceRef, member_name};
+use super::TeamDeviceRef;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::team::{self, member_name};
 
 /// Remove a device from the team, or a person with all their devices
 ///
@@ -82,7 +83,7 @@ async fn remove_device(
     let report = CliOutput::of(&remove_result, format!("removed {name}\n"));
     // The removal succeeded, so ignore a failure to list: a device that removed itself can no
     // longer list the team.
-    let access_note = match super::list(link).await {
+    let access_note = match team::list(link).await {
         Ok(team) => remaining_access_note(&team, &member),
         Err(_) => None,
     };
@@ -115,7 +116,7 @@ async fn remove_person(
     link: &DaemonLink<'_>,
     person: &RosterPerson,
 ) -> Result<CliOutput, CliError> {
-    let team = super::list(link).await?;
+    let team = team::list(link).await?;
     if devices_of_person(&team, person).any(|member| member.own.is_some()) {
         return Err(CliError::usage(
             "you cannot remove yourself, because that includes this device",
@@ -156,7 +157,7 @@ async fn remove_person(
         }
     }
 
-    let team = super::list(link).await?;
+    let team = team::list(link).await?;
     for member in devices_of_person(&team, person) {
         let remove_result =
             link.call::<call::TeamRemove>(&OneMachine { machine: member.machine }).await?;

@@ -8,10 +8,10 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::team::SetRole as Params;
 
 use super::TeamDeviceRef;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::{complete, team};
 
 /// Change a device's role to admin or member
 ///
@@ -48,8 +48,8 @@ impl TeamRoleArgs {
             MemberRoleArg::Member => Role::Member,
         };
         let role_result = link.call::<call::TeamRole>(&Params { machine, role }).await?;
-        let role = crate::commands::status::role_name(role_result.member.role);
-        let text = format!("{} is now {role}\n", super::member_name(&role_result.member));
+        let role = team::role_name(role_result.member.role);
+        let text = format!("{} is now {role}\n", team::member_name(&role_result.member));
         Ok(CliOutput::of(&role_result, text))
     }
 }

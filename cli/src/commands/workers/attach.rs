@@ -13,12 +13,12 @@ use messaging_ipc::scalars::List;
 use messaging_runtime::stop::TerminationSignals;
 use messaging_worker::{WorkerError, WorkerWindow};
 
-use super::WorkerApiClient;
-use crate::commands::spawn;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::CliOutput;
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::launch;
 use crate::{complete, prompt};
 
 /// Open a worker's conversation in its harness's own window
@@ -99,7 +99,7 @@ impl AttachArgs {
             )
             .with_remedy("run the command again."));
         }
-        if !spawn::confirm_settings(
+        if !launch::confirm_settings(
             context,
             window.folder(),
             &window.changed_settings(&socket_location),
@@ -109,7 +109,7 @@ impl AttachArgs {
             return Ok(CliOutput::declined());
         }
         if self.arguments.is_empty()
-            && let Some(hint) = spawn::earlier_arguments(&record)
+            && let Some(hint) = launch::earlier_arguments(&record)
         {
             context.print_note(&hint);
         }

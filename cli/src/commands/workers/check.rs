@@ -13,15 +13,15 @@ use messaging_harness::shell::HookShell;
 use messaging_runtime::stop::TerminationSignals;
 use messaging_worker::{CheckObserver, MergeError};
 
-use super::WorkerApiClient;
 use super::merge::merge_error;
-use super::review::fence_worker_text;
 use super::work::{FoundWork, WorkName};
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::CliOutput;
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::text::fence_worker_text;
 
 /// Run your tests on what merging a worker's work would produce
 ///

@@ -15,8 +15,6 @@ use messaging_worker::offer::OffersFile;
 use messaging_worker::{WorkerRecordFolder, WorkerRunRecord, WorkerStage, Worktree};
 use serde_json::json;
 
-use super::WorkerApiClient;
-use super::review::{fence_worker_text, require_ended_worktree};
 use super::work::{WorkName, imported_worktree_name, worktree_without_worker};
 use crate::complete;
 use crate::context::CliContext;
@@ -24,6 +22,9 @@ use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::CliOutput;
 use crate::screen::OutputSettings;
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::require_ended_worktree;
+use crate::workers::text::fence_worker_text;
 
 /// Delete a worker's worktree and branch, with its unmerged work
 ///

@@ -11,13 +11,13 @@ use messaging_core::peer_text::{neutral, one_line};
 use messaging_worker::{WorkDiff, Worktree};
 use serde_json::json;
 
-use super::WorkerApiClient;
 use super::review::{escape_worker_text, worktree_error};
 use super::work::{FoundWork, WorkName};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::screen::{OutputSettings, TextStyle};
+use crate::workers::caller::WorkerApiClient;
 use crate::{complete, pager};
 
 /// Print the changes in a worker's worktree as a patch, also while it runs

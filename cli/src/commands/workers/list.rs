@@ -16,11 +16,11 @@ use messaging_worker::{
 use serde::Serialize;
 use serde_json::json;
 
-use super::review::fence_worker_text;
-use super::{WorkerApiClient, text};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{self, CliOutput};
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::text::{self, fence_worker_text};
 
 /// A worker in the JSON list.
 #[derive(Serialize)]

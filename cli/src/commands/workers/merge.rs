@@ -13,12 +13,14 @@ use messaging_core::peer_text::{one_line, terminal_safe};
 use messaging_worker::{MergeError, MergeOptions, MergeOutcome, PushOptions, Worktree};
 
 use super::check::{failed_check_remedy, run_with_check_observer};
-use super::review::{escape_worker_text, fence_worker_text, untrusted_cause_error};
+use super::follow_up;
+use super::review::{escape_worker_text, untrusted_cause_error};
 use super::work::{FoundWork, WorkName};
-use super::{WorkerApiClient, follow_up};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::text::fence_worker_text;
 use crate::{access, complete, prompt};
 
 /// Commit a worker's work to your current branch

@@ -13,14 +13,15 @@ use messaging_actions::workers::current_folder;
 use messaging_core::code::Code;
 use messaging_worker::{MergeError, PushOptions, ShownCommit};
 
-use super::WorkerApiClient;
 use super::check::run_with_check_observer;
 use super::merge::{CommitArgs, ask_worker_to_resolve, merge_error};
-use super::review::{fence_worker_text, untrusted_cause_error};
+use super::review::untrusted_cause_error;
 use super::work::{FoundWork, WorkName};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{self, CliOutput};
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::text::fence_worker_text;
 use crate::{access, body, complete, prompt, screen};
 
 /// Push a worker's work to a new branch, and open a pull request

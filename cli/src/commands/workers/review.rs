@@ -2,24 +2,19 @@
 //! Spec: §11 "Workers"
 
 use std::io::{self, Read as _};
-use std::path::Path;
 
-use messaging_client::Place;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
-use messaging_ipc::shapes::Worker;
-use messaging_runtime::program::quoted;
-use messaging_worker::{
-    RUN_SEPARATOR, WorkerRunRecord, Worktree, read_guarded_log_end, read_log_end,
-};
+use messaging_worker::{RUN_SEPARATOR, WorkerRunRecord, read_guarded_log_end, read_log_end};
 use serde_json::json;
 
-use super::WorkerApiClient;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::text::fence_worker_text;
 
 /// Prints the logs of a worker's runs, and with `follow` every later line until the worker ends.
 pub(super) async fn print_logs(
@@ -118,41 +113,6 @@ pub(super) async fn given_or_only_worker(
     Ok(SessionName::parse(&name)?)
 }
 
-pub(super) fn require_worktree(place: &Place, worker: &Worker) -> Result<Worktree, CliError> {
-    let name = &worker.name;
-    let (Some(cwd), Some(_)) = (&worker.cwd, &worker.branch) else {
-        let fault = CliError::new(Code::InvalidState, format!("worker {name} has no worktree"));
-        return Err(fault.with_remedy(
-            "see its changes with `git status`; `messaging spawn --worktree` keeps them apart.",
-        ));
-    };
-    messaging_worker::worktrees(place).containing(Path::new(cwd)).ok_or_else(|| {
-        let remedy = match &worker.branch {
-            Some(branch) if WorkerRunRecord::of(place, worker.clone()).has_moved_checkout() => {
-                format!(
-                    "in the checkout's new folder, run `git merge {}`.",
-                    quoted(&one_line(branch, 256))
-                )
-            }
-            _ => format!("see its result with `messaging workers show {name}`."),
-        };
-        CliError::new(Code::NotFound, format!("the worktree of worker {name} was removed or moved"))
-            .with_remedy(remedy)
-    })
-}
-
-pub(in crate::commands) fn require_ended_worktree(
-    place: &Place,
-    worker: &Worker,
-) -> Result<Worktree, CliError> {
-    let name = &worker.name;
-    let worktree = require_worktree(place, worker)?;
-    worker.result.as_ref().map(|_| worktree).ok_or_else(|| {
-        CliError::new(Code::InvalidState, format!("worker {name} is still running"))
-            .with_remedy(format!("run `messaging wait {name}` or `messaging stop {name}` first."))
-    })
-}
-
 pub(super) fn worktree_error(
     context: &CliContext,
     worker: &SessionName,
@@ -174,11 +134,6 @@ pub(super) fn untrusted_cause_error(
     let why =
         if context.globals.json { why } else { fence_worker_text(context, worker.as_str(), &why) };
     CliError::new(code, format!("worker {worker}: {why}"))
-}
-
-/// Marks a text that names a worker's files or branches as untrusted, if a model reads it.
-pub(super) fn fence_worker_text(context: &CliContext, worker: &str, text: &str) -> String {
-    context.screen.fence_for_model(text, worker, FenceKind::Artifact)
 }
 
 /// Prepares a worker's text for output: wrapped in tags that mark it as untrusted for a model,

@@ -15,15 +15,14 @@ use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::{TaskRecord, TaskRole, Worker};
 use messaging_worker::{WorkerRunRecord, Worktree, failure_description, worktrees};
 
-use super::WorkerApiClient;
-use super::review::{
-    fence_worker_text, given_or_only_worker, require_ended_worktree, require_worktree,
-    untrusted_cause_error,
-};
+use super::review::{given_or_only_worker, untrusted_cause_error};
 use crate::address::CliRecipient;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::item::{self, MailboxItemRef};
+use crate::workers::caller::WorkerApiClient;
+use crate::workers::text::fence_worker_text;
+use crate::workers::{require_ended_worktree, require_worktree};
 
 /// A worker, a worktree or a task's id, or else the address of an offer.
 #[derive(Clone, Debug)]

@@ -135,7 +135,7 @@ impl<'a> StageCheckout<'a> {
     }
 
     /// Checks out `commit` in the stage that a checkout's worktrees share, and installs the person's
-    /// tools. Use it only under the [`MergeLock`](crate::fast_forward::MergeLock).
+    /// tools. Use it only under the [`MergeLock`](super::fast_forward::MergeLock).
     pub(crate) fn prepare(
         worktree: &Worktree,
         target: &'a MergeTarget,

@@ -12,10 +12,10 @@ use messaging_ipc::params::task::GetAny;
 use messaging_ipc::shapes::{A2aObject, ConvEntry, Direction};
 use serde_json::{Map, Value, json};
 
-use crate::commands::chat::transcript::state_word;
-use crate::commands::read::render_attachment_list;
+use crate::chat_view::transcript::state_word;
 use crate::context::DaemonLink;
 use crate::error::CliError;
+use crate::render::message::render_attachment_list;
 use crate::render::{OutputTable, TableCell, format_past_time, safe_line, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
 

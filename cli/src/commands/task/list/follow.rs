@@ -15,11 +15,12 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole, TaskStatus};
 
-use super::{CliTaskFilter, TaskTextFencer, render_table};
+use super::{CliTaskFilter, render_table};
 use crate::commands::task::show::describe_artifact_update;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
+use crate::render::task::authors::TaskTextFencer;
 use crate::render::{
     CliOutput, LocalTimeFormatter, safe_line, timestamp, truncate_to_width, wrap_with_prefix,
 };

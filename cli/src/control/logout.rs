@@ -1,0 +1,55 @@
+//! Warns that logging out ends what others rely on, and offers systemd's lingering.
+//! Spec: §8.1 "Process"
+
+use std::path::Path;
+use std::process::Command;
+
+use messaging_actions::shares_file::SharesFile;
+use messaging_runtime::hosting::HostedRelayConfig;
+
+use crate::context::CliContext;
+use crate::control::service::{DaemonUserService, ServiceManager};
+use crate::prompt;
+
+/// Says what a logout would end, if lingering would prevent that.
+pub(crate) fn logout_warning(context: &CliContext) -> Option<String> {
+    let service_names = hosted_services(&context.home().ok()?);
+    let service = DaemonUserService::of(context, None)
+        .ok()
+        .filter(|service| service.manager == ServiceManager::Systemd)?;
+    service.read_installed_file().ok()??;
+
+    let ends_at_logout = !service_names.is_empty() && service.ends_at_logout(&context.environment);
+    ends_at_logout.then(|| format!("logging out ends {}", service_names.join(" and ")))
+}
+
+/// Shows the warning. Lingering applies to all of the user's services, so `--yes` does not turn it on.
+pub(crate) async fn offer_lingering(context: &CliContext) {
+    let Some(warning) = logout_warning(context) else { return };
+    context
+        .print_to_stderr(&format!("Warning: {warning}. `loginctl enable-linger` prevents that.\n"));
+    if context.globals.yes || context.globals.json || !prompt::can_ask() {
+        return;
+    }
+
+    let question = "Run it now. Your services then start at boot, and outlive your sessions.";
+    if prompt::confirm(question).await.unwrap_or(false)
+        && !Command::new("loginctl")
+            .arg("enable-linger")
+            .status()
+            .is_ok_and(|status| status.success())
+    {
+        context.print_to_stderr("That failed. Run `sudo loginctl enable-linger $USER`.\n");
+    }
+}
+
+fn hosted_services(home: &Path) -> Vec<&'static str> {
+    let offers = messaging_worker::offer::OffersFile::read(home);
+    let service_states = [
+        (HostedRelayConfig::read(home).is_some(), "your team's relay"),
+        (home.join("web/settings.json").exists(), "the phone's page"),
+        (offers.is_ok_and(|file| !file.offers.is_empty()), "your offers"),
+        (!SharesFile::names(home).is_empty(), "your shares"),
+    ];
+    service_states.into_iter().filter_map(|(is_on, name)| is_on.then_some(name)).collect()
+}

@@ -1,0 +1,165 @@
+//! The daemon step of `init`: starts the daemon now, and makes it start after a reboot.
+//! Spec: §8.1 "Process"
+
+use std::path::Path;
+use std::time::Duration;
+
+use messaging_actions::shares_file::SharesFile;
+use messaging_client::{Socket, hello};
+use messaging_web::WebSettings;
+
+use crate::context::CliContext;
+use crate::control::service::DaemonUserService;
+use crate::error::CliError;
+use crate::offers::offer_names;
+use crate::render::path::display_path;
+use crate::{control, render};
+
+/// The plan for starting the daemon.
+pub(crate) struct DaemonStartupPlan {
+    pub(crate) is_running: bool,
+    /// The user service, or why there is none.
+    service: Result<DaemonUserService, String>,
+    must_install: bool,
+    /// Why the running daemon must restart, as the end of the plan's step.
+    restart: Option<&'static str>,
+    /// The offers and the phone page that start with the daemon, if it is stopped.
+    pub(crate) resumed: Vec<String>,
+}
+
+impl DaemonStartupPlan {
+    /// Inspects the daemon and its service, and plans the step.
+    ///
+    /// Errors: if a supervising host runs the daemon, or the daemon's version is incompatible.
+    pub(crate) async fn plan(context: &CliContext, wants_service: bool) -> Result<Self, CliError> {
+        let is_running = control::is_running(context).await?;
+        let service_lookup = DaemonUserService::of(context, None)
+            .and_then(|service| Ok((service.read_installed_file()?, service)));
+        let is_rewritten = service_lookup
+            .as_ref()
+            .is_ok_and(|(installed, service)| service.must_reload(installed.as_deref()));
+        let (service, must_install) = match service_lookup {
+            Ok((Some(text), service)) if text == service.text && service.is_enabled() => {
+                (Ok(service), false)
+            }
+            _ if !wants_service => (Err("--no-service".to_owned()), false),
+            Ok((_, service)) if service.is_available() => (Ok(service), true),
+            Ok(_) => (Err("no service manager runs for this user".to_owned()), false),
+            Err(fault) => (Err(fault.message.into_owned()), false),
+        };
+        let is_outdated = is_running
+            && hello(&context.socket_location()?, Socket::Admin)
+                .await
+                .is_ok_and(|daemon| daemon.is_older());
+        let restart_reason = if is_outdated {
+            Some("which is an older version")
+        } else {
+            (is_running && must_install && is_rewritten)
+                .then_some("so that launchd reads the new service file")
+        };
+
+        let resumed_remote_access =
+            if is_running { Vec::new() } else { describe_remote_access(&context.home()?) };
+        Ok(Self {
+            is_running,
+            service,
+            must_install,
+            restart: restart_reason,
+            resumed: resumed_remote_access,
+        })
+    }
+
+    /// Describes the planned steps.
+    pub(crate) fn steps(&self) -> Vec<String> {
+        let file = if self.must_install { self.service_file() } else { None };
+        let install_step = file.map(|file| {
+            format!(
+                "Install a user service that starts the daemon at login: {}",
+                display_path(file)
+            )
+        });
+        install_step
+            .into_iter()
+            .chain((!self.is_running).then(|| "Start the daemon".to_owned()))
+            .chain(self.resumed.iter().map(|what| format!("Resume {what}")))
+            .chain(self.restart.map(|why| format!("Restart the daemon, {why}")))
+            .collect()
+    }
+
+    /// Installs the service and starts the daemon. A service that fails is reported, and the daemon runs without it.
+    pub(crate) async fn apply(&mut self, context: &CliContext) -> Result<(), CliError> {
+        if self.must_install
+            && let Ok(service) = &self.service
+        {
+            match service.install() {
+                Ok(_) if service.enable() => {}
+                Ok(_) => self.service = Err(format!("`{}` failed", service.start_command())),
+                Err(fault) => self.service = Err(fault.message.into_owned()),
+            }
+        }
+        if self.restart.is_some() {
+            control::stop(context).await?;
+        }
+        self.start(context).await
+    }
+
+    /// Starts the daemon unless it is running. Prefers the service, which restarts it after a
+    /// crash.
+    pub(crate) async fn start(&self, context: &CliContext) -> Result<(), CliError> {
+        if !control::is_running(context).await?
+            && self.service.as_ref().is_ok_and(DaemonUserService::start)
+        {
+            for _ in 0..SERVICE_LOOKS {
+                if control::is_running(context).await? {
+                    break;
+                }
+                tokio::time::sleep(LOOK).await;
+            }
+        }
+        // If the service failed to start the daemon, this direct start fails too and reports why.
+        context.with_progress("starting the daemon", control::start(context, START)).await.map(drop)
+    }
+
+    pub(crate) fn service_file(&self) -> Option<&Path> {
+        self.service.as_ref().ok().map(|service| service.file.as_path())
+    }
+
+    /// Returns a note if the service stops at logout.
+    pub(crate) fn logout_note(&self, context: &CliContext) -> Option<&'static str> {
+        let service = self
+            .service
+            .as_ref()
+            .ok()
+            .filter(|service| service.ends_at_logout(&context.environment))?;
+        Some(service.manager.describe_logout_effect())
+    }
+
+    /// Describes how the daemon starts after a reboot.
+    pub(crate) fn describe_autostart(&self) -> String {
+        match &self.service {
+            Ok(_) => "running; a user service starts it at login".to_owned(),
+            Err(why) => {
+                format!("running without a service ({why}); agents start it after a reboot")
+            }
+        }
+    }
+}
+
+/// Describes the home's settings that let another device run commands here.
+fn describe_remote_access(home: &Path) -> Vec<String> {
+    let page = WebSettings::read(home).ok().flatten();
+    let phone_page_text =
+        page.map(|settings| format!("the phone page at {}", render::safe_line(&settings.url())));
+    offer_names(home)
+        .iter()
+        .map(|name| format!("the offer {name}"))
+        .chain(SharesFile::names(home).iter().map(|name| format!("the share {name}")))
+        .chain(phone_page_text)
+        .collect()
+}
+
+/// How long a daemon may take to start.
+pub(crate) const START: Duration = Duration::from_secs(10);
+/// The polling interval and the number of polls while the service starts the daemon.
+const LOOK: Duration = Duration::from_millis(25);
+const SERVICE_LOOKS: u32 = 120;

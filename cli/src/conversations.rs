@@ -1,0 +1,43 @@
+//! Looks up chats and channels.
+//! Spec: §11, §6.8
+
+use messaging_core::code::Code;
+use messaging_core::ids::ChannelName;
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ConversationView;
+use messaging_ipc::params::conv::ListConversations;
+use messaging_ipc::scalars::{Count, Room};
+use messaging_ipc::shapes::ConversationKind;
+
+use crate::context::DaemonLink;
+use crate::error::CliError;
+
+/// Returns this person's channels, most recently active first.
+pub(crate) async fn list_channels(
+    link: &DaemonLink<'_>,
+) -> Result<Vec<ConversationView>, CliError> {
+    let mut conversations = list_conversations(link).await?;
+    conversations.retain(|view| view.kind == ConversationKind::Channel);
+    Ok(conversations)
+}
+
+/// Finds a channel by name.
+pub(crate) async fn find(
+    link: &DaemonLink<'_>,
+    name: &ChannelName,
+) -> Result<ConversationView, CliError> {
+    let wanted_room = Room::Channel(name.clone());
+    let channel_view =
+        list_channels(link).await?.into_iter().find(|view| view.conversation == wanted_room);
+    channel_view.ok_or_else(|| {
+        CliError::new(Code::NotFound, "you are not in a channel of that name")
+            .with_remedy("check `messaging channel list`.")
+    })
+}
+
+pub(crate) async fn list_conversations(
+    link: &DaemonLink<'_>,
+) -> Result<Vec<ConversationView>, CliError> {
+    let list_params = ListConversations { limit: Count::clamped(u64::MAX) };
+    Ok(link.call::<call::ConvList>(&list_params.with_copies()).await?.conversations)
+}

@@ -1,0 +1,122 @@
+//! Asks on a new device whether the device that invited it may answer its prompts.
+//! Spec: §6.11, §4 "Invites"
+
+use messaging_core::code::Code;
+use messaging_core::ids::MachineId;
+use messaging_core::keys::fingerprint;
+use messaging_core::ticket::{InviteTicket, TextForm};
+use messaging_ipc::current::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::activity::SetApprover;
+use messaging_ipc::shapes::DeviceView;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
+use crate::input::PastedInput;
+use crate::prompt;
+
+/// An invite ticket with the member that `device add` adds.
+#[derive(Serialize, Deserialize)]
+struct TicketWithInviter {
+    inviter: Option<MachineId>,
+    #[serde(flatten)]
+    rest: Map<String, Value>,
+}
+
+impl TextForm for TicketWithInviter {
+    const PREFIX: &'static str = InviteTicket::PREFIX;
+}
+
+/// Returns the ticket with the inviting device named in it.
+pub(crate) fn add_inviter_to_ticket(ticket: &str, inviter: MachineId) -> Result<String, CliError> {
+    Ok(TicketWithInviter { inviter: Some(inviter), ..TicketWithInviter::decode(ticket)? }
+        .encode()?)
+}
+
+/// The device that brought this one in.
+#[derive(Clone, Copy)]
+pub(crate) enum InvitingDevice {
+    /// The device that a ticket names.
+    Named(MachineId),
+    /// The device that approved this one's link.
+    OfLink,
+}
+
+impl InvitingDevice {
+    /// Reads the inviter from a ticket of `device add`. Other tickets name none.
+    pub(crate) fn of_ticket(pasted: &PastedInput) -> Option<Self> {
+        pasted.decode::<TicketWithInviter>().ok()?.inviter.map(Self::Named)
+    }
+
+    /// Offers to make the inviter an approver. The join has succeeded, so a failure is only a warning.
+    pub(crate) async fn offer_as_approver(self, context: &CliContext, link: &DaemonLink<'_>) {
+        if let Err(fault) = self.confirm_and_add_approver(context, link).await {
+            context.print_note(&format!("Warning: no approver was added: {}", fault.message));
+        }
+    }
+
+    async fn confirm_and_add_approver(
+        self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<(), CliError> {
+        let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
+        let Some(device) = self.find_among(&devices) else { return Ok(()) };
+        let approvers = link.call::<call::ApproverList>(&Nothing {}).await?.approvers;
+        if approvers.iter().any(|approver| approver.device == device.device) {
+            return Ok(());
+        }
+
+        let label = &device.label;
+        let confirm_prompt = format!("Optional: {}", approver_sentence(device));
+        let is_granted = match (context.globals.yes, prompt::can_ask()) {
+            // `--yes` answers the plan, which does not include this.
+            (true, _) => false,
+            (false, true) => prompt::confirm(&confirm_prompt).await?,
+            (false, false) => prompt::confirm_past_pipe(&confirm_prompt).await == Some(true),
+        };
+        if !is_granted {
+            context.print_note(&format!(
+                "To answer this device's prompts on {label}, run `messaging device approver add {label}` here."
+            ));
+            return Ok(());
+        }
+
+        link.call::<call::ApproverSet>(&SetApprover { device: device.device, listed: true })
+            .await?;
+        context.print_note(&format!("{label} can now answer this device's prompts."));
+        Ok(())
+    }
+
+    /// Finds the inviter among the person's own devices. A label that two devices share identifies neither.
+    fn find_among(self, devices: &[DeviceView]) -> Option<&DeviceView> {
+        let this_device = devices.iter().find(|device| device.own.is_some())?;
+        let mut matching_devices =
+            devices.iter().filter(|device| device.own.is_none()).filter(|device| match self {
+                Self::Named(id) => device.device == id,
+                Self::OfLink => this_device.approver.as_ref() == Some(&device.label),
+            });
+        matching_devices.next().filter(|device| device.current && matching_devices.next().is_none())
+    }
+}
+
+/// Says what an approver can do, for the question that adds one.
+pub(crate) fn approver_sentence(device: &DeviceView) -> String {
+    let label = &device.label;
+    let fingerprint = fingerprint(&device.device);
+    format!(
+        "Let {label}, with the fingerprint {fingerprint}, answer this device's permission prompts. It can then run commands here \
+         through your agents, which take what is typed there as your instruction. \
+         So can any program or agent on {label} that can read its messaging home. \
+         `messaging identity show` on {label} must show the same fingerprint.",
+    )
+}
+
+/// Names the ticket's relay if it cannot be reached. `status` cannot help, because the device has no
+/// such relay yet.
+pub(crate) fn suggest_asking_inviter(fault: CliError, ticket: &InviteTicket) -> CliError {
+    const ASK: &str = "check this device's network, and ask the person who invited you whether the relay is running.";
+    fault.with_remedy_for_code(Code::RelayUnavailable, ASK).with_relay_address(&ticket.relay)
+}

@@ -1,0 +1,65 @@
+//! Reads and describes what a person allows others to do.
+//! Spec: §6.9 "Enforcement"
+
+use messaging_core::code::Code;
+use messaging_core::time::Ms;
+use messaging_ipc::agent_list::AgentList;
+use messaging_ipc::current::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
+use messaging_ipc::shapes::{Ask, GrantView};
+
+use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
+
+/// Describes how requests to a person's agents are handled.
+pub(crate) const fn describe_request_policy(ask: Ask) -> &'static str {
+    match ask {
+        Ask::Open => "run without approval",
+        Ask::Request => "need their approval",
+        Ask::No => "refused",
+    }
+}
+
+/// Returns the lists of one subject or of all. An older daemon has none.
+pub(crate) async fn fetch_lists(
+    link: &DaemonLink<'_>,
+    subject: Option<&Subject>,
+) -> Result<Vec<AgentList>, CliError> {
+    let mut lists = match link.call::<call::GrantAgentsList>(&Nothing {}).await {
+        Err(error) if error.code == Code::DaemonMismatch => Vec::new(),
+        result => result?.lists,
+    };
+    lists
+        .retain(|list| subject.is_none_or(|subject| subject.person.as_ref() == Some(&list.person)));
+    Ok(lists)
+}
+
+/// Returns a grant that would leave the subject's levels as they are.
+pub(crate) async fn fetch_grant(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    subject: Subject,
+) -> Result<SetGrant, CliError> {
+    let list_params = ListGrants { subject: Some(subject.clone()) };
+    let current_grant = link.call::<call::GrantList>(&list_params).await?.grants.into_iter().next();
+    Ok(copy_current_levels(subject, current_grant.as_ref(), context.screen.now))
+}
+
+/// Copies the current grant's levels into a new grant. Omits expired trust, and levels that this
+/// kind of grant does not have.
+pub(crate) fn copy_current_levels(
+    subject: Subject,
+    current: Option<&GrantView>,
+    now: Ms,
+) -> SetGrant {
+    SetGrant {
+        subject,
+        chat: current.and_then(|grant| grant.chat),
+        agent_mail: current.and_then(|grant| grant.agent_mail),
+        ask: current.and_then(|grant| grant.ask),
+        trusted_until: current.and_then(|grant| grant.trusted_until).filter(|until| *until > now),
+        trust: None,
+        discoverable: current.and_then(|grant| grant.discoverable),
+    }
+}

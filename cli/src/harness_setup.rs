@@ -1,0 +1,107 @@
+//! Finds the installed harnesses, and describes the changes to their settings.
+//! Spec: §11
+
+pub(crate) mod errors;
+
+use std::path::PathBuf;
+
+use messaging_harness::settings::UserSettingsDirs;
+use messaging_harness::setup::{DesiredSetup, HarnessSetupPlan, SetupFileAction};
+use messaging_harness::table::Harness;
+use messaging_harness::version::HarnessVersion;
+
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::render::path::display_path;
+
+/// Describes what agents may do without asking after this setup.
+pub(crate) fn describe_permissions(want: &DesiredSetup) -> Vec<String> {
+    let allows_files = want.server.iter().any(|word| word == "--allow-files");
+    let lines = [
+        (
+            want.allow,
+            "Agents may then, without asking: write to other agents, read their own messages, and give and take tasks.",
+        ),
+        (
+            want.allow && !allows_files,
+            "Attaching a file by its path, saving a file and starting a worker still need your approval.",
+        ),
+        (
+            want.hidden.is_some() && want.is_project,
+            "Do not commit this file: it names a path of this device, and would override a teammate's sandbox settings.",
+        ),
+        (
+            allows_files,
+            "WARNING: agents may send any file of their working folder, and save received files there, without asking. \
+            The harness's file rules and sandbox do not apply to that.",
+        ),
+        (
+            want.allow_shell,
+            "WARNING: `messaging send` runs outside Codex's sandbox. An agent that can write to a folder on PATH, such \
+            as .venv/bin, can then run anything.",
+        ),
+    ];
+    lines.into_iter().filter(|(applies, _)| *applies).map(|(_, line)| line.to_owned()).collect()
+}
+
+pub(crate) fn user_settings_dirs(context: &CliContext) -> Result<UserSettingsDirs, CliError> {
+    let environment = &context.environment;
+    let user_home = environment
+        .user
+        .clone()
+        .ok_or_else(|| CliError::usage("cannot find the user's home folder", "set HOME."))?;
+    Ok(UserSettingsDirs {
+        config: environment.config.clone().unwrap_or_else(|| user_home.join(".config")),
+        moved: environment.moved.clone(),
+        mac: cfg!(target_os = "macos"),
+        roaming: environment.roaming.clone(),
+        user: user_home,
+    })
+}
+
+/// Returns the version of an installed harness, if it tells.
+pub(crate) async fn detect_harness_version(
+    context: &CliContext,
+    harness: Harness,
+) -> Option<HarnessVersion> {
+    HarnessVersion::installed(harness, context.environment.path.as_ref()?).await
+}
+
+/// Says that a version may not accept our hooks, with the next step.
+pub(crate) fn old_version_warning(
+    harness: Harness,
+    version: Option<HarnessVersion>,
+) -> Option<(String, String)> {
+    let oldest_supported = harness.row().versions?.oldest;
+    let version = version.filter(|version| *version < oldest_supported)?;
+    let title = harness.title();
+    Some((
+        format!(
+            "{title} {version} is too old for our hooks, and may ignore its whole settings file over them"
+        ),
+        format!(
+            "upgrade {title} to {oldest_supported} or later. Until then, remove any earlier setup with `messaging setup {} --remove`.",
+            harness.name()
+        ),
+    ))
+}
+
+/// Looks a program up on PATH.
+pub(crate) fn on_path(context: &CliContext, name: &str) -> Option<PathBuf> {
+    messaging_runtime::program::on_path(context.environment.path.as_ref()?, name)
+}
+
+/// Lists the files that a plan changes, each after its action.
+pub(crate) fn change_lines(plan: &HarnessSetupPlan) -> impl Iterator<Item = String> {
+    let changes = plan.changes.iter().filter(|change| change.action() != SetupFileAction::Nothing);
+    changes.map(|change| format!("{} {}", action_name(change.action()), display_path(&change.path)))
+}
+
+pub(crate) const fn action_name(action: SetupFileAction) -> &'static str {
+    match action {
+        SetupFileAction::Nothing => "unchanged",
+        SetupFileAction::Create => "create",
+        SetupFileAction::Edit => "edit",
+        SetupFileAction::Delete => "delete",
+    }
+}

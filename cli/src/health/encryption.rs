@@ -1,0 +1,69 @@
+//! Checks whether recorded mail would withstand a quantum computer.
+//! Spec: §5 "Post-quantum sealing"
+
+use messaging_ipc::latest::DaemonStatus;
+use messaging_ipc::shapes::RealmKind;
+
+use crate::health::DoctorCheck;
+use crate::status_report::{DIRECTORY_SEALING, describe_post_quantum_coverage};
+
+const ID: &str = "encryption";
+/// The most devices that the check names. `status --json` has all.
+const NAMED: usize = 10;
+
+/// Describes the sealing and the TLS group. Returns `None` if there is no team, key directory or TLS.
+pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
+    let tls = status.tls_group.as_ref().map(|group| {
+        let kind = if group.contains("MLKEM") { "post-quantum" } else { "classical" };
+        format!("; TLS to the relay uses {group} ({kind})")
+    });
+    if status.realm.kind == RealmKind::Directory
+        && status.encryption.is_none()
+        && status.identity.is_some()
+    {
+        return Some(DoctorCheck::ok(ID, DIRECTORY_SEALING.to_owned() + &tls.unwrap_or_default()));
+    }
+    let Some(encryption) = &status.encryption else {
+        return tls.map(|tls| DoctorCheck::ok(ID, format!("classical from end to end{tls}")));
+    };
+    if let Some(device) = encryption.revoked.first() {
+        let message = format!("{device} can read nothing new, because an admin revoked its key");
+        let remedy = "if that device is safe, run `messaging identity rotate-enc` there; otherwise an admin removes it.";
+        return Some(DoctorCheck::warn(ID, message, remedy));
+    }
+
+    let upgrade_relay = "ask the relay's operator to run version 0.4.0 or later.";
+    if let Some(device) = encryption.withheld.first() {
+        let message = format!(
+            "nothing can be sent to {device}, because the relay has not supplied its post-quantum key"
+        );
+        return Some(DoctorCheck::warn(ID, message, upgrade_relay));
+    }
+    if encryption.relay_is_classical {
+        let message = format!(
+            "{}; the relay stores no post-quantum keys",
+            describe_post_quantum_coverage(encryption)
+        );
+        return Some(DoctorCheck::warn(ID, message, upgrade_relay));
+    }
+
+    let tls = tls.unwrap_or_default();
+    let sealing_description = describe_post_quantum_coverage(encryption);
+
+    let mut classical_device_chunks = encryption.classical.chunks(NAMED);
+    let Some(listed_devices) = classical_device_chunks.next() else {
+        return Some(DoctorCheck::ok(ID, sealing_description + &tls));
+    };
+    let version = if status.realm.kind == RealmKind::Directory { "0.4.0" } else { "0.3.0" };
+    let more_suffix = if classical_device_chunks.next().is_some() { " and more" } else { "" };
+    Some(DoctorCheck::warn(
+        ID,
+        format!(
+            "{sealing_description}, but not to {}{more_suffix}{tls}",
+            listed_devices.join(", ")
+        ),
+        format!(
+            "run `messaging identity rotate-enc` there, with version {version} or later, and back up its identity.json again."
+        ),
+    ))
+}

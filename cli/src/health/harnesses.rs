@@ -1,0 +1,442 @@
+//! Checks of each coding harness that is set up, for the user and for the current project.
+//! Spec: §11
+//!
+//! Findings are warnings, because a broken harness does not mean that the device is broken. Only a
+//! harness that drops the person's rules over our hooks is a failure.
+
+use std::path::{Path, PathBuf};
+
+use messaging_harness::guard::outdated_server;
+use messaging_harness::session_file::SessionFileRecord;
+use messaging_harness::settings::{SetupScope, UserSettingsDirs};
+use messaging_harness::setup::{HooksDisabledReason, InstalledHarnessSetup, SetupEditedFiles};
+use messaging_harness::table::{Harness, WakeMethod, codex};
+use messaging_harness::version::HarnessVersion;
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ListAgents;
+use messaging_ipc::results::people::{AgentState, AgentView};
+
+use crate::context::{CliContext, DaemonLink};
+use crate::harness_setup::errors::describe;
+use crate::harness_setup::{
+    detect_harness_version, old_version_warning, on_path, user_settings_dirs,
+};
+use crate::health::{DoctorCheck, DoctorCheckStatus};
+use crate::render;
+use crate::render::path::display_path;
+
+/// The codes of the problems with which a harness gets no mail, however often it is restarted.
+pub(super) const BLOCKING: [&str; 7] = [
+    "hooks_off",
+    "managed_settings",
+    "program_missing",
+    "server_off",
+    "settings_empty",
+    "settings_invalid",
+    "setup_missing",
+];
+const FIX: &str = "run `messaging doctor --fix`.";
+
+/// Checks every harness. With a `link` to the daemon, also checks that idle agents can be woken.
+pub(super) async fn check_all_harnesses(
+    context: &CliContext,
+    link: Option<&DaemonLink<'_>>,
+) -> Vec<DoctorCheck> {
+    let (Ok(places), Ok(home)) = (user_settings_dirs(context), context.home()) else {
+        return Vec::new();
+    };
+    let current_dir = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
+    let mut checks = Vec::new();
+    for &harness in Harness::EVERY {
+        let mut wake_setups = Vec::new();
+        let mut is_set_up = false;
+        for scope in scopes(&current_dir, &places) {
+            let edited_files = SetupEditedFiles::of(harness, &scope, &places, &home);
+            let check_target = HarnessCheckTarget { harness, scope: &scope, written: edited_files };
+            match check_target.read(&places) {
+                Ok(None) => {}
+                Ok(Some(installed)) => {
+                    let version = detect_harness_version(context, harness).await;
+                    checks.extend(check_target.check_installed_setup(
+                        context,
+                        &installed,
+                        version,
+                        &places,
+                        &current_dir,
+                    ));
+                    is_set_up = true;
+                    if installed.wakes {
+                        wake_setups.push(scope);
+                    }
+                }
+                Err(damage) => checks.push(damage),
+            }
+        }
+        if is_set_up
+            && harness == Harness::Codex
+            && codex::has_live_web_search(&places, &current_dir)
+        {
+            let message = "web search is live and runs no hook, so a guarded turn can send what it has read to any site";
+            let remedy = "set web_search = \"disabled\" in Codex's config.toml, if people without your trust ask this agent.";
+            checks.push(
+                DoctorCheck::warn(harness.name(), message, remedy).with_code("web_search_live"),
+            );
+        }
+        if !wake_setups.is_empty()
+            && let Some(link) = link
+        {
+            checks.extend(check_wake_processes(link, harness, &wake_setups).await);
+        }
+    }
+    checks.extend(check_outdated_servers(context));
+    checks
+}
+
+/// Names the open agents whose MCP server has another version.
+fn check_outdated_servers(context: &CliContext) -> Vec<DoctorCheck> {
+    let sessions = context.socket_location().map(|place| outdated_server::sessions(&place));
+    let warning_for_session = |session: SessionFileRecord| {
+        let harness = Harness::parse(session.agent.as_str())?;
+        let message = format!(
+            "the agent {} still runs an MCP server of another version (process {}), which cannot guard a teammate's request",
+            session.name, session.server.pid
+        );
+        let remedy =
+            format!("run `messaging daemon restart`. If this stays, restart {}.", harness.title());
+        Some(DoctorCheck::warn(harness.name(), message, remedy).with_code("server_outdated"))
+    };
+    sessions.into_iter().flatten().filter_map(warning_for_session).collect()
+}
+
+/// Returns why a harness would not run our hooks in a folder, and how to fix it.
+pub(crate) fn explain_missing_hooks(
+    context: &CliContext,
+    harness: Harness,
+    folder: &Path,
+) -> Option<String> {
+    let settings_dirs = user_settings_dirs(context).ok()?;
+    let folder = messaging_runtime::files::real(folder).unwrap_or_default();
+    let setups_with_hooks = scopes(&folder, &settings_dirs).into_iter().filter_map(|scope| {
+        let installed_setup = InstalledHarnessSetup::read(harness, &scope, &settings_dirs)
+            .ok()?
+            .filter(|installed| installed.has_hooks)?;
+        Some(installed_setup.hooks_disabled_reason(harness, &scope, &settings_dirs, &folder))
+    });
+    match setups_with_hooks.min_by_key(Option::is_some) {
+        None => {
+            Some(format!("its harness is not set up. Run `messaging setup {}`.", harness.name()))
+        }
+        Some(None) => None,
+        Some(Some(HooksDisabledReason::Hooks)) => Some(format!(
+            "{} skips our hooks until you trust them. Start `{}` once in a terminal.",
+            harness.title(),
+            harness.row().command
+        )),
+        Some(Some(_)) => {
+            Some("its harness runs no hooks there. Run `messaging doctor`.".to_owned())
+        }
+    }
+}
+
+/// Returns the scopes to check: the user, the current folder, and its repository's root.
+pub(crate) fn scopes(here: &Path, places: &UserSettingsDirs) -> Vec<SetupScope> {
+    let top = here.ancestors().find(|folder| folder.join(".git").exists());
+    let folders = std::iter::once(here).chain(top.filter(|top| *top != here));
+    // In the user's home folder, the project files are the same as the user files.
+    let projects = folders.filter(|folder| *folder != places.user).map(PathBuf::from);
+    std::iter::once(SetupScope::User).chain(projects.map(SetupScope::Project)).collect()
+}
+
+/// One harness in one scope.
+struct HarnessCheckTarget<'a> {
+    harness: Harness,
+    scope: &'a SetupScope,
+    written: SetupEditedFiles,
+}
+
+impl HarnessCheckTarget<'_> {
+    /// Reads the setup. Errors: a file that had our settings is damaged.
+    fn read(
+        &self,
+        places: &UserSettingsDirs,
+    ) -> Result<Option<InstalledHarnessSetup>, DoctorCheck> {
+        let invalid_setup_warning = |error| {
+            let (message, next) = describe(error);
+            DoctorCheck::warn(self.harness.name(), message, next).with_code("settings_invalid")
+        };
+        let emptied_file = self.written.find_emptied_file().map_err(invalid_setup_warning)?;
+        let installed = InstalledHarnessSetup::read(self.harness, self.scope, places)
+            .map_err(invalid_setup_warning)?;
+
+        // `--no-hooks` itself can leave an empty file.
+        let is_setup_complete = installed.as_ref().is_some_and(|installed| {
+            installed.has_server && self.written.last_options(installed).no_hooks
+        });
+        if !is_setup_complete && let Some((path, backup)) = emptied_file {
+            let restore_hint = backup.map(|backup| {
+                format!(
+                    "restore your own settings, for example from {}, and ",
+                    display_path(&backup)
+                )
+            });
+            let remedy = restore_hint.unwrap_or_default() + FIX;
+            return Err(self.warn(
+                "settings_empty",
+                &format!("{} is empty", display_path(&path)),
+                remedy,
+            ));
+        }
+        if installed.is_none() && self.written.any_folder_exists() {
+            let next = format!(
+                "run `messaging doctor --fix`, or `{} --remove` if you meant that.",
+                self.setup_command()
+            );
+            return Err(self.warn(
+                "setup_missing",
+                "our settings are no longer in its files",
+                next,
+            ));
+        }
+        Ok(installed)
+    }
+
+    fn check_installed_setup(
+        &self,
+        context: &CliContext,
+        installed: &InstalledHarnessSetup,
+        version: Option<HarnessVersion>,
+        places: &UserSettingsDirs,
+        here: &Path,
+    ) -> Vec<DoctorCheck> {
+        let title = self.harness.title();
+        if installed.has_hooks
+            && let Some((why, next)) = old_version_warning(self.harness, version)
+        {
+            let remedy = next.replace(
+                &format!("messaging setup {}", self.harness.name()),
+                &self.setup_command(),
+            );
+            return vec![DoctorCheck {
+                state: DoctorCheckStatus::Fail,
+                ..self.warn("harness_too_old", &why, remedy)
+            }];
+        }
+
+        let mut checks = Vec::new();
+        let bypass_warning = "the setup lets agents get around the harness's file rules or sandbox";
+        if installed.is_unsafe {
+            checks.push(self.warn("setup_unsafe", bypass_warning, FIX));
+        }
+        let is_missing = |program: &str| match program.contains(std::path::is_separator) {
+            true => !Path::new(program).is_file(),
+            false => on_path(context, program).is_none(),
+        };
+        let program = self.harness.row().command;
+        // Only a command-line harness must be on PATH; an editor need not be.
+        if self.harness.runs_unattended() && is_missing(program) {
+            let next = format!("install {title}, or run `{} --remove`.", self.setup_command());
+            checks.push(self.warn("harness_missing", &format!("`{program}` is not on PATH"), next));
+        }
+        for program in installed.programs.iter().filter(|program| is_missing(program)) {
+            let next =
+                if program.contains(std::path::is_separator) { FIX } else { "put it on PATH." };
+            let message = format!("`{}` was not found", render::safe_line(program));
+            checks.push(self.warn("program_missing", &message, next));
+        }
+
+        let lacks_hooks = self.harness.has_hooks() && !installed.has_hooks;
+        for (found, code, message) in [
+            (
+                self.written.lacks_home_deny_rule(),
+                "home_readable",
+                "the rule that hides your keys from the model is gone",
+            ),
+            (
+                !installed.has_server,
+                "server_missing",
+                "the hooks are configured, but the MCP server is not",
+            ),
+            (
+                installed.is_outdated && !installed.fails_open,
+                "setup_outdated",
+                "the setup is from an older version, or incomplete",
+            ),
+            (
+                lacks_hooks,
+                "hooks_missing",
+                "no hooks, so the agent sees messages only when it calls a messaging tool",
+            ),
+            (
+                installed.lacks_wake_setting,
+                "wake_incomplete",
+                "a setting that --wake needs is missing",
+            ),
+        ] {
+            let next =
+                match code == "hooks_missing" && self.written.last_options(installed).no_hooks {
+                    true => format!("run `{}` again, without --no-hooks.", self.setup_command()),
+                    false => FIX.to_owned(),
+                };
+            if found {
+                checks.push(self.warn(code, message, next));
+            }
+        }
+        if installed.fails_open {
+            let message = "the hooks are from an older version: if one is killed or times out, a guarded turn's call runs unchecked";
+            let last_step = if self.harness.row().hooks.needs_trust {
+                format!(
+                    "Then start `{program}` in a terminal, and trust the changed hook when it asks. Until you do, {title} skips it."
+                )
+            } else {
+                format!("Then restart {title}.")
+            };
+            checks.push(self.warn("setup_outdated", message, format!("{FIX} {last_step}")));
+        }
+        if installed.is_doubled {
+            let message = "both the plugin and `messaging setup` add the tools";
+            let next = "run `claude plugin uninstall messaging@messaging`.";
+            checks.push(self.warn("setup_doubled", message, next));
+        }
+        if !self.written.last_options(installed).no_hooks {
+            let blocked = installed.hooks_disabled_reason(self.harness, self.scope, places, here);
+            checks.extend(blocked.map(|blocked| self.disabled_hooks_check(blocked)));
+        }
+
+        if checks.is_empty() {
+            let installed_features = match (installed.has_hooks, installed.wakes) {
+                (_, true) => "tools, hooks and wake",
+                (true, _) => "tools and hooks",
+                _ => "tools",
+            };
+            checks.push(DoctorCheck::ok(
+                self.harness.name(),
+                format!("{installed_features} are set up{}", self.scope_suffix()),
+            ));
+        }
+        let has_no_hooks = checks.iter().filter_map(|check| check.code).any(|code| {
+            code.starts_with("hooks_") || code == "folder_untrusted" || code == "managed_settings"
+        });
+        if (has_no_hooks || !self.harness.enforces_guard())
+            && let Some(last) = checks.last_mut()
+        {
+            last.message.push_str("; the guard on a teammate's request is only advice here");
+        }
+        if let Some((version, known)) = version.zip(self.harness.row().versions)
+            && version > known.tested
+        {
+            let note =
+                format!("version {version} is newer than {}, which was tested", known.tested);
+            checks.push(DoctorCheck::ok(self.harness.name(), note));
+        }
+        checks
+    }
+
+    fn disabled_hooks_check(&self, blocked: HooksDisabledReason) -> DoctorCheck {
+        let title = self.harness.title();
+        match blocked {
+            HooksDisabledReason::Off(setting, path) => {
+                let remedy = format!("change {setting} in {}.", display_path(&path));
+                self.warn("hooks_off", "hooks are switched off", remedy)
+            }
+            HooksDisabledReason::ServerOff(setting, path) => {
+                let next = format!("change {setting} in {}.", display_path(&path));
+                self.warn("server_off", &format!("{setting} switches the MCP server off"), next)
+            }
+            HooksDisabledReason::Managed(setting, path) => self.warn(
+                "managed_settings",
+                &format!("{setting} in {} overrides our setup", display_path(&path)),
+                "ask your administrator to allow the hooks, MCP server and permission rules of messaging.",
+            ),
+            HooksDisabledReason::Syntax(line, path) => self.warn(
+                "settings_invalid",
+                &format!("{title} cannot read line {line} of {}", display_path(&path)),
+                "remove the trailing comma or the comment there.",
+            ),
+            HooksDisabledReason::Hooks => self.warn(
+                "hooks_untrusted",
+                &format!("{title} skips the hooks until they are trusted and enabled"),
+                format!(
+                    "start `{}` in a terminal and trust the hooks when it asks, or under /hooks.",
+                    self.harness.row().command
+                ),
+            ),
+            HooksDisabledReason::Folder(folder) => self.warn(
+                "folder_untrusted",
+                &format!("{title} runs no hooks in {}, which it does not trust", display_path(&folder)),
+                format!("start {title} in that folder and trust it."),
+            ),
+        }
+    }
+
+    fn warn(&self, code: &'static str, message: &str, next: impl Into<String>) -> DoctorCheck {
+        let mut remedy = next.into();
+        if !self.written.can_repair(self.scope) {
+            remedy = remedy.replace("messaging doctor --fix", &self.setup_command());
+        }
+        DoctorCheck::warn(self.harness.name(), format!("{message}{}", self.scope_suffix()), remedy)
+            .with_code(code)
+    }
+
+    fn scope_suffix(&self) -> String {
+        match self.scope {
+            SetupScope::User => String::new(),
+            SetupScope::Project(folder) => format!(" (project {})", display_path(folder)),
+        }
+    }
+
+    fn setup_command(&self) -> String {
+        let command = format!("messaging setup {}", self.harness.name());
+        match self.scope {
+            SetupScope::User => command,
+            SetupScope::Project(folder) => format!("{command} --project={}", display_path(folder)),
+        }
+    }
+}
+
+/// For a harness that is set up with `--wake`, checks that each idle agent has a background process
+/// waiting to wake it.
+async fn check_wake_processes(
+    link: &DaemonLink<'_>,
+    harness: Harness,
+    scopes: &[SetupScope],
+) -> Vec<DoctorCheck> {
+    // This call is refused in an agent's shell, so skip the check there.
+    let Ok(agent_list) = link.call::<call::AgentsList>(&ListAgents::ALL).await else {
+        return Vec::new();
+    };
+    let remedy = match (harness.row().wake, harness.row().hooks.wake_step) {
+        (_, Some(step)) => step.to_owned(),
+        (Some(WakeMethod::Background), _) => {
+            "send the agent a prompt: only its model can start the command that waits for mail."
+                .to_owned()
+        }
+        _ => format!(
+            "send the agent a prompt. If it started before the setup, restart {}.",
+            harness.title()
+        ),
+    };
+    let is_in_setup_scope = |agent: &AgentView| {
+        let folder = agent.folder.as_ref().map(|folder| Path::new(folder.as_untrusted()));
+        scopes.iter().any(|scope| match scope {
+            SetupScope::User => true,
+            SetupScope::Project(top) => folder.is_some_and(|folder| folder.starts_with(top)),
+        })
+    };
+    let idle_agents = agent_list.agents.iter().filter(|agent| {
+        let runs_this_harness =
+            agent.client.as_ref().is_some_and(|client| client.as_str() == harness.name());
+        runs_this_harness && agent.state == AgentState::Idle && is_in_setup_scope(agent)
+    });
+    idle_agents
+        .map(|agent| &agent.released)
+        .map(|AgentView { agent, wakes, .. }| match wakes {
+            true => {
+                DoctorCheck::ok(harness.name(), format!("messages wake the idle agent {agent}"))
+            }
+            false => {
+                let message = format!("messages cannot wake the idle agent {agent}");
+                DoctorCheck::warn(harness.name(), message, &remedy).with_code("wake_not_live")
+            }
+        })
+        .collect()
+}

@@ -1,0 +1,162 @@
+//! Checks what depends on this computer: the home's file system, the service, a hosted relay, and macOS's permissions.
+//! Spec: §11
+
+use std::io::ErrorKind;
+use std::net::TcpListener;
+use std::path::Path;
+
+use messaging_ipc::shapes::{DaemonStatus, RelayState};
+use messaging_runtime::hosting::HostedRelayConfig;
+use messaging_runtime::protected_folders::{FolderAccess, ProtectedFoldersFile};
+use messaging_web::WebSettings;
+
+use crate::config_file::ConfigFile;
+use crate::context::CliContext;
+use crate::control::logout;
+use crate::control::service::DaemonUserService;
+use crate::health::{DoctorCheck, network};
+use crate::render::path::display_path;
+use crate::team::hosted_relay::probe;
+use crate::{offers, protected_folders};
+
+const HOST_AGAIN: &str = "run `messaging team host`, with the same address as before.";
+
+/// Returns the checks that apply here. `status` is the daemon's, if it runs.
+pub(super) async fn run_platform_checks(
+    context: &CliContext,
+    home: &Path,
+    status: Option<&DaemonStatus>,
+) -> Vec<DoctorCheck> {
+    let read_setting = |path: &[&str]| ConfigFile::read(home).ok()?.get(path).ok()?;
+    let is_cut_off = status.is_some_and(|status| {
+        status.relay.url.is_some() && status.relay.state != RelayState::Connected
+    });
+    let service = DaemonUserService::of(context, None)
+        .ok()
+        .and_then(|service| Some((service.read_installed_file().ok()??, service)));
+
+    let mut checks = Vec::new();
+    checks.extend(
+        shared_home_warning(home).map(|found| {
+            DoctorCheck::warn("filesystem", found, LOCAL_HOME).with_code("shared_home")
+        }),
+    );
+    checks.extend(service.as_ref().map(|(text, service)| check_installed_service(text, service)));
+    checks.extend(network::check_network_variables(context, home, service.is_some()));
+    checks.extend(network::check_classical_tls(home));
+    checks.extend(logout::logout_warning(context).map(|warning| {
+        DoctorCheck::warn("service", warning, "run `loginctl enable-linger`.")
+            .with_code("ends_at_logout")
+    }));
+
+    let relay = status.and_then(|status| status.relay.url.as_ref());
+    let read_error = HostedRelayConfig::read_error(home);
+    if let Some(error) = &read_error {
+        let message = format!("{error}, so the relay does not start");
+        checks.push(DoctorCheck::fail("host", message, HOST_AGAIN).with_code("host_damaged"));
+    }
+    match HostedRelayConfig::read(home) {
+        Some(hosting) if status.is_some() => checks.push(check_hosted_relay(home, &hosting).await),
+        Some(_) => {}
+        None if read_error.is_some() => {}
+        None if is_cut_off && HostedRelayConfig::stopped(home, relay).is_some() => checks.push(
+            DoctorCheck::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
+                .with_code("host_stopped"),
+        ),
+        None if is_cut_off && read_setting(&["relayKey"]).is_some() => checks.push(DoctorCheck::warn(
+            "host",
+            "if the relay gives no answer, its computer may be asleep, or its address may have changed",
+            format!("ask its host to run `messaging doctor`. Your messages wait in the outbox. If this is the host, restored from a backup, {HOST_AGAIN}"),
+        )),
+        None => {}
+    }
+
+    checks.extend(check_folder_access(context, home));
+    if cfg!(target_os = "macos") && is_cut_off && service.is_some() {
+        let message =
+            "macOS 15 and later keep a launchd agent off the local network until you allow it";
+        checks.push(DoctorCheck::warn(
+            "network",
+            message,
+            "see System Settings > Privacy & Security > Local Network.",
+        ));
+    }
+    if cfg!(target_os = "macos") && read_setting(&["notify", "desktop"]) == Some(true.into()) {
+        checks.push(DoctorCheck::ok(
+            "notifications",
+            "on; macOS shows them only if Script Editor may notify",
+        ));
+    }
+    checks
+}
+
+/// Warns about the protected folders that the phone page or an offer needs, and the daemon has not read.
+fn check_folder_access(context: &CliContext, home: &Path) -> Option<DoctorCheck> {
+    let has_web_settings = matches!(WebSettings::read(home), Ok(Some(_)));
+    if !has_web_settings && offers::offer_names(home).is_empty() {
+        return None;
+    }
+
+    let mut file = ProtectedFoldersFile::read(home);
+    for folder in protected_folders::needed_folders(context, home) {
+        file.folders.entry(folder).or_insert(FolderAccess::Unanswered);
+    }
+    let problem = protected_folders::describe_blocked_folders(&file)?;
+    Some(
+        DoctorCheck::warn("folders", problem, protected_folders::REMEDY)
+            .with_code("folder_protected"),
+    )
+}
+
+fn check_installed_service(text: &str, service: &DaemonUserService) -> DoctorCheck {
+    let file = display_path(&service.file);
+    if service.starts_this_program(text) {
+        return DoctorCheck::ok("service", file);
+    }
+    let message = format!(
+        "{file} does not start {}; its path may not survive an upgrade",
+        display_path(&service.program)
+    );
+    DoctorCheck::warn("service", message, "run `messaging init` again.")
+        .with_code("service_outdated")
+}
+
+/// Checks that the hosted relay is listening and that this computer still has its address.
+async fn check_hosted_relay(home: &Path, hosting: &HostedRelayConfig) -> DoctorCheck {
+    let listen_address = hosting.listen;
+    if TcpListener::bind((listen_address.ip(), 0))
+        .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+    {
+        let remedy = "reconnect to that network, or run `messaging team host --address NEW`.";
+        return DoctorCheck::fail(
+            "host",
+            format!("this computer no longer has the address {}", listen_address.ip()),
+            remedy,
+        )
+        .with_code("address_missing");
+    }
+    match TcpListener::bind(listen_address) {
+        Err(_) => match probe::check_public_reachability(home, hosting).await {
+            Some(problem) => {
+                DoctorCheck::warn("host", problem, probe::REMEDY).with_code("address_unreachable")
+            }
+            None => DoctorCheck::ok("host", format!("the relay listens on {listen_address}")),
+        },
+        Ok(_) => DoctorCheck::fail(
+            "host",
+            "the hosted relay is not running",
+            format!("see {}.", display_path(&HostedRelayConfig::log(home))),
+        ),
+    }
+}
+
+/// The remedy for a home on a shared file system.
+pub(crate) const LOCAL_HOME: &str = "keep the home on a local disk, for example with `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your shell's profile.";
+
+/// Describes the risk of a home on a network or FUSE file system.
+pub(crate) fn shared_home_warning(home: &std::path::Path) -> Option<String> {
+    let kind = messaging_runtime::files::shared_kind(home)?;
+    Some(format!(
+        "the home is on a shared file system ({kind}), where only one computer can use it and its database may be damaged"
+    ))
+}

@@ -1,0 +1,168 @@
+//! Reports a message's delivery status, and when the receiving agent will see it.
+//! Spec: §8.2 "expect"
+
+use messaging_core::ids::Ulid;
+use messaging_core::stage::Stage;
+use messaging_harness::table::Harness;
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ListAgents;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::inbox::OneSent;
+use messaging_ipc::shapes::{Expect, SendResult};
+
+use crate::context::DaemonLink;
+use crate::exit::CliExitCode;
+use crate::remedy;
+use crate::render::CliOutput;
+
+const UNLISTED: &str = "That device lists no agent or offer of this name, so it may reject this. \
+    Next: check the name in `messaging contact list`, and the outcome in `messaging sent`.";
+
+/// Whether the message may need the recipient's approval before the agent sees it, as far as this
+/// device knows.
+pub(super) async fn may_need_approval(link: &DaemonLink<'_>, result: &SendResult) -> bool {
+    if !matches!(result.stage, Stage::Accepted | Stage::Relayed) {
+        return false;
+    }
+    let known = link.call::<call::ContactsList>(&Nothing {}).await;
+    known.is_ok_and(|known| known.may_ask_first(&result.to))
+}
+
+/// Whether presence lists a full address as a share.
+pub(crate) async fn is_share(link: &DaemonLink<'_>, address: &str) -> bool {
+    let contacts = link.call::<call::ContactsList>(&Nothing {}).await;
+    contacts.is_ok_and(|contacts| {
+        contacts
+            .entry(address)
+            .is_some_and(|entry| entry.client.as_str() == messaging_ipc::share::CLIENT_KIND)
+    })
+}
+
+/// Returns advice if the recipient is unknown, or is one of the person's own coding agents and mail
+/// does not wake it.
+pub(crate) async fn recipient_advice(link: &DaemonLink<'_>, result: &SendResult) -> Option<String> {
+    if matches!(result.expect, Some(Expect::Wake | Expect::NextTurn | Expect::Offline))
+        || !is_still_to_be_seen(result.stage)
+    {
+        return None;
+    }
+    let contact_entries = link.call::<call::ContactsList>(&Nothing {}).await.ok()?.entries;
+    let Some(agent) = contact_entries.iter().find(|entry| entry.address.as_str() == result.to)
+    else {
+        // Mail that names a device is sent anyway, because its agent may have just started.
+        let (person, _) = result.to.split_once('/')?;
+        let is_visible = contact_entries.iter().any(|entry| entry.person.as_str() == person);
+        return (is_visible && result.stage != Stage::Delivered).then(|| UNLISTED.to_owned());
+    };
+    if agent.own.is_none() || result.expect.is_none() {
+        return None;
+    }
+    let harness = Harness::parse(agent.client.as_str())?;
+    if agent.kept.is_some() {
+        return Some(format!(
+            "me/{} is not running. Next: start an agent in its folder.",
+            agent.agent
+        ));
+    }
+
+    let local_agents =
+        link.call::<call::AgentsList>(&ListAgents::CURRENT).await.unwrap_or_default().agents;
+    if local_agents.iter().any(|other| other.agent == agent.agent && other.worker.is_some()) {
+        return Some(format!(
+            "This worker's turn has ended, so it may exit without this message. Next: `messaging wait {}` tells you.",
+            agent.agent
+        ));
+    }
+
+    let wake_hint =
+        harness.row().hooks.wake_step.map(|step| format!(" To let messages wake it, {step}"));
+    Some(format!(
+        "This message does not wake {}. Next: type any prompt in the window of me/{}.{}",
+        harness.title(),
+        agent.agent,
+        wake_hint.unwrap_or_default(),
+    ))
+}
+
+/// Builds the report of a send. `to` is the recipient's display name, and `asks_first` means that
+/// their approval may be needed.
+pub(crate) fn report_send(
+    result: &SendResult,
+    to: &str,
+    exit: CliExitCode,
+    asks_first: bool,
+) -> CliOutput {
+    let mut text = format!("{} {to}", stage_phrase(result.stage));
+    // Mail that is waiting for the key directory also has a code, but it is not refused. It is
+    // queued, and must not be sent again.
+    let refusal = if result.stage == Stage::Accepted { None } else { result.code };
+    if let Some(code) = refusal {
+        text += &format!(": {code}");
+    } else if result.code.is_some() {
+        text += " (queued until the key directory supplies the recipient's keys)";
+    } else if exit == CliExitCode::Done && is_still_to_be_seen(result.stage) {
+        let approval_hint = asks_first.then_some("may need the recipient's approval");
+        // Omit the "when next prompted" hint if approval may be needed, because an approval wakes
+        // an idle agent.
+        let expected_delivery =
+            result.expect.filter(|expect| !asks_first || *expect != Expect::NextPrompt);
+        let hints: Vec<&str> = expected_delivery
+            .map(expected_delivery_hint)
+            .into_iter()
+            .chain(approval_hint)
+            .collect();
+        if !hints.is_empty() {
+            text += &format!(" ({})", hints.join("; "));
+        }
+    }
+    if let Some(task) = result.task_id {
+        text += &format!("\ntask {task}");
+    }
+    let report = CliOutput::of(result, text + "\n");
+    match refusal {
+        // The result goes to stdout, and the next step for its code is a note for the person.
+        Some(code) => {
+            let rejection_remedy = remedy::for_rejected_message(code);
+            CliOutput { exit: CliExitCode::of(code), ..report }
+                .with_note(format!("Next: {rejection_remedy}"))
+        }
+        None if result.stage == Stage::Expired => CliOutput { exit: CliExitCode::Failed, ..report },
+        None => CliOutput { exit, ..report },
+    }
+}
+
+/// Whether the message is only waiting for the agent. A held message needs the person's approval
+/// first.
+const fn is_still_to_be_seen(stage: Stage) -> bool {
+    matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Delivered)
+}
+
+const fn stage_phrase(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Accepted => "accepted to",
+        Stage::Relayed => "relayed to",
+        Stage::Delivered => "delivered to",
+        Stage::Held => "waiting for approval to reach",
+        Stage::HandedToAgent => "handed to",
+        Stage::Read => "read by",
+        Stage::Replied => "answered by",
+        Stage::Rejected => "rejected by",
+        Stage::Expired => "expired, unconfirmed by",
+    }
+}
+
+const fn expected_delivery_hint(expect: Expect) -> &'static str {
+    match expect {
+        Expect::Offline => "queued until both devices are online",
+        Expect::Kept => "will see it when the agent is started",
+        Expect::Wake => "will be woken",
+        Expect::OnRead => "will see it when it checks its inbox",
+        Expect::NextTurn => "will see it at its next turn",
+        Expect::NextPrompt => "will see it when next prompted, or now if it asked for it",
+    }
+}
+
+/// Whether the recipient has approved a held message. An older daemon does not know.
+pub(crate) async fn is_approved(link: &DaemonLink<'_>, id: Ulid) -> bool {
+    link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.approved)
+}

@@ -1,0 +1,105 @@
+//! Explains a send that failed because its recipient is unknown.
+
+use messaging_core::code::Code;
+use messaging_core::ids::ChannelName;
+use messaging_ipc::current::call;
+use messaging_ipc::error::Reason;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::scalars::{Room, Target};
+
+use crate::address::suggest_teammate;
+use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
+use crate::sending::missing_grant;
+
+/// The maximum number of running agents listed in an unknown-agent error.
+const AGENTS: usize = 5;
+
+/// Adds the unknown agent's name to the error, and lists its person's running agents. A new agent
+/// may be missing briefly, because other devices take a few seconds to learn of it.
+pub(super) async fn suggest_agents(
+    link: &DaemonLink<'_>,
+    fault: CliError,
+    to: &Target,
+) -> CliError {
+    let Target::Agent(to) = to else { return fault };
+    if fault.reason() == Some(Reason::AgentsUnknown) {
+        return fault.with_remedy("it is reconnecting, so try again. To queue the message instead, name the device, as in bob/shop@desk.");
+    }
+    if fault.reason() == Some(Reason::AskNotGranted) {
+        let remedy = missing_grant::missing_grant_remedy(link, &to.to_string()).await;
+        return fault.with_remedy(remedy.unwrap_or_else(|| {
+            "ask them to run `messaging grant set YOUR-ADDRESS --ask request`.".to_owned()
+        }));
+    }
+    if fault.reason() == Some(Reason::WorkerEnded) {
+        let name = &to.session;
+        return CliError { message: format!("worker {name} has ended").into(), ..fault }.with_remedy(
+            format!("continue its conversation with `messaging spawn --resume {name} PROMPT`. If it was a plain command, start a new worker."),
+        );
+    }
+    let known = link.call::<call::ContactsList>(&Nothing {}).await;
+    let entries = known.map(|known| known.entries).unwrap_or_default();
+    let recipient_agents =
+        entries.iter().filter(|entry| entry.person == to.person && entry.kept.is_none());
+    let display_names = link.fetch_display_names(&to.person).await;
+    let names: Vec<String> = recipient_agents
+        .map(|entry| display_names.format_address(&entry.address))
+        .take(AGENTS)
+        .collect();
+    let person = display_names.typeable_name(&to.person);
+    let running_agents_note = if names.is_empty() {
+        format!("{person} has no running agents")
+    } else {
+        format!("running: {}", names.join(", "))
+    };
+    let label = to.label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
+    let message =
+        format!("agent \"{person}/{}{label}\" is not running; {running_agents_note}", to.session);
+    CliError { message: message.into(), ..fault }.with_remedy(
+        "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
+    )
+}
+
+/// Adds the unknown person's name to the error for a chat message. Suggests a channel with that
+/// name, or a teammate with a similar name.
+pub(super) async fn suggest_recipient(
+    context: &CliContext,
+    fault: CliError,
+    typed: &str,
+) -> CliError {
+    let (Ok(_), Ok(link)) = (ChannelName::parse(typed), context.connect().await) else {
+        return fault;
+    };
+    suggest_channel(&link, suggest_teammate(&link, fault, typed).await, typed).await
+}
+
+/// Tells the person to add `#`, if what they typed is the name of one of their channels.
+pub(crate) async fn suggest_channel(
+    link: &DaemonLink<'_>,
+    fault: CliError,
+    typed: &str,
+) -> CliError {
+    let Ok(name) = ChannelName::parse(typed) else {
+        return fault;
+    };
+    let room = Room::Channel(name);
+    let Ok(contacts) = link.call::<call::ContactsList>(&Nothing {}).await else { return fault };
+    if contacts.conversations.iter().any(|view| view.conversation == room) {
+        fault.with_remedy(format!("use '#{typed}', in quotes, for the channel."))
+    } else {
+        fault
+    }
+}
+
+/// Tells an agent how to name another one, after the daemon has refused its chat message. The bare
+/// name of an agent that is not running counts as a person's.
+pub(super) fn suggest_agent_address(fault: CliError) -> CliError {
+    if fault.source.is_none() || fault.reason().is_some() {
+        return fault;
+    }
+    fault.with_remedy_for_code(
+        Code::Forbidden,
+        "name a running agent, as me/NAME or PERSON/NAME; `messaging contact list` shows them.",
+    )
+}

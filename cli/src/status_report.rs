@@ -1,0 +1,531 @@
+//! Collects and formats the state of this device.
+//! Spec: §11
+
+pub(crate) mod waiting_counts;
+
+use std::borrow::Borrow as _;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use messaging_actions::chat_text::repair_advice;
+use messaging_actions::names::DisplayNames;
+use messaging_actions::needs::AttentionItemSummary;
+use messaging_actions::wording::{count_with_noun, describe_judge_failure};
+use messaging_actions::worker_rows::WorkerRow;
+use messaging_core::code::Code;
+use messaging_core::jcs;
+use messaging_ipc::current::call;
+use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind};
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::notice::ListNotices;
+use messaging_ipc::results::notice::Counts;
+use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::{
+    Binding, DaemonAlarm, DaemonHealth, DaemonState, DeviceStatus, DirectoryHealth, IdentityView,
+    RealmKind, RelayState, RelayView,
+};
+use serde_json::{Value, json};
+
+use crate::context::{CliContext, DaemonLink};
+use crate::conversations;
+use crate::error::CliError;
+use crate::network::{CLASSICAL_TLS, has_classical_tls};
+use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_time, format_since};
+use crate::screen::{OutputSettings, TextStyle};
+use crate::shares::ListedShare;
+use crate::team::role_name;
+use waiting_counts::describe_waiting_items;
+
+/// The relay status shown for a personal team.
+pub(crate) const PERSONAL: &str = "none: a personal team needs no relay";
+
+/// The warning for a team with one admin device, and its remedy.
+pub(crate) const ONLY_ADMIN: &str =
+    "this is the team's only admin device: if it is lost, nobody can invite or remove anyone";
+pub(crate) const ADD_AN_ADMIN: &str =
+    "run `messaging team role PERSON@LABEL admin` for a second device.";
+
+/// The status of a home that has a team's settings but no database.
+pub(crate) const RECOVERING: &str =
+    "its database is missing; with identity.json it is recovered as soon as the relay accepts it";
+
+/// The most needs that the text lists. JSON has all.
+const LISTED_NEEDS: usize = 20;
+
+/// How long waiting hooks get to reach a new daemon. They try five times a second.
+const RECONNECT_MS: u64 = 2_000;
+
+/// The data that `status` fetches from the daemon.
+pub(crate) struct StatusCommandData {
+    /// The daemon's health summary.
+    pub(crate) health: DaemonHealth,
+    /// The daemon's full status.
+    pub(crate) status: DaemonStatus,
+    /// This device's membership in its realm. May be `None` if the database is damaged.
+    pub(crate) device: Option<DeviceStatus>,
+    /// The counts of items waiting for the person.
+    pub(crate) counts: Option<Counts>,
+    /// The alerts about approvers, browsers and offers that were turned off.
+    pub(crate) turned_off: Vec<Notice>,
+    /// A sentence for each channel whose member lists differ.
+    pub(crate) channel_advice: Vec<String>,
+    /// The pending permission prompts.
+    pub(crate) approvals: Approvals,
+    /// What waits for the person.
+    pub(crate) needs: Vec<AttentionItemSummary>,
+    /// The link of each worker whose pull request waits for its reviewers.
+    pub(crate) in_review: BTreeMap<String, String>,
+    /// The running workers, and those that wait.
+    pub(crate) workers: Vec<WorkerRow>,
+    /// This device's shares.
+    pub(crate) shares: Vec<ListedShare>,
+    /// The state of each agent, by its name.
+    pub(crate) states: BTreeMap<String, &'static str>,
+    /// Whether the setting `tls.postQuantum` is off.
+    pub(crate) has_classical_tls: bool,
+    /// The running SCP servers.
+    pub(crate) scp: Vec<serde_json::Value>,
+    /// The display name of this device's person.
+    pub(crate) names: DisplayNames,
+}
+
+impl StatusCommandData {
+    /// Fetches the overview from the daemon, with the person's counts if `counts` is set.
+    pub(crate) async fn fetch(link: &DaemonLink<'_>, counts: bool) -> Result<Self, CliError> {
+        let waiting_items_future = async {
+            let notice_params =
+                ListNotices { limit: Count::clamped(u64::MAX), ..ListNotices::default() };
+            if counts { Some(link.call::<call::NoticeList>(&notice_params).await) } else { None }
+        };
+        let (device, notices) =
+            tokio::join!(link.call::<call::DeviceStatus>(&Nothing {}), waiting_items_future);
+        // Fetch these last, so that they reflect any database damage that the calls above found.
+        let (health, status) = tokio::try_join!(
+            link.call::<call::DaemonHealth>(&Nothing {}),
+            link.call::<call::DaemonStatus>(&Nothing {})
+        )?;
+        let is_damaged = status.damaged.is_some();
+        let notices =
+            notices.map_or(Ok(None), |notices| ignore_damaged_db_error(is_damaged, notices))?;
+        let listed_notices = notices.iter().flat_map(|list| &list.notices);
+        Ok(Self {
+            turned_off: listed_notices
+                .filter(|notice| notice.kind == Some(NoticeKind::TurnedOff))
+                .cloned()
+                .collect(),
+            device: ignore_damaged_db_error(is_damaged, device)?,
+            counts: notices.map(|list| list.counts),
+            names: DisplayNames::of(link, &status.identity).await,
+            approvals: link.approvals().await,
+            channel_advice: Vec::new(),
+            needs: Vec::new(),
+            in_review: BTreeMap::new(),
+            workers: Vec::new(),
+            shares: Vec::new(),
+            states: BTreeMap::new(),
+            has_classical_tls: false,
+            scp: Vec::new(),
+            health,
+            status,
+        })
+    }
+
+    /// Fetches the needs once agents have had time to repeat their requests to a new daemon.
+    pub(crate) async fn fetch_when_settled(
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<Self, CliError> {
+        let initial_status = Self::with_needs(context, link).await?;
+        let daemon_uptime = context.screen.now.distance(initial_status.status.started_at);
+        if initial_status.states.is_empty() || daemon_uptime >= RECONNECT_MS {
+            return Ok(initial_status);
+        }
+
+        tokio::time::sleep(Duration::from_millis(RECONNECT_MS - daemon_uptime)).await;
+        Self::with_needs(context, link).await
+    }
+
+    /// Fetches the overview with the list of what waits for the person.
+    pub(crate) async fn with_needs(
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<Self, CliError> {
+        let mut overview = Self::fetch(link, true).await?;
+        overview.has_classical_tls = context.home().is_ok_and(|home| has_classical_tls(&home));
+        // A damaged database gives no counts, and no needs either.
+        if overview.status.identity.is_some() && overview.counts.is_some() {
+            let home = context.home().unwrap_or_default();
+            let status_and_health = (overview.status.clone(), overview.health.clone());
+            let device_overview = messaging_actions::overview::DeviceOverview::read_needs(
+                link.borrow(),
+                &home,
+                status_and_health,
+            )
+            .await?;
+            overview.needs = device_overview
+                .attention_items()
+                .into_iter()
+                .map(|need| need.summary(&device_overview))
+                .collect();
+            let workers_in_review =
+                device_overview.waiting.iter().filter(|ended| ended.facts.in_review);
+            overview.in_review = workers_in_review
+                .filter_map(|ended| {
+                    Some((ended.record.handle().to_string(), ended.facts.request_link_or_branch()?))
+                })
+                .collect();
+            let mut channels = conversations::list_conversations(link).await.unwrap_or_default();
+            channels.retain(|view| !view.disputed.is_empty());
+            let names = link.fetch_display_names(&channels).await;
+            overview.channel_advice =
+                channels.iter().filter_map(|view| repair_advice(&names, view)).collect();
+            // An agent or an older daemon cannot list them, and `doctor` reports a damaged file.
+            overview.shares = ListedShare::fetch_all(context, link).await.unwrap_or_default();
+            overview.workers = device_overview.worker_rows();
+            overview.states = device_overview
+                .agent_states()
+                .map(|(name, state)| (name.to_owned(), state.as_str()))
+                .collect();
+        }
+        Ok(overview)
+    }
+
+    /// Lists the needs that have no line of their own, as alarms have.
+    pub(crate) fn listed_needs(&self) -> Vec<&AttentionItemSummary> {
+        let has_line = |need: &AttentionItemSummary| {
+            need.kind == "alarm" || self.turned_off.iter().any(|notice| notice.id == need.id)
+        };
+        self.needs.iter().filter(|need| !has_line(need)).collect()
+    }
+
+    /// Whether the home is in a key directory.
+    pub(crate) fn is_in_directory(&self) -> bool {
+        self.status.realm.kind == RealmKind::Directory
+    }
+
+    /// Whether this device could not be checked against the directory for two hours. A brief
+    /// disconnect does not count.
+    pub(crate) fn is_directory_check_overdue(&self) -> bool {
+        self.status.unchecked.is_some()
+    }
+
+    /// Whether the settings name a team's relay but the database has no team, which means that the
+    /// database was lost.
+    pub(crate) fn lacks_database(&self) -> bool {
+        self.status.realm.kind == RealmKind::None && self.status.relay.url.is_some()
+    }
+
+    /// Formats this device's name as others see it: `bob@laptop`.
+    pub(crate) fn device_name(&self, identity: &IdentityView) -> String {
+        format!("{}@{}", self.names.typeable_name(&identity.person), identity.label)
+    }
+
+    /// Builds the report, as JSON and as text.
+    pub(crate) fn build_report(&self, screen: &OutputSettings, is_brief: bool) -> CliOutput {
+        let mut document =
+            json!({"health": to_json_value(&self.health), "status": to_json_value(&self.status)});
+        if let Some(members) = document.as_object_mut() {
+            members.extend(
+                self.device.iter().map(|device| ("device".to_owned(), to_json_value(device))),
+            );
+            members.extend(
+                self.counts.iter().map(|counts| ("counts".to_owned(), to_json_value(counts))),
+            );
+        }
+        if !self.turned_off.is_empty() {
+            document["turnedOff"] = to_json_value(&self.turned_off);
+        }
+        if !self.shares.is_empty() {
+            document["shares"] = self.shares.iter().map(ListedShare::to_json).collect();
+        }
+        if self.counts.is_some() {
+            document["needs"] = json!(self.needs);
+            document["agents"] = json!(self.states);
+        }
+        if let Some(counts) = document.get_mut("counts") {
+            counts["approvals"] = self.approvals.approvals.len().into();
+        }
+        if is_brief {
+            return CliOutput::new(document, self.render_brief(screen));
+        }
+
+        let mut facts = self.status_rows(screen);
+        facts.add_optional("TLS", self.has_classical_tls.then_some(CLASSICAL_TLS));
+        facts.add_optional("Away", self.approvals.away.then_some("on (`messaging away off`)"));
+        self.shares.iter().for_each(|share| share.add_to_status(&mut facts));
+        for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
+            facts.add("SCP", format!("{protocol} (subset)"));
+        }
+        CliOutput::new(document, facts.render(screen))
+    }
+
+    fn status_rows(&self, screen: &OutputSettings) -> KeyValueList {
+        let status = &self.status;
+        let mut facts = KeyValueList::default();
+        for alarm in self.alarms() {
+            facts.add_styled("Alarm", alarm, TextStyle::Bad);
+        }
+        if let Some(failure) = &self.status.judge_failure {
+            facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
+        }
+        for advice in &self.channel_advice {
+            facts.add_styled("Channel", advice, TextStyle::Warn);
+        }
+        for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
+            facts.add_styled("Turned off", text, TextStyle::Warn);
+        }
+        let needs = self.listed_needs();
+        for need in needs.iter().take(LISTED_NEEDS) {
+            let text = format!("{} {} (`{}`)", need.kind, need.summary_line(), need.command);
+            facts.add_styled("Needs you", text, TextStyle::Warn);
+        }
+        if let Some(more @ 1..) = needs.len().checked_sub(LISTED_NEEDS) {
+            facts.add_styled("Needs you", format!("{more} more (`messaging ui`)"), TextStyle::Warn);
+        }
+
+        for (name, link) in &self.in_review {
+            facts.add("In review", format!("{name}: {link}"));
+        }
+
+        let state = match status.state {
+            DaemonState::Starting => "starting",
+            DaemonState::Running => "running",
+            DaemonState::Stopping => "stopping",
+        };
+        let uptime_text = format_since(screen, status.started_at);
+        facts.add(
+            "Daemon",
+            format!("{state}, version {}, process {}, {uptime_text}", status.version, status.pid),
+        );
+        if let Some(identity) = &status.identity {
+            facts.add("Device", format!("{} ({})", self.device_name(identity), identity.device));
+        }
+        if let Some((text, style)) = self.device_problem() {
+            facts.add_styled("Device", text, style);
+        }
+        if let Some(team) = &status.team {
+            let device_count_text = count_with_noun(team.members, "device");
+            facts.add(
+                "Team",
+                format!(
+                    "{}, {device_count_text}, role {}, entry {}",
+                    team.name.as_str(),
+                    role_name(team.role),
+                    team.seq
+                ),
+            );
+            facts.add("Team id", team.id);
+            if team.only_admin.is_some() {
+                facts.add_styled(
+                    "Warning",
+                    format!("{ONLY_ADMIN}; {ADD_AN_ADMIN}"),
+                    TextStyle::Warn,
+                );
+            }
+        }
+        if let Some(head) = self.device.as_ref().and_then(|device| device.head.as_ref()) {
+            let (word, style) = match self.health.directory {
+                DirectoryHealth::Ok => ("checked", TextStyle::Good),
+                DirectoryHealth::Unavailable if self.is_directory_check_overdue() => {
+                    ("unreachable for two hours", TextStyle::Warn)
+                }
+                DirectoryHealth::Unavailable => ("unreachable", TextStyle::Warn),
+                DirectoryHealth::Alarm => ("not trusted", TextStyle::Bad),
+            };
+            let text = format!("{word}, epoch of {}", format_past_time(screen, head.ts));
+            facts.add_styled("Directory", text, style);
+        }
+        facts.add_styled(
+            "Relay",
+            self.describe_relay(screen),
+            match status.relay.state {
+                RelayState::Connected => TextStyle::Good,
+                _ if status.is_personal() => TextStyle::Good,
+                RelayState::Connecting | RelayState::Offline => TextStyle::Warn,
+            },
+        );
+        if let Some(next) = relay_remedy(status) {
+            facts.add("Next", next);
+        } else if let Some(delay) = status.delay {
+            facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
+        }
+        facts.add_optional(
+            "Encryption",
+            status.encryption.as_ref().map(describe_post_quantum_coverage),
+        );
+        facts.add_optional(
+            "Encryption",
+            (self.is_in_directory() && status.encryption.is_none() && status.identity.is_some())
+                .then_some(DIRECTORY_SEALING),
+        );
+        if let Some(rotation) = status.rotation.as_ref().and_then(|rotation| rotation.next_at) {
+            facts.add("Next key", format_future_time(screen, rotation));
+        }
+        if let Some(counts) = &self.counts {
+            let mut waiting_descriptions = describe_waiting_items(counts);
+            let prompt_count = self.approvals.approvals.len() as u64;
+            if prompt_count > 0 {
+                waiting_descriptions.push(format!(
+                    "{} (`messaging request list`)",
+                    count_with_noun(prompt_count, "permission prompt")
+                ));
+            }
+            if waiting_descriptions.is_empty() && !needs.is_empty() {
+                waiting_descriptions
+                    .push(format!("{} above", count_with_noun(needs.len() as u64, "item")));
+            }
+            facts.add(
+                "Waiting",
+                if waiting_descriptions.is_empty() {
+                    "nothing".to_owned()
+                } else {
+                    waiting_descriptions.join(", ")
+                },
+            );
+        }
+        facts
+    }
+
+    /// Describes what prevents this device from working, now or soon, and how to fix it.
+    pub(crate) fn device_problem(&self) -> Option<(&'static str, TextStyle)> {
+        let Some(device) = &self.device else {
+            return self.status.identity.is_none().then_some(("unknown", TextStyle::Warn));
+        };
+        let has_identity = self.status.identity.is_some();
+        let keys_missing = self.status.alarm == Some(DaemonAlarm::KeysMissing);
+        Some(match (self.is_in_directory(), device.binding) {
+            (true, Binding::Removed) => (
+                "removed from its account; run `messaging login` with another home",
+                TextStyle::Bad,
+            ),
+            (true, Binding::Replace) => {
+                ("key replacement is unfinished; run `messaging replace`", TextStyle::Warn)
+            }
+            _ if keys_missing => ("its keys are missing", TextStyle::Bad),
+            (true, Binding::AttestDue) => {
+                ("must sign in again soon; run `messaging login`", TextStyle::Warn)
+            }
+            _ if has_identity => return None,
+            (true, Binding::None) => ("not signed in; run `messaging login`", TextStyle::Warn),
+            (true, Binding::Bound) => {
+                ("signed in; publishing its keys to the directory", TextStyle::Warn)
+            }
+            (false, Binding::Removed) => (
+                "removed from its team; run `messaging team leave`, then join again",
+                TextStyle::Bad,
+            ),
+            _ if self.lacks_database() => (RECOVERING, TextStyle::Warn),
+            (false, _) => (
+                "not set up; run `messaging init`, or `messaging login <directory>`",
+                TextStyle::Warn,
+            ),
+        })
+    }
+
+    pub(crate) fn describe_relay(&self, screen: &OutputSettings) -> String {
+        if self.status.is_personal() {
+            return PERSONAL.to_owned();
+        }
+        let relay = &self.status.relay;
+        let mut text = match relay.state {
+            RelayState::Connected => "connected",
+            RelayState::Connecting => "connecting",
+            RelayState::Offline => "offline",
+        }
+        .to_owned();
+        if let Some(url) = &relay.url {
+            text += &format!(", {url}");
+        }
+        if let Some(at) = relay.since {
+            text += &format!(", {}", format_since(screen, at));
+        }
+        if let Some(error) = current_relay_error(relay) {
+            text += &format!(", last failure: {error}");
+        }
+        text
+    }
+
+    /// Returns the alarms, most severe first.
+    pub(crate) fn alarms(&self) -> Vec<String> {
+        let key_revoked_alarm = self.status.key_revoked.map(|_| {
+            "an admin revoked this device's encryption key: it cannot read new messages".to_owned()
+        });
+        key_revoked_alarm
+            .into_iter()
+            .chain(messaging_actions::wording::alarms(&self.status, &self.health))
+            .collect()
+    }
+}
+
+/// Says how an older daemon seals mail in a key directory.
+pub(crate) const DIRECTORY_SEALING: &str =
+    "classical: a key directory needs a daemon of version 0.4.0 for post-quantum keys";
+
+/// Says to how many of the known devices mail is sealed with X-Wing.
+pub(crate) fn describe_post_quantum_coverage(encryption: &Encryption) -> String {
+    let device_count =
+        encryption.post_quantum + (encryption.classical.len() + encryption.withheld.len()) as u64;
+    format!(
+        "post-quantum to {} of {}",
+        encryption.post_quantum,
+        count_with_noun(device_count, "device")
+    )
+}
+
+/// Returns the last relay error, unless it predates the current connection.
+pub(crate) fn current_relay_error(relay: &RelayView) -> Option<&str> {
+    let is_of_now = relay.state != RelayState::Connected || relay.last_error_at >= relay.since;
+    if is_of_now { relay.last_error.as_deref() } else { None }
+}
+
+/// Returns the cause of [`current_relay_error`], if waiting does not fix it.
+pub(crate) fn current_relay_error_cause(status: &DaemonStatus) -> Option<Cause> {
+    current_relay_error(&status.relay)
+        .and(status.relay_cause)
+        .filter(|cause| *cause != Cause::Unknown)
+}
+
+/// Returns the next step for [`current_relay_error`], if waiting does not fix it.
+pub(crate) fn relay_remedy(status: &DaemonStatus) -> Option<&'static str> {
+    current_relay_error_cause(status).map(|cause| crate::remedy::explain_relay_failure(cause).2)
+}
+
+/// Converts a failure that a damaged database caused into `None`.
+fn ignore_damaged_db_error<T>(
+    is_damaged: bool,
+    answer: Result<T, CliError>,
+) -> Result<Option<T>, CliError> {
+    match answer {
+        Err(fault) if is_damaged && fault.code == Code::Internal => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
+fn to_json_value(of: &impl serde::Serialize) -> Value {
+    // These values arrived as JSON, so serializing them cannot fail.
+    jcs::to_value(of).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use messaging_core::time::Ms;
+
+    #[test]
+    fn status_hides_errors_from_before_the_current_connection() {
+        let relay = |state, failed| RelayView {
+            url: None,
+            state,
+            since: Some(Ms(10)),
+            last_error: Some("why".to_owned()),
+            last_error_at: Some(Ms(failed)),
+        };
+        for (state, failed, shown) in [
+            (RelayState::Connected, 9, None),
+            (RelayState::Connected, 10, Some("why")),
+            (RelayState::Offline, 9, Some("why")),
+        ] {
+            assert_eq!(current_relay_error(&relay(state, failed)), shown, "{state:?} {failed}");
+        }
+    }
+}

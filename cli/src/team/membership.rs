@@ -1,0 +1,313 @@
+//! The team step of `init`: creates a personal team, gives it a relay, or joins another team.
+//! Spec: §4, §8.9
+
+use std::path::PathBuf;
+
+use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
+use messaging_core::limits::TICKET_CHARS;
+use messaging_core::ticket::InviteTicket;
+use messaging_ipc::current::call;
+use messaging_ipc::latest::DaemonStatus;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::team::{CreatePersonal, Join};
+use messaging_ipc::scalars::Secret;
+use messaging_ipc::shapes::{RealmKind, RelayState};
+
+use crate::config_file::ConfigFile;
+use crate::context::{CliContext, DaemonLink};
+use crate::control::startup::DaemonStartupPlan;
+use crate::devices::inviter::{self, InvitingDevice};
+use crate::error::CliError;
+use crate::home::switch;
+use crate::home::team_archive::{invalid_state_error, is_team_unusable};
+use crate::input::PastedInput;
+use crate::team::{self, relay};
+use crate::{control, render};
+
+/// The team options from the command line.
+#[derive(Default)]
+pub(crate) struct InitTeamOptions {
+    pub(crate) person: Option<RosterPerson>,
+    pub(crate) label: Option<Label>,
+    pub(crate) invite: Option<ParsedInviteTicket>,
+    pub(crate) relay: Option<RelayUrl>,
+    pub(crate) key: Option<Hash>,
+}
+
+/// An invite ticket, as text and decoded.
+pub(crate) struct ParsedInviteTicket {
+    text: Secret<TICKET_CHARS>,
+    pub(crate) ticket: InviteTicket,
+    pub(crate) inviter: Option<InvitingDevice>,
+}
+
+impl ParsedInviteTicket {
+    /// Reads the value of `--join`.
+    pub(crate) async fn read(value: &str) -> Result<Self, CliError> {
+        let pasted_ticket = match value {
+            "-" => PastedInput::read::<InviteTicket>("Ticket: ", true).await,
+            _ => PastedInput::of(value),
+        };
+        let text = pasted_ticket.extract_secret::<InviteTicket>()?;
+        Ok(Self {
+            text,
+            ticket: pasted_ticket.decode()?,
+            inviter: InvitingDevice::of_ticket(&pasted_ticket),
+        })
+    }
+
+    /// Redeems the ticket through a daemon that has no team yet.
+    pub(crate) async fn redeem(
+        &self,
+        link: &DaemonLink<'_>,
+        label: &Label,
+    ) -> Result<(), CliError> {
+        let params = Join { ticket: self.text.clone(), label: label.clone() };
+        let join_result =
+            link.call_with_progress::<call::TeamJoin>("joining the team", &params).await;
+        join_result.map(drop).map_err(|fault| inviter::suggest_asking_inviter(fault, &self.ticket))
+    }
+}
+
+/// The kind of realm that a home belongs to.
+#[derive(Clone, PartialEq, Eq)]
+enum HomeRealmKind {
+    Nothing,
+    Personal {
+        person: String,
+    },
+    Team {
+        person: String,
+        relay: String,
+    },
+    /// A team that this device was removed from, or whose database is lost.
+    Stranded,
+    Directory,
+}
+
+impl HomeRealmKind {
+    async fn of_daemon(link: &DaemonLink<'_>) -> Result<Self, CliError> {
+        let mut status = fetch_daemon_status(link).await?;
+        if status.relay.url.is_some() && status.relay.state != RelayState::Connected {
+            // Wait for the relay. Its response shows whether the device is still a member, and lets
+            // a device that lost its database recover.
+            relay::await_connection(link).await;
+            status = fetch_daemon_status(link).await?;
+        }
+        if is_team_unusable(link, &status).await? {
+            return Ok(Self::Stranded);
+        }
+        match (status.realm.kind, &status.identity, &status.relay.url) {
+            (RealmKind::Directory, ..) => Ok(Self::Directory),
+            (_, Some(me), None) => Ok(Self::Personal { person: me.person.to_string() }),
+            (_, Some(me), Some(url)) => {
+                Ok(Self::Team { person: me.person.to_string(), relay: url.to_string() })
+            }
+            (RealmKind::None, None, _) => Ok(Self::Nothing),
+            (RealmKind::Roster, None, _) => Err(invalid_state_error(
+                "this device's keys are missing",
+                "run `messaging doctor`.",
+            )),
+        }
+    }
+
+    /// Reads the state from the settings, for a home whose daemon is not running.
+    fn of_settings(context: &CliContext) -> Result<Self, CliError> {
+        let home = context.home()?;
+        let file = ConfigFile::read(&home)?;
+        let text = |key| {
+            Ok::<_, CliError>(file.get(&[key])?.and_then(|value| value.as_str().map(str::to_owned)))
+        };
+        Ok(match (file.get(&["realm"])?, text("person")?, text("relay")?) {
+            (Some(_), ..) => Self::Directory,
+            (None, Some(person), Some(relay)) => Self::Team { person, relay },
+            (None, Some(person), None) => Self::Personal { person },
+            (None, None, _) => Self::Nothing,
+        })
+    }
+}
+
+/// The plan for the team step.
+pub(crate) struct InitTeamPlan {
+    options: InitTeamOptions,
+    person: RosterPerson,
+    label: Label,
+    /// The home's state when the plan was made.
+    state: HomeRealmKind,
+    /// Whether an earlier run joined a team but was interrupted before switching to it.
+    is_switching: bool,
+    /// Whether `--key` differs from the stored pin of the relay's key.
+    has_new_key: bool,
+}
+
+impl InitTeamPlan {
+    /// Inspects the home and plans the step.
+    ///
+    /// Errors: the options contradict the team that the home is in.
+    pub(crate) async fn plan(
+        context: &CliContext,
+        options: InitTeamOptions,
+    ) -> Result<Self, CliError> {
+        let person = match (&options.person, &options.invite) {
+            (Some(person), Some(invite)) if *person != invite.ticket.person => {
+                let message = format!("the ticket is for {}, not {person}", invite.ticket.person);
+                return Err(CliError::usage(message, "omit --person, or ask for another ticket."));
+            }
+            (Some(person), _) => person.clone(),
+            (None, _) => person_from_login(context)?,
+        };
+        team::check_name(&person)?;
+        let label = team::label_or_default(options.label.clone())?;
+        let pending_switch = switch::pending_switch_context(context)?;
+        let realm_kind = match &pending_switch {
+            Some(joined) => HomeRealmKind::of_settings(joined)?,
+            None if control::is_running(context).await? => {
+                HomeRealmKind::of_daemon(&context.connect().await?).await?
+            }
+            None => HomeRealmKind::of_settings(context)?,
+        };
+        let stored_key = ConfigFile::read(&context.home()?)?.get(&["relayKey"])?;
+        let has_new_key = options.key.is_some_and(|key| stored_key != Some(key.as_str().into()));
+        let membership = Self {
+            options,
+            person,
+            label,
+            state: realm_kind,
+            has_new_key,
+            is_switching: pending_switch.is_some(),
+        };
+        membership.check_options(&membership.state)?;
+        Ok(membership)
+    }
+
+    fn check_options(&self, state: &HomeRealmKind) -> Result<(), CliError> {
+        let InitTeamOptions { person: wished, invite, relay, .. } = &self.options;
+        match state {
+            HomeRealmKind::Directory if invite.is_some() || relay.is_some() => {
+                Err(invalid_state_error(
+                    "this home is in a key directory, so it cannot be in a team",
+                    "use another home (--home) for the team.",
+                ))
+            }
+            // Refuse rather than start over, which would separate this device's keys from their
+            // team.
+            HomeRealmKind::Stranded if invite.is_none() => Err(invalid_state_error(
+                "this home belongs to a team, but the device was removed, or its database is missing",
+                "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
+            )),
+            HomeRealmKind::Personal { person } | HomeRealmKind::Team { person, .. }
+                if invite.is_none()
+                    && wished.as_ref().is_some_and(|wished| wished.as_str() != person) =>
+            {
+                let message = format!(
+                    "you are already {} here, and a name cannot change",
+                    render::safe_line(person)
+                );
+                Err(invalid_state_error(message, "omit --person, or use another home (--home)."))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Describes the planned steps.
+    pub(crate) fn steps(&self) -> Vec<String> {
+        let Self { person, label, state, .. } = self;
+        let mut steps = Vec::new();
+        if self.is_switching {
+            steps.push("Finish switching to the team that you joined".to_owned());
+        }
+        match (&self.options.invite, state) {
+            (Some(ParsedInviteTicket { ticket, .. }), HomeRealmKind::Nothing | HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded) => {
+                if *state != HomeRealmKind::Nothing {
+                    let old_team_adjective = if *state == HomeRealmKind::Stranded { "former" } else { "personal" };
+                    steps.push(format!("Archive your {old_team_adjective} team, with its keys and messages; your agents move to the new team"));
+                }
+                let name = ticket.name.as_ref().map_or("", TeamName::as_str);
+                let person = &ticket.person;
+                let relay = &ticket.relay;
+                steps.push(render::safe_line(&format!("Join the team \"{name}\" as {person}@{label}, through {relay}")));
+            }
+            (None, HomeRealmKind::Nothing) => steps.push(format!(
+                "Create a personal team, in which you are {person}@{label} (--person and --label change that)"
+            )),
+            _ => {}
+        }
+        let relay = self.new_relay(state);
+        steps.extend(
+            relay.map(|relay| render::safe_line(&format!("Put the team on the relay {relay}"))),
+        );
+        steps
+    }
+
+    fn new_relay(&self, state: &HomeRealmKind) -> Option<&RelayUrl> {
+        let is_current_relay = |url: &RelayUrl| matches!(state, HomeRealmKind::Team { relay, .. } if relay == url.as_str());
+        self.options.relay.as_ref().filter(|url| self.has_new_key || !is_current_relay(url))
+    }
+
+    /// Applies the plan to the state that the running daemon reports. Returns the archive's folder
+    /// if a team was archived.
+    pub(crate) async fn apply(
+        &self,
+        context: &CliContext,
+        startup: &DaemonStartupPlan,
+    ) -> Result<Option<PathBuf>, CliError> {
+        let link = context.connect().await?;
+        let state = HomeRealmKind::of_daemon(&link).await?;
+        let status = fetch_daemon_status(&link).await?;
+        self.check_options(&state)?;
+
+        match (&self.options.invite, &state) {
+            (Some(invite), HomeRealmKind::Nothing) => {
+                invite.redeem(&link, &self.label).await?;
+                relay::await_connection(&link).await;
+            }
+            (Some(_), HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded)
+                if state != self.state =>
+            {
+                return Err(invalid_state_error(
+                    "this home has a team to archive, which the plan did not show",
+                    "run the command again.",
+                ));
+            }
+            (Some(invite), HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded) => {
+                let archive = switch::join_and_switch(context, invite, &self.label).await?;
+                startup.start(context).await?;
+                relay::await_connection(&context.connect().await?).await;
+                return Ok(Some(archive));
+            }
+            (Some(invite), _) if status.realm.id != Some(invite.ticket.team) => {
+                return Err(invalid_state_error(
+                    "this home is already in another team, which has a relay",
+                    "join with another home: `messaging init --home DIR --join -`.",
+                ));
+            }
+            (None, HomeRealmKind::Nothing) => {
+                let team = TeamName::parse(&format!("{}'s team", self.person))?;
+                let person = self.person.clone();
+                let label = self.label.clone();
+                link.call::<call::TeamCreatePersonal>(&CreatePersonal { team, person, label })
+                    .await?;
+            }
+            _ => {}
+        }
+
+        if let Some(relay) = self.new_relay(&state) {
+            relay::set(&link, relay.clone(), self.options.key).await?;
+        }
+        Ok(None)
+    }
+}
+
+pub(crate) async fn fetch_daemon_status(link: &DaemonLink<'_>) -> Result<DaemonStatus, CliError> {
+    link.call::<call::DaemonStatus>(&Nothing {}).await
+}
+
+/// Derives a person's name from the login name, or returns `user` if the result is invalid.
+fn person_from_login(context: &CliContext) -> Result<RosterPerson, CliError> {
+    let login = context.environment.login.as_deref().unwrap_or_default().to_string_lossy();
+    let name = RosterPerson::parse(&team::slugify(&login)).ok();
+    match name.filter(|name| team::check_name(name).is_ok()) {
+        Some(name) => Ok(name),
+        None => Ok(RosterPerson::parse("user")?),
+    }
+}

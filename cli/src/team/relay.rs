@@ -1,0 +1,93 @@
+//! Sets a team's relay, and waits for the connection.
+//! Spec: §11, §4
+
+use messaging_core::code::Code;
+use messaging_core::ids::{Hash, RelayUrl};
+use messaging_ipc::current::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::team::{SetRelay, WithKey};
+use messaging_ipc::results::team::RelaySet;
+use messaging_ipc::shapes::RelayState;
+
+use crate::context::DaemonLink;
+use crate::error::CliError;
+
+const CONNECTING: &str = "connecting to the relay";
+
+/// Parses the pin of a relay's key. Also accepts the formats of curl and openssl.
+pub(crate) fn parse_pin(text: &str) -> Result<Hash, &'static str> {
+    let text =
+        messaging_core::input::value(text).trim_start_matches("sha256//").trim_end_matches('=');
+    Hash::parse(&text.replace('+', "-").replace('/', "_"))
+        .map_err(|_| "the 43 characters that the relay or `messaging team host` printed")
+}
+
+/// Makes a URL use TLS if there is a pin. A local address otherwise defaults to `ws://`, where no key can be checked.
+pub(crate) fn with_tls_if_pinned(url: RelayUrl, key: Option<Hash>) -> RelayUrl {
+    let plaintext_address = key.and(url.as_str().strip_prefix("ws://"));
+    plaintext_address.and_then(|rest| RelayUrl::parse(&format!("wss://{rest}")).ok()).unwrap_or(url)
+}
+
+/// Changes the team's relay, and waits a moment for the new connection.
+pub(crate) async fn set(
+    link: &DaemonLink<'_>,
+    relay: RelayUrl,
+    key: Option<Hash>,
+) -> Result<RelaySet, CliError> {
+    let params = SetRelay { relay };
+    let set = match key {
+        None => link.call_with_progress::<call::TeamSetRelay>(CONNECTING, &params).await,
+        Some(relay_key) => {
+            link.call_with_progress::<call::TeamSetPinnedRelay>(
+                CONNECTING,
+                &WithKey { relay_key, params: params.clone() },
+            )
+            .await
+        }
+    };
+    let set_result = match set {
+        Ok(set) => set,
+        Err(fault) => {
+            return Err(add_relay_remedy(link, fault).await.with_relay_address(&params.relay));
+        }
+    };
+    await_connection(link).await;
+    Ok(set_result)
+}
+
+/// Waits up to five seconds for the daemon to connect or fail, so that the next command finds it online.
+pub(crate) async fn await_connection(link: &DaemonLink<'_>) {
+    for _ in 0..200 {
+        let relay =
+            link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.released.relay);
+        if !relay
+            .is_ok_and(|relay| relay.state != RelayState::Connected && relay.last_error.is_none())
+        {
+            return;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
+    }
+}
+
+/// Adds the next step to an error from the relay.
+async fn add_relay_remedy(link: &DaemonLink<'_>, fault: CliError) -> CliError {
+    match fault.code {
+        Code::Forbidden => {
+            let status = link.call::<call::DeviceStatus>(&Nothing {}).await;
+            match status.ok().and_then(|status| status.device) {
+                Some(device) => fault.with_remedy(format!(
+                    "ask the relay's operator to add {device} to --genesis-allow, and to run this version."
+                )),
+                None => fault,
+            }
+        }
+        Code::NotMember => fault.with_remedy(
+            "check the address. If the relay is new, run this first on the device that created the team.",
+        ),
+        Code::RosterConflict => fault.with_remedy("check the address, and tell the relay's operator."),
+        Code::RelayUnavailable if fault.remedy == crate::remedy::for_code(fault.code) => {
+            fault.with_remedy("check the address, and that a relay is running there.")
+        }
+        _ => fault,
+    }
+}

@@ -89,7 +89,8 @@ const WAIT: Duration = Duration::from_secs(60);
 /// The longest that a healthy daemon takes to answer a send: a lookup, a presence and a verdict. A shorter timeout would report it as missing.
 const DAEMON_SEND_TIME: Duration = Duration::from_secs(21);
 /// The next step after this device's judge, an optional message check, has refused a message.
-pub(crate) const JUDGED: &str = "Next: change the message, or see `messaging config get judge`.";
+pub(crate) const JUDGE_REFUSAL_REMEDY: &str =
+    "Next: change the message, or see `messaging config get judge`.";
 
 /// The kind of item sent to an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -218,9 +219,8 @@ impl MessageArgs {
                 &result,
                 format!("not sent to {recipient_name}: refused by the judge on this device\n"),
             );
-            return Ok(
-                CliOutput { exit: CliExitCode::of(Code::Refused), ..report }.with_note(JUDGED)
-            );
+            return Ok(CliOutput { exit: CliExitCode::of(Code::Refused), ..report }
+                .with_note(JUDGE_REFUSAL_REMEDY));
         }
         let mut exit_code = CliExitCode::Done;
         if let Some(wanted) = wanted {

@@ -12,9 +12,7 @@ use messaging_core::code::Failure;
 use crate::args;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-
-/// The next step for a word that `spawn` cannot place.
-pub(crate) const SPAWN_WORDS: &str = "put the prompt in quotes, and the harness's own options after `--`: `messaging spawn HARNESS \"PROMPT\" -- OPTIONS`.";
+use crate::workers::launch::STRAY_WORD_REMEDY;
 
 /// Prints help, the version, or a usage error.
 pub(crate) fn print_clap_error(error: &clap::Error, args: &[OsString]) -> CliExitCode {
@@ -108,7 +106,7 @@ pub(crate) fn to_cli_error(error: &clap::Error, args: &[OsString]) -> CliError {
         (None, None)
             if error.kind() == ErrorKind::UnknownArgument && command == "messaging spawn" =>
         {
-            SPAWN_WORDS.to_owned()
+            STRAY_WORD_REMEDY.to_owned()
         }
         (None, None) if is_unquoted_text(error.kind(), argument, &command) => {
             let example = example(&command).map(|example| format!(", as in `{example}`"));
@@ -287,7 +285,7 @@ mod tests {
     fn misplaced_harness_option_error_names_the_double_dash() {
         for line in ["claude --allowedTools Bash Fix", "claude --effort=low Fix", "--oss codex Fix"]
         {
-            check(&format!("messaging spawn {line}"), "too many arguments", SPAWN_WORDS);
+            check(&format!("messaging spawn {line}"), "too many arguments", STRAY_WORD_REMEDY);
         }
     }
 

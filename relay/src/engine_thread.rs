@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use messaging_core::time::Now;
 use messaging_relay_engine::{
     ConnId, DIRECTORY_RELAY, LimitUsage, LogFieldValue, RelayEffect, RelayEngine, RelayInput,
-    RelayLogEvent, RelayLogLevel as Loudness, TEAM_RELAY, WellKnownDocuments,
+    RelayLogEvent, RelayLogLevel, TEAM_RELAY, WellKnownDocuments,
 };
 use messaging_runtime::clock::{self, SystemClock};
 use messaging_runtime::entropy::SystemRandom;
@@ -110,12 +110,12 @@ pub(crate) fn start(
 
 /// The number of frames at which to commit without waiting for more. Batching twice as many would
 /// save little.
-const ENOUGH: usize = 128;
+const FULL_BATCH_FRAMES: usize = 128;
 /// This many frames in a batch indicate a steady stream. Fewer may be coincidence, and do not
 /// predict more.
 const STREAM: usize = 4;
 /// The longest wait for frames that are being prepared: a few commits on a fast disk.
-const MOST: Duration = Duration::from_millis(2);
+const MAX_COMMIT_DELAY: Duration = Duration::from_millis(2);
 const PAUSE: Duration = Duration::from_micros(200);
 /// How long to defer a commit that no client is waiting for. A crash meanwhile only repeats a few
 /// deliveries.
@@ -124,7 +124,7 @@ const COMMIT_DELAY: Duration = Duration::from_millis(50);
 const MAX_DEFERRED_INPUTS: usize = 32;
 /// The most connections that the owner writes to itself in one turn. For more, waking the other
 /// cores is worthwhile.
-const FEW: usize = 4;
+const MAX_DIRECT_WRITES: usize = 4;
 
 /// The state that the engine thread owns.
 struct RelayEngineThread {
@@ -282,7 +282,9 @@ impl RelayEngineThread {
 
     /// Whether to delay the commit for frames that are being prepared.
     fn should_delay_commit(&self, waited: Duration, frames: usize) -> bool {
-        waited < MOST && (1..ENOUGH).contains(&frames) && self.jobs.coming.has_pending()
+        waited < MAX_COMMIT_DELAY
+            && (1..FULL_BATCH_FRAMES).contains(&frames)
+            && self.jobs.coming.has_pending()
     }
 
     /// Whether no client is waiting for these inputs, so that they can join a later commit.
@@ -432,7 +434,7 @@ impl RelayEngineThread {
             }
         }
 
-        let has_few_conns = touched_conns.len() <= FEW;
+        let has_few_conns = touched_conns.len() <= MAX_DIRECT_WRITES;
         for conn in touched_conns {
             let Some(link) = self.links.get_mut(&conn) else { continue };
             link.touched = false;
@@ -462,10 +464,10 @@ impl RelayEngineThread {
 
     fn log_event(&self, event: &RelayLogEvent) {
         let level = match event.level() {
-            Loudness::Error => LogSeverity::Error,
-            Loudness::Warn => LogSeverity::Warn,
-            Loudness::Info => LogSeverity::Info,
-            Loudness::Debug => LogSeverity::Debug,
+            RelayLogLevel::Error => LogSeverity::Error,
+            RelayLogLevel::Warn => LogSeverity::Warn,
+            RelayLogLevel::Info => LogSeverity::Info,
+            RelayLogLevel::Debug => LogSeverity::Debug,
         };
         if self.log.wants(level) {
             let fields: Vec<_> = event

@@ -20,8 +20,8 @@ use crate::screen::{OutputSettings, TextStyle};
 pub(super) const CLEAR: &str = "\r\u{1b}[K";
 /// Escape codes that save and restore the cursor position. The position cannot be computed instead,
 /// because only the terminal knows the width of a multi-character emoji.
-const HERE: &str = "\u{1b}7";
-const THERE: &str = "\u{1b}8";
+const SAVE_CURSOR: &str = "\u{1b}7";
+const RESTORE_CURSOR: &str = "\u{1b}8";
 
 /// The state of the terminal view.
 #[derive(Debug)]
@@ -133,7 +133,7 @@ impl LiveChatView {
         let columns_left = self.screen.width.saturating_sub(width(&head)).max(1);
         let (before, after) = editor.split_at_cursor(columns_left);
         let prompt_prefix = self.screen.paint(TextStyle::Dim, &head);
-        format!("{CLEAR}{prompt_prefix}{before}{HERE}{after}{THERE}")
+        format!("{CLEAR}{prompt_prefix}{before}{SAVE_CURSOR}{after}{RESTORE_CURSOR}")
     }
 
     fn render_rows(

@@ -149,8 +149,10 @@ impl ChatRenderer {
         }
 
         let is_outgoing = of.direction == Direction::Out;
-        let author_name =
-            truncate_to_width(&shown_author(&self.names, of), (screen.width / 2).max(LEAST));
+        let author_name = truncate_to_width(
+            &shown_author(&self.names, of),
+            (screen.width / 2).max(MIN_AUTHOR_WIDTH),
+        );
         let thread_marker = if of.quote.is_none() && of.thread.is_some_and(|first| first != of.id) {
             " ↳"
         } else {
@@ -250,7 +252,7 @@ impl ChatRenderer {
 }
 
 /// The minimum width for an author's name, which is otherwise truncated to half the terminal.
-const LEAST: usize = 16;
+const MIN_AUTHOR_WIDTH: usize = 16;
 
 /// Returns a message's author: a person, or their agent.
 pub(crate) fn author(names: &DisplayNames, line: &ChatLine) -> String {

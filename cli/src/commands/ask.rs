@@ -38,7 +38,7 @@ use crate::render::message::render_received;
 use crate::render::{CliOutput, task};
 use crate::sending::missing_grant::missing_grant_remedy;
 use crate::sending::outcome::{self, is_share, recipient_advice};
-use crate::sending::{JUDGED, MailOrTask, MessageArgs, SubmittedMessage};
+use crate::sending::{JUDGE_REFUSAL_REMEDY, MailOrTask, MessageArgs, SubmittedMessage};
 use crate::{complete, remedy};
 
 /// Ask an agent a question and wait for the answer
@@ -96,7 +96,7 @@ const WAIT: u64 = 50;
 /// The longest wait, in seconds: a year.
 const LONGEST: u64 = 31_536_000;
 /// The polling interval. It limits the delay when an event arrives between a poll and the wait.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long to wait for the daemon to restart.
 const RESTART: Duration = Duration::from_secs(5);
@@ -255,7 +255,8 @@ async fn await_answer<'a>(
         label.set(if shown.needs_approval { "waiting for approval" } else { WAITING });
 
         // The next poll detects a closed connection.
-        let _ = timeout_at(until.min(Instant::now() + LOOK), posted.link.events.next()).await;
+        let _ =
+            timeout_at(until.min(Instant::now() + POLL_INTERVAL), posted.link.events.next()).await;
     }
 }
 
@@ -458,7 +459,7 @@ async fn build_outcome_report(
                 // A refusal in the send's own result must come from this device, because the
                 // recipient's refusal arrives later, as a receipt.
                 _ if posted.result.code == Some(Code::Refused) => {
-                    note = Some(JUDGED.to_owned());
+                    note = Some(JUDGE_REFUSAL_REMEDY.to_owned());
                     format!("ended: the judge on this device refused the question to {recipient}\n")
                 }
                 (_, Some(Code::Refused)) if is_share(&posted.link, &posted.result.to).await => {

@@ -3,7 +3,7 @@
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command as Process, Stdio};
+use std::process::{Command, Stdio};
 
 use messaging_runtime::files::IoResultExt as _;
 use serde_json::json;
@@ -67,7 +67,7 @@ impl ManArgs {
 /// Shows a page through `man`, or unformatted through the pager. Returns false if neither is
 /// available.
 fn show_man_page(context: &CliContext, page: &str) -> bool {
-    let man = Process::new("man").args(["-l", "-"]).stdin(Stdio::piped()).spawn();
+    let man = Command::new("man").args(["-l", "-"]).stdin(Stdio::piped()).spawn();
     let Ok(mut man) = man else { return pager::show(context, page) };
     if let Some(mut stdin) = man.stdin.take() {
         // Ignore errors: a pager that quits early closes the pipe.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
-use messaging_ipc::params::daemon::Snapshot as Ask;
+use messaging_ipc::params::daemon::Snapshot;
 use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
@@ -60,7 +60,7 @@ impl SnapshotArgs {
         let temp_folder = TempBackupFolder::create(&destination)?;
         // A large home takes a long time to snapshot.
         let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
-        let taken = link.call::<call::DaemonSnapshot>(&Ask::default()).await;
+        let taken = link.call::<call::DaemonSnapshot>(&Snapshot::default()).await;
         let snapshot_result = taken.map_err(|fault| {
             let remedy =
                 "wait until the snapshot is released, or run `messaging snapshot --release`.";
@@ -76,7 +76,7 @@ impl SnapshotArgs {
         let copy_result = temp_folder.copy_files(Path::new(&folder), &files);
         // Always release the daemon's snapshot. If this call fails, the snapshot expires within an
         // hour.
-        let _ = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await;
+        let _ = link.call::<call::DaemonSnapshot>(&Snapshot { done: Some(True) }).await;
         copy_result?;
         temp_folder.persist(&destination)?;
 
@@ -100,7 +100,7 @@ impl SnapshotArgs {
 }
 
 async fn release_snapshot(link: &DaemonLink<'_>) -> Result<CliOutput, CliError> {
-    let release_result = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await?;
+    let release_result = link.call::<call::DaemonSnapshot>(&Snapshot { done: Some(True) }).await?;
     let released = matches!(release_result, Snapshotted::Released { released: true });
     let text = if released { "released the snapshot\n" } else { "no snapshot was held\n" };
     Ok(CliOutput::new(json!({"released": released}), text))

@@ -25,10 +25,11 @@ use crate::health::harnesses;
 use crate::render::{self, CliOutput};
 use crate::workers::caller::WorkerApiClient;
 use crate::workers::launch::{
-    BYPASS_HOOK_TRUST, confirm_settings, earlier_arguments, to_cli_error, worker_harness_parser,
+    BYPASS_HOOK_TRUST, STRAY_WORD_REMEDY, confirm_settings, earlier_arguments, to_cli_error,
+    worker_harness_parser,
 };
 use crate::workers::{self, text};
-use crate::{complete, conversations, input, usage};
+use crate::{complete, conversations, input};
 
 /// Start a coding agent or any command as a worker
 ///
@@ -242,7 +243,7 @@ impl SpawnArgs {
             (Some(preset), prompt) if prompt.is_some() || !self.acp => self.harness = Some(preset),
             (_, None) => self.prompt = Some(word),
             _ if has_harness || word.starts_with('-') => {
-                return Err(CliError::usage("too many arguments", usage::SPAWN_WORDS));
+                return Err(CliError::usage("too many arguments", STRAY_WORD_REMEDY));
             }
             _ => {
                 let known_harnesses = Harness::EVERY

@@ -109,15 +109,18 @@ impl DaemonStartupPlan {
         if !control::is_running(context).await?
             && self.service.as_ref().is_ok_and(DaemonUserService::start)
         {
-            for _ in 0..SERVICE_LOOKS {
+            for _ in 0..MAX_SERVICE_POLLS {
                 if control::is_running(context).await? {
                     break;
                 }
-                tokio::time::sleep(LOOK).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
         // If the service failed to start the daemon, this direct start fails too and reports why.
-        context.with_progress("starting the daemon", control::start(context, START)).await.map(drop)
+        context
+            .with_progress("starting the daemon", control::start(context, START_TIMEOUT))
+            .await
+            .map(drop)
     }
 
     pub(crate) fn service_file(&self) -> Option<&Path> {
@@ -159,7 +162,7 @@ fn describe_remote_access(home: &Path) -> Vec<String> {
 }
 
 /// How long a daemon may take to start.
-pub(crate) const START: Duration = Duration::from_secs(10);
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// The polling interval and the number of polls while the service starts the daemon.
-const LOOK: Duration = Duration::from_millis(25);
-const SERVICE_LOOKS: u32 = 120;
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+const MAX_SERVICE_POLLS: u32 = 120;

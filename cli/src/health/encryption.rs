@@ -9,7 +9,7 @@ use crate::status_report::{DIRECTORY_SEALING, describe_post_quantum_coverage};
 
 const ID: &str = "encryption";
 /// The most devices that the check names. `status --json` has all.
-const NAMED: usize = 10;
+const MAX_NAMED_DEVICES: usize = 10;
 
 /// Describes the sealing and the TLS group. Returns `None` if there is no team, key directory or TLS.
 pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
@@ -50,7 +50,7 @@ pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
     let tls = tls.unwrap_or_default();
     let sealing_description = describe_post_quantum_coverage(encryption);
 
-    let mut classical_device_chunks = encryption.classical.chunks(NAMED);
+    let mut classical_device_chunks = encryption.classical.chunks(MAX_NAMED_DEVICES);
     let Some(listed_devices) = classical_device_chunks.next() else {
         return Some(DoctorCheck::ok(ID, sealing_description + &tls));
     };

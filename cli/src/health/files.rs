@@ -162,20 +162,22 @@ pub(super) fn check_disk(home: &Path) -> DoctorCheck {
             .with_code("disk_read_only");
     }
     match free_bytes {
-        0..FULL => {
+        0..MIN_FREE_BYTES => {
             let next = "free some space; the daemon resumes within a minute.";
             DoctorCheck::fail(id, "the home's disk is full", next).with_code("disk_full")
         }
-        FULL..LOW => DoctorCheck::warn(id, "the home's disk is nearly full", "free some space.")
-            .with_code("disk_low"),
+        MIN_FREE_BYTES..LOW_FREE_BYTES => {
+            DoctorCheck::warn(id, "the home's disk is nearly full", "free some space.")
+                .with_code("disk_low")
+        }
         _ => DoctorCheck::ok(id, "enough free space"),
     }
 }
 
 /// The free space, in bytes, below which the database cannot work.
-const FULL: u64 = 1 << 20;
+const MIN_FREE_BYTES: u64 = 1 << 20;
 /// The free space, in bytes, below which a busy day may fill the disk.
-const LOW: u64 = 64 << 20;
+const LOW_FREE_BYTES: u64 = 64 << 20;
 
 /// Checks the settings, reading them as the daemon does.
 pub(super) fn check_config(home: &Path) -> DoctorCheck {

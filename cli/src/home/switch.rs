@@ -22,7 +22,7 @@ use messaging_runtime::network::NetworkVariables;
 use crate::config_file::ConfigFile;
 use crate::context::CliContext;
 use crate::control;
-use crate::control::startup::START;
+use crate::control::startup::START_TIMEOUT;
 use crate::error::CliError;
 use crate::home::team_archive::{
     DATABASE, FILES, LOG, archive, delete_working_folder, ignore_not_found, invalid_state_error,
@@ -66,7 +66,7 @@ pub(crate) async fn start_staging(
     // the home's settings since, to make this run work.
     control::stop(staging).await?;
     copy_settings(&context.home()?, &staging.home()?)?;
-    control::start(staging, START).await.map(drop)
+    control::start(staging, START_TIMEOUT).await.map(drop)
 }
 
 fn copy_settings(home: &Path, folder: &Path) -> Result<(), CliError> {

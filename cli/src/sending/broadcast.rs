@@ -55,7 +55,7 @@ pub(super) async fn send(
     let members = resolve_result
         .map_err(|fault| {
             fault
-                .with_remedy_for_code(Code::NoRecipients, LOOK)
+                .with_remedy_for_code(Code::NoRecipients, RECIPIENTS_REMEDY)
                 .with_remedy_for_code(Code::TooLarge, "use smaller groups.")
         })?
         .members;
@@ -102,7 +102,7 @@ pub(super) async fn send(
     Ok(CliOutput { exit: exit_code, ..report_broadcast(&broadcast_address, &members, &outcomes)? })
 }
 
-const LOOK: &str = "see `messaging group list` and `messaging agents`.";
+const RECIPIENTS_REMEDY: &str = "see `messaging group list` and `messaging agents`.";
 
 /// Derives an id from a seed, so that the same seed gives the same id.
 fn derive_id<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, MAX>, CliError> {
@@ -157,7 +157,7 @@ fn report_broadcast(
     }
     if refusals.len() == members.len() {
         let message = format!("no agent of {to} was reached ({})", refusals.join(", "));
-        return Err(CliError::new(Code::NoRecipients, message).with_remedy(LOOK));
+        return Err(CliError::new(Code::NoRecipients, message).with_remedy(RECIPIENTS_REMEDY));
     }
     Ok(CliOutput::new(json!({"results": results}), text))
 }

@@ -13,7 +13,7 @@ use crate::error::CliError;
 use crate::sending::missing_grant;
 
 /// The maximum number of running agents listed in an unknown-agent error.
-const AGENTS: usize = 5;
+const MAX_LISTED_AGENTS: usize = 5;
 
 /// Adds the unknown agent's name to the error, and lists its person's running agents. A new agent
 /// may be missing briefly, because other devices take a few seconds to learn of it.
@@ -45,7 +45,7 @@ pub(super) async fn suggest_agents(
     let display_names = link.fetch_display_names(&to.person).await;
     let names: Vec<String> = recipient_agents
         .map(|entry| display_names.format_address(&entry.address))
-        .take(AGENTS)
+        .take(MAX_LISTED_AGENTS)
         .collect();
     let person = display_names.typeable_name(&to.person);
     let running_agents_note = if names.is_empty() {

@@ -30,7 +30,7 @@ use crate::tailscale::{self, PendingTailscaleRoute, TailscaleCli, TailscaleRoute
 use crate::team::{self, relay};
 
 /// How long the relay may take to start.
-const START: Duration = Duration::from_secs(15);
+const START_TIMEOUT: Duration = Duration::from_secs(15);
 /// The default listener behind Tailscale Funnel.
 const BEHIND_FUNNEL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9_443);
 
@@ -267,7 +267,7 @@ pub(crate) async fn save_and_reload(
 
 /// Waits for the relay to start, moves the team to it, and returns the pin of the relay's key.
 async fn connect(link: &DaemonLink<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash, CliError> {
-    let deadline = Instant::now() + START;
+    let deadline = Instant::now() + START_TIMEOUT;
     loop {
         tokio::time::sleep(Duration::from_millis(200)).await;
         let fault = match hosted_relay_pin(home) {

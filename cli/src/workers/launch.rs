@@ -19,6 +19,9 @@ use crate::{access, render};
 /// Codex's flag that runs hooks which the person has not trusted.
 pub(crate) const BYPASS_HOOK_TRUST: &str = "--dangerously-bypass-hook-trust";
 
+/// The next step for a word that `spawn` cannot place.
+pub(crate) const STRAY_WORD_REMEDY: &str = "put the prompt in quotes, and the harness's own options after `--`: `messaging spawn HARNESS \"PROMPT\" -- OPTIONS`.";
+
 pub(crate) fn worker_harness_parser() -> impl TypedValueParser<Value = WorkerHarness> {
     crate::input::harness_parser(Harness::runs_unattended)
         .try_map(|harness| WorkerHarness::parse(harness.name()).ok_or("unknown harness"))

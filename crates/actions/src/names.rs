@@ -52,7 +52,7 @@ struct PersonNames {
 }
 
 /// The maximum number of persons looked up per command.
-const MOST: usize = 200;
+const MAX_LOOKUPS: usize = 200;
 /// The maximum displayed length of a name, in UTF-16 units.
 const NAME: usize = 80;
 
@@ -81,7 +81,7 @@ impl DisplayNames {
             &mut mentioned_persons,
         );
         for person in mentioned_persons {
-            if self.silent || self.known.len() >= MOST || self.known.contains_key(&person) {
+            if self.silent || self.known.len() >= MAX_LOOKUPS || self.known.contains_key(&person) {
                 continue;
             }
             let person_params = OnePerson { person: person.clone() };

@@ -146,14 +146,14 @@ fn measure_fsync(path: &Path) -> std::io::Result<Duration> {
 
 fn measure_commit_rate(path: &Path) -> Result<f64, String> {
     const TIMES: u32 = 1_000;
-    const MOST: Duration = Duration::from_millis(500);
+    const MAX_DURATION: Duration = Duration::from_millis(500);
     let store = SqlStore::open(path, &BARE, &[]).map_err(|error| error.to_string())?;
     let mut rows = TurnLoop::new(store, BaselineInsertMachine, SystemRandom);
     let row = "x".repeat(1_536);
     let now = Now { mono: Mono(1), ..Now::default() };
     let start = Instant::now();
     let mut commit_count = 0;
-    while commit_count < TIMES && start.elapsed() < MOST {
+    while commit_count < TIMES && start.elapsed() < MAX_DURATION {
         let _ = rows.run_turn(now, [row.clone()]);
         rows.reserve_wal();
         commit_count += 1;

@@ -29,7 +29,7 @@ use fleet::DeviceFleet;
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub(crate) struct OrganisationLoadPlan {
     /// Connect this many people, with one device each
-    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u16).range(FEW as i64..))]
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u16).range(BASELINE_DEVICES as i64..))]
     devices: u16,
 
     /// Store this many envelope ids first
@@ -46,7 +46,7 @@ pub(crate) struct OrganisationLoadPlan {
 }
 
 /// The devices of the empty relay.
-const FEW: usize = 32;
+const BASELINE_DEVICES: usize = 32;
 /// The people that each device watches, and so the watchers of each.
 const WATCHED: usize = 30;
 /// The pause between two first sign-ins.
@@ -75,13 +75,14 @@ pub(crate) async fn run(plan: OrganisationLoadPlan, folder: &Path) -> Result<Str
     };
     let sign_in_all = |numbers| stream::iter(numbers).map(&sign_in).buffered(16);
 
-    let mut test_persons: Vec<LoadTestPerson> = sign_in_all(0..FEW).try_collect().await?;
+    let mut test_persons: Vec<LoadTestPerson> =
+        sign_in_all(0..BASELINE_DEVICES).try_collect().await?;
     let fleet = DeviceFleet::connect(&url, realm, &test_persons, 0).await?;
     let sent =
         repeat_at_interval(send_interval, duration, async |number| fleet.send(number)).await?;
     let baseline_latency = fleet.wait_for_acks(sent).await?;
 
-    test_persons.append(&mut sign_in_all(FEW..devices).try_collect().await?);
+    test_persons.append(&mut sign_in_all(BASELINE_DEVICES..devices).try_collect().await?);
     relay.kill();
     tokio::task::spawn_blocking(move || store_ids(&database, realm, plan)).await??;
     relay.restart(issuer.url())?;

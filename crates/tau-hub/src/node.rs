@@ -280,10 +280,10 @@ impl TauNode {
 /// Reads a file of at most 1 MiB.
 fn read_small(path: &Path) -> std::io::Result<Vec<u8>> {
     use std::io::Read as _;
-    const MOST: u64 = 1 << 20;
+    const MAX_BYTES: u64 = 1 << 20;
     let mut bytes = Vec::new();
-    let bytes_read = std::fs::File::open(path)?.take(MOST + 1).read_to_end(&mut bytes)?;
-    if bytes_read as u64 > MOST {
+    let bytes_read = std::fs::File::open(path)?.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes_read as u64 > MAX_BYTES {
         Err(std::io::Error::other("it is larger than 1 MiB"))
     } else {
         Ok(bytes)

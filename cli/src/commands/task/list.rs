@@ -13,7 +13,7 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::task::TaskPage;
-use messaging_ipc::scalars::{Count, List as Bounded, SessionKey, Str};
+use messaging_ipc::scalars::{Count, List, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
 use crate::address::CliRecipient;
@@ -124,8 +124,8 @@ impl CliTaskFilter {
         })
     }
 
-    fn states(&self) -> Result<Option<Bounded<TaskState, 1, 8>>, CliError> {
-        Ok(if self.states.is_empty() { None } else { Some(Bounded::new(self.states.clone())?) })
+    fn states(&self) -> Result<Option<List<TaskState, 1, 8>>, CliError> {
+        Ok(if self.states.is_empty() { None } else { Some(List::new(self.states.clone())?) })
     }
 
     /// Whether a task matches the filter, by the daemon's rules.

@@ -43,7 +43,7 @@ pub(crate) struct TaskWaitArgs {
 }
 
 /// The maximum interval between two polls of the task.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 impl TaskWaitArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
@@ -121,7 +121,7 @@ async fn wait_for_end_or_input(
             return Ok(());
         }
         // The next poll detects a closed connection.
-        let _ = timeout(LOOK, link.events.next()).await;
+        let _ = timeout(POLL_INTERVAL, link.events.next()).await;
     }
 }
 

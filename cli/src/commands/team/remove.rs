@@ -6,7 +6,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{RosterPerson, Ulid};
 use messaging_ipc::current::call;
 use messaging_ipc::params::team::{OneMachine, Revoke};
-use messaging_ipc::results::team::TeamView as Team;
+use messaging_ipc::results::team::TeamView;
 use messaging_ipc::shapes::Member;
 use serde_json::json;
 
@@ -95,7 +95,7 @@ async fn remove_device(
 
 /// Returns a note on the person's remaining devices and open invites, after one of their devices
 /// was removed.
-fn remaining_access_note(team: &Team, removed: &Member) -> Option<String> {
+fn remaining_access_note(team: &TeamView, removed: &Member) -> Option<String> {
     let person = &removed.person;
     let other_members = team.members.iter().filter(|member| member.machine != removed.machine);
     let mut remaining_devices: Vec<String> =
@@ -168,13 +168,13 @@ async fn remove_person(
 }
 
 fn devices_of_person<'a>(
-    team: &'a Team,
+    team: &'a TeamView,
     person: &'a RosterPerson,
 ) -> impl Iterator<Item = &'a Member> {
     team.members.iter().filter(move |member| member.person == *person)
 }
 
-fn invites_for_person(team: &Team, person: &RosterPerson) -> Vec<Ulid> {
+fn invites_for_person(team: &TeamView, person: &RosterPerson) -> Vec<Ulid> {
     let person_invites = team.invites.iter().filter(|invite| invite.person == *person);
     person_invites.map(|invite| invite.invite_id).collect()
 }
@@ -207,7 +207,7 @@ mod tests {
             "card": "x", "seq": 4, "hash": DESK, "invites": [],
             "members": [member(DESK, "desk"), member(LAPTOP, "laptop")]});
         let told = |team: &serde_json::Value| {
-            let team: Team = serde_json::from_value(team.clone()).unwrap();
+            let team: TeamView = serde_json::from_value(team.clone()).unwrap();
             remaining_access_note(&team, &team.members[0])
         };
         assert!(told(&team).unwrap().starts_with("bob still has bob@laptop. "));

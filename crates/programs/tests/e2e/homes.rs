@@ -13,7 +13,7 @@ use crate::harness::{
 };
 
 /// The longest home path whose socket paths the OS accepts.
-const MOST: usize = if cfg!(target_os = "linux") { 92 } else { 88 };
+const MAX_HOME_BYTES: usize = if cfg!(target_os = "linux") { 92 } else { 88 };
 
 /// Returns a home in `folder` whose path is `bytes` long.
 fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
@@ -28,8 +28,15 @@ fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
 #[test]
 fn home_path_of_maximum_length_works() {
     let (house, alice) = E2eFixture::alice_alone();
-    for (n, (bytes, filler)) in
-        [(80, "h"), (MOST - 1, "h"), (MOST, "h"), (MOST, "é"), (MOST, "語")].into_iter().enumerate()
+    for (n, (bytes, filler)) in [
+        (80, "h"),
+        (MAX_HOME_BYTES - 1, "h"),
+        (MAX_HOME_BYTES, "h"),
+        (MAX_HOME_BYTES, "é"),
+        (MAX_HOME_BYTES, "語"),
+    ]
+    .into_iter()
+    .enumerate()
     {
         let home = home_of(house.path(), bytes, filler);
         let started = run(command(&home, &["daemon", "start"]), b"");
@@ -46,7 +53,7 @@ fn home_path_of_maximum_length_works() {
 #[test]
 fn a_home_that_is_too_long_is_refused_before_anything_is_written() {
     let folder = short_folder();
-    for bytes in [MOST + 1, 100, 107, 108, 120, 140] {
+    for bytes in [MAX_HOME_BYTES + 1, 100, 107, 108, 120, 140] {
         let home = home_of(folder.path(), bytes, "h");
         for args in [&["daemon", "start"][..], &["status"], &["inbox"], &["send", "bob/api", "x"]] {
             let ran = run(command(&home, args), b"");

@@ -2,6 +2,7 @@
 
 mod bindings;
 mod call_tables;
+mod commands;
 mod conformance;
 mod files;
 mod idioms;
@@ -34,6 +35,7 @@ pub(crate) fn check() -> XtaskResult {
         words::any(file, &mut faults);
     }
     length::check(&files, &excuses, &mut faults);
+    commands::check(&files, &mut faults);
     conformance::check(&files, &mut faults);
     layers::check(&files, &mut faults);
     version::check(&files, crate::api::VERSION, &mut faults);

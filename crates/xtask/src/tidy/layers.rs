@@ -83,7 +83,7 @@ fn is_within(item: &str, parent: &str) -> bool {
 }
 
 /// Lists the items of this crate, and the engine's fields, that a source file uses.
-fn references(text: &str) -> BTreeSet<String> {
+pub(super) fn references(text: &str) -> BTreeSet<String> {
     let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
     let code = code.collect::<Vec<_>>().join("\n");
     let mut parts = code.split("use crate::");

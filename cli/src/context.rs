@@ -8,10 +8,10 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use messaging_actions::names::DisplayNames;
-use messaging_client::{Client, Events, Place, Socket};
+use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_core::peer_text;
+use messaging_core::{jcs, json, peer_text};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::current::call::{self, Call};
 use messaging_ipc::latest::Approvals;
@@ -369,8 +369,11 @@ impl DaemonLink<'_> {
     }
 
     /// Calls a method.
-    pub(crate) async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result, CliError> {
-        self.call_with_progress::<C>(C::METHOD.name(), params).await
+    pub(crate) fn call<C: Call>(
+        &self,
+        params: &C::Params,
+    ) -> impl Future<Output = Result<C::Result, CliError>> {
+        self.call_with_progress::<C>(C::METHOD.name(), params)
     }
 
     /// Calls a slow method, and shows `what` as its progress label.
@@ -379,19 +382,31 @@ impl DaemonLink<'_> {
         what: &str,
         params: &C::Params,
     ) -> Result<C::Result, CliError> {
-        access::check_call_access(self.context, C::METHOD)?;
-        let call_result = match self.caller() {
-            ProcessCallerKind::Agent(agent) if guarded_text::applies_to(C::METHOD) => {
-                self.run_timed(
-                    C::METHOD.name(),
-                    what,
-                    guarded_text::call::<C>(self.context, &self.client, &agent.key, params),
-                )
-                .await
+        let params = jcs::to_value(params).or(Err(ClientError::Unreadable))?;
+        let result = self.call_json(C::METHOD, what, params).await?;
+        Ok(json::decode(&result).or(Err(ClientError::Unreadable))?)
+    }
+
+    /// Does the work of a call. It is not generic, because it would be compiled again for each of over a hundred methods.
+    async fn call_json(
+        &self,
+        method: Method,
+        what: &str,
+        params: Value,
+    ) -> Result<Value, CliError> {
+        access::check_call_access(self.context, method)?;
+        let call = async {
+            match self.caller() {
+                ProcessCallerKind::Agent(agent) if guarded_text::applies_to(method) => {
+                    guarded_text::call(self.context, &self.client, &agent.key, method, params).await
+                }
+                _ => Ok(self.client.call_json(method, params).await?),
             }
-            _ => self.run_timed(C::METHOD.name(), what, self.client.call::<C>(params)).await,
         };
-        call_result.map_err(|fault: CliError| match remedy::not_found_remedy(C::METHOD) {
+
+        // The box keeps this large future out of every command's own.
+        let result = Box::pin(self.run_timed(method.name(), what, call)).await;
+        result.map_err(|fault| match remedy::not_found_remedy(method) {
             Some(remedy) if fault.code == Code::NotFound => fault.with_remedy(remedy),
             _ => fault,
         })

@@ -7,7 +7,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::{jcs, json};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::guard::release::{self, GuardedTextFilter, WithheldTextError};
-use messaging_ipc::current::call::{Call, DaemonStatus};
+use messaging_ipc::current::call::DaemonStatus;
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::methods::{Method, SenderText};
@@ -25,19 +25,20 @@ pub(crate) const fn applies_to(method: Method) -> bool {
 }
 
 /// Calls such a method for an agent. Reading one item starts the guard, and so does a list in JSON.
-pub(crate) async fn call<C: Call>(
+pub(crate) async fn call(
     context: &CliContext,
     daemon: &Client,
     agent: &SessionKey,
-    params: &C::Params,
-) -> Result<C::Result, CliError> {
+    method: Method,
+    params: Value,
+) -> Result<Value, CliError> {
     let Some(filter) = GuardedTextFilter::of_command(&context.socket_location()?, agent)
         .map_err(withheld_error)?
     else {
-        return Ok(daemon.call::<C>(params).await?);
+        return Ok(daemon.call_json(method, params).await?);
     };
 
-    decode(&call_filtered(context, daemon, &filter, C::METHOD, jcs::to_value(params)?).await?)
+    call_filtered(context, daemon, &filter, method, params).await
 }
 
 async fn call_filtered(

@@ -137,11 +137,12 @@ impl Client {
     /// out; `too_large` if the request exceeds the line limit.
     pub async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result, ClientError> {
         let params = jcs::to_value(params).map_err(|_| ClientError::Unreadable)?;
-        let result = self.call_known_method(C::METHOD, params).await?;
+        let result = self.call_json(C::METHOD, params).await?;
         json::decode(&result).map_err(|_| ClientError::Unreadable)
     }
 
-    async fn call_known_method(&self, method: Method, params: Value) -> Result<Value, ClientError> {
+    /// Like [`Client::call`], with untyped parameters and result.
+    pub async fn call_json(&self, method: Method, params: Value) -> Result<Value, ClientError> {
         let call = |params| self.call_raw(method.name(), Some(params), None);
         let without_copies = without_copies(&params);
         let result = call(params).await;

@@ -6,6 +6,7 @@ mod maintenance;
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hyper::header::{HeaderName, HeaderValue, LOCATION, SET_COOKIE};
@@ -83,36 +84,42 @@ impl IssuerServer {
     /// issuer serves.
     ///
     /// Errors: a message that describes the cause.
-    pub async fn start(
+    pub fn start(
         config: IssuerConfig,
         records: IssuerDatabase,
         log: JsonLogger,
-    ) -> Result<Self, &'static str> {
-        let trust = TlsTrustStore::default();
-        let provider =
-            match OidcProvider::discover(&config.provider, callback_url(&config), &trust).await {
-                Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
-                found => found.inspect_err(|why| maintenance::log_provider_down(&log, why)).ok(),
+    ) -> Pin<Box<dyn Future<Output = Result<Self, &'static str>> + Send>> {
+        // An `async fn` would be compiled in its caller's crate, which is optimised.
+        Box::pin(async move {
+            let trust = TlsTrustStore::default();
+            let provider =
+                match OidcProvider::discover(&config.provider, callback_url(&config), &trust).await
+                {
+                    Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
+                    found => {
+                        found.inspect_err(|why| maintenance::log_provider_down(&log, why)).ok()
+                    }
+                };
+            let state = IssuerServerState {
+                service: IssuerService::new(
+                    &config.url,
+                    &config.resource,
+                    records.keys().map_err(|_| "the database has no readable key")?,
+                ),
+                records,
+                version: None,
+                provider,
+                counts: maintenance::IssuerCounters::default(),
+                visits: BrowserSessions::new(&mut SystemRandom),
+                codes: HourlyRateLimiter::new(config.sign_ins_per_hour),
+                // Allow three times as many callbacks, because a person may need a second try or
+                // another account.
+                callbacks: HourlyRateLimiter::new(config.sign_ins_per_hour.saturating_mul(3)),
+                guesses: HourlyRateLimiter::new(GUESSES_PER_HOUR),
+                client_keys: (Mono(0), false),
             };
-        let state = IssuerServerState {
-            service: IssuerService::new(
-                &config.url,
-                &config.resource,
-                records.keys().map_err(|_| "the database has no readable key")?,
-            ),
-            records,
-            version: None,
-            provider,
-            counts: maintenance::IssuerCounters::default(),
-            visits: BrowserSessions::new(&mut SystemRandom),
-            codes: HourlyRateLimiter::new(config.sign_ins_per_hour),
-            // Allow three times as many callbacks, because a person may need a second try or
-            // another account.
-            callbacks: HourlyRateLimiter::new(config.sign_ins_per_hour.saturating_mul(3)),
-            guesses: HourlyRateLimiter::new(GUESSES_PER_HOUR),
-            client_keys: (Mono(0), false),
-        };
-        Ok(Self { config, trust, clock: SystemClock::start(), log, state: Mutex::new(state) })
+            Ok(Self { config, trust, clock: SystemClock::start(), log, state: Mutex::new(state) })
+        })
     }
 
     /// Serves until the future is dropped.
@@ -121,19 +128,22 @@ impl IssuerServer {
     }
 
     /// As [`serve`](Self::serve), and answers `/metrics` on a listener of its own.
-    pub async fn serve_with_metrics(
+    pub fn serve_with_metrics(
         self,
         listener: TcpListener,
         metrics: Option<TcpListener>,
-    ) -> Infallible {
-        let issuer = Arc::new(self);
-        let handler_issuer = Arc::clone(&issuer);
-        tokio::select! {
-            never = http::serve(listener, move |request| Arc::clone(&handler_issuer).handle_request(request)) => never,
-            never = Arc::clone(&issuer).serve_metrics(metrics) => never,
-            never = issuer.watch_provider() => never,
-            never = issuer.back_up_on_change() => never,
-        }
+    ) -> Pin<Box<dyn Future<Output = Infallible> + Send>> {
+        // An `async fn` would be compiled in its caller's crate, which is optimised.
+        Box::pin(async move {
+            let issuer = Arc::new(self);
+            let handler_issuer = Arc::clone(&issuer);
+            tokio::select! {
+                never = http::serve(listener, move |request| Arc::clone(&handler_issuer).handle_request(request)) => never,
+                never = Arc::clone(&issuer).serve_metrics(metrics) => never,
+                never = issuer.watch_provider() => never,
+                never = issuer.back_up_on_change() => never,
+            }
+        })
     }
 
     async fn handle_request(self: Arc<Self>, request: BufferedHttpRequest) -> IssuerHyperResponse {

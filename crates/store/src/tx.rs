@@ -85,6 +85,16 @@ impl<'a> StoreReader<'a> {
         params: impl Params,
         mut see: impl FnMut(&Row<'_>) -> rusqlite::Result<bool>,
     ) -> Result<(), StoreError> {
+        self.visit_rows(sql, params, &mut see)
+    }
+
+    /// Takes a trait object, so that it is not compiled again for each query.
+    fn visit_rows(
+        &self,
+        sql: &str,
+        params: impl Params,
+        see: &mut dyn FnMut(&Row<'_>) -> rusqlite::Result<bool>,
+    ) -> Result<(), StoreError> {
         if let Some(server) = self.remote {
             let rows = server.query(sql, remote::parameter_values(self.conn, sql, params)?)?;
             return remote::visit_rows(self.conn, &rows, see);

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::time::Duration;
 
 use messaging_actions::feed::OverviewFeed;
@@ -59,75 +60,80 @@ const LAST_ACTS: Duration = Duration::from_secs(2);
 /// Runs the interface until the person quits. The caller checks that the person runs it, and not an agent.
 ///
 /// Errors: the terminal cannot be set up or written to.
-pub async fn run(options: TuiOptions) -> io::Result<TuiExitReason> {
-    let (acts, queued) = mpsc::unbounded_channel();
-    let (want, wanted) = watch::channel(None);
-    let (tell, mut updates) = mpsc::unbounded_channel();
-    let backend = TuiBackend {
-        feed: OverviewFeed::new(options.home.clone(), options.place.clone()),
-        actor: TuiActionRunner::new(
-            options.home.clone(),
-            options.mailbox,
-            AttachmentSaver { save: options.save, place: options.place, updates: tell.clone() },
-        ),
-    };
-    let backend = tokio::spawn(backend.serve(queued, wanted, tell));
+pub fn run(options: TuiOptions) -> Pin<Box<dyn Future<Output = io::Result<TuiExitReason>>>> {
+    // An `async fn` would be compiled in its caller's crate, which is optimised.
+    Box::pin(async move {
+        let (acts, queued) = mpsc::unbounded_channel();
+        let (want, wanted) = watch::channel(None);
+        let (tell, mut updates) = mpsc::unbounded_channel();
+        let backend = TuiBackend {
+            feed: OverviewFeed::new(options.home.clone(), options.place.clone()),
+            actor: TuiActionRunner::new(
+                options.home.clone(),
+                options.mailbox,
+                AttachmentSaver { save: options.save, place: options.place, updates: tell.clone() },
+            ),
+        };
+        let backend = tokio::spawn(backend.serve(queued, wanted, tell));
 
-    let mut keyboard = KeyboardReader::open(TerminalMode::Screen)?;
-    // Buffered, so that a frame is one write and does not flicker.
-    let mut terminal =
-        Terminal::new(CrosstermBackend::new(io::BufWriter::with_capacity(1 << 16, io::stdout())))?;
-    let clock = SystemClock::start();
-    let mut app = TuiApp::new(LocalTimeFormatter::local(), options.color);
-    app.around = TuiEnvironment {
-        folder: workers::current_folder(),
-        harnesses: workers::installed_harnesses(),
-        tmux: workers::tmux_socket(),
-    };
-    app.drafts = drafts::load(&options.home);
+        let mut keyboard = KeyboardReader::open(TerminalMode::Screen)?;
+        // Buffered, so that a frame is one write and does not flicker.
+        let mut terminal = Terminal::new(CrosstermBackend::new(io::BufWriter::with_capacity(
+            1 << 16,
+            io::stdout(),
+        )))?;
+        let clock = SystemClock::start();
+        let mut app = TuiApp::new(LocalTimeFormatter::local(), options.color);
+        app.around = TuiEnvironment {
+            folder: workers::current_folder(),
+            harnesses: workers::installed_harnesses(),
+            tmux: workers::tmux_socket(),
+        };
+        app.drafts = drafts::load(&options.home);
 
-    let mut ticker = tokio::time::interval(Duration::from_secs(1));
-    ticker.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    let mut is_changed = true;
-    let exit_result = loop {
-        if is_changed && !keyboard.has_more() {
-            if let Err(error) = terminal.draw(|frame| draw::draw_screen(&mut app, frame)) {
-                break Err(error);
+        let mut ticker = tokio::time::interval(Duration::from_secs(1));
+        ticker.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut is_changed = true;
+        let exit_result = loop {
+            if is_changed && !keyboard.has_more() {
+                if let Err(error) = terminal.draw(|frame| draw::draw_screen(&mut app, frame)) {
+                    break Err(error);
+                }
+                is_changed = false;
             }
-            is_changed = false;
-        }
-        for act in app.take_acts() {
-            // Ignore the error: if the backend is gone, the `select!` below ends the loop.
-            let _ = acts.send(act);
-        }
-        let content_request = app.content_request();
-        if *want.borrow() != content_request {
-            want.send_replace(content_request);
-        }
-        if app.has_quit() {
-            break Ok(TuiExitReason::Quit);
-        }
-        tokio::select! {
-            biased;
-            input = keyboard.next() => match input {
-                KeyboardInput::Event(Event::Mouse(mouse)) if mouse.kind == MouseEventKind::Moved => continue,
-                KeyboardInput::Event(Event::FocusGained) => drop(terminal.size().and_then(|size| terminal.resize(size.into()))),
-                KeyboardInput::Event(event) => app.on_event(&event, clock.now()),
-                KeyboardInput::Interrupt | KeyboardInput::End => break Ok(TuiExitReason::Interrupted),
-            },
-            update = updates.recv() => match update {
-                Some(update) => app.update(update, clock.now()),
-                None => break Err(io::Error::other("the connection to the daemon failed")),
-            },
-            _ = ticker.tick() => app.tick(clock.now()),
-        }
-        is_changed = true;
-    };
+            for act in app.take_acts() {
+                // Ignore the error: if the backend is gone, the `select!` below ends the loop.
+                let _ = acts.send(act);
+            }
+            let content_request = app.content_request();
+            if *want.borrow() != content_request {
+                want.send_replace(content_request);
+            }
+            if app.has_quit() {
+                break Ok(TuiExitReason::Quit);
+            }
+            tokio::select! {
+                biased;
+                input = keyboard.next() => match input {
+                    KeyboardInput::Event(Event::Mouse(mouse)) if mouse.kind == MouseEventKind::Moved => continue,
+                    KeyboardInput::Event(Event::FocusGained) => drop(terminal.size().and_then(|size| terminal.resize(size.into()))),
+                    KeyboardInput::Event(event) => app.on_event(&event, clock.now()),
+                    KeyboardInput::Interrupt | KeyboardInput::End => break Ok(TuiExitReason::Interrupted),
+                },
+                update = updates.recv() => match update {
+                    Some(update) => app.update(update, clock.now()),
+                    None => break Err(io::Error::other("the connection to the daemon failed")),
+                },
+                _ = ticker.tick() => app.tick(clock.now()),
+            }
+            is_changed = true;
+        };
 
-    let save_result = drafts::save(&options.home, &app.unsent_drafts());
-    // Skip the terminal's `drop`, which would panic if it printed to a closed terminal.
-    std::mem::forget(terminal);
-    drop((keyboard, acts));
-    let _ = tokio::time::timeout(LAST_ACTS, backend).await;
-    save_result.and(exit_result)
+        let save_result = drafts::save(&options.home, &app.unsent_drafts());
+        // Skip the terminal's `drop`, which would panic if it printed to a closed terminal.
+        std::mem::forget(terminal);
+        drop((keyboard, acts));
+        let _ = tokio::time::timeout(LAST_ACTS, backend).await;
+        save_result.and(exit_result)
+    })
 }

@@ -18,6 +18,7 @@ mod settings;
 
 use std::io;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -60,32 +61,35 @@ enum WebListener {
 /// Serves the page until the daemon goes away. A failure to start is reported to the daemon.
 ///
 /// Errors: the daemon cannot be used.
-pub async fn serve(options: WebServerOptions) -> Result<(), ClientError> {
-    let (client, mut events) = Client::connect(&options.place, Socket::Admin).await?;
-    let start_result = start(&options).await;
-    let error = start_result.as_ref().err();
-    let report = ReportServer {
-        error: error.and_then(|error| Str::cut(&error.to_string())),
-        port_taken: error.is_some_and(|error| error.kind() == io::ErrorKind::AddrInUse),
-    };
-    client.call::<call::WebReport>(&report).await?;
-    let Ok((settings, listener, pusher)) = start_result else { return Ok(()) };
-    let pusher = Rc::new(pusher);
-    let api = WebApi::new(options.place, options.mailbox, Rc::clone(&pusher));
-    let server = Rc::new(WebServer::new(&settings, api));
-    let accept_loop = async {
-        match listener {
-            WebListener::Port(tcp) => server.accept(async || Ok(tcp.accept().await?.0)).await,
-            WebListener::Socket(socket) => server.accept(async || socket.accept().await).await,
+pub fn serve(options: WebServerOptions) -> Pin<Box<dyn Future<Output = Result<(), ClientError>>>> {
+    // An `async fn` would be compiled in its caller's crate, which is optimised.
+    Box::pin(async move {
+        let (client, mut events) = Client::connect(&options.place, Socket::Admin).await?;
+        let start_result = start(&options).await;
+        let error = start_result.as_ref().err();
+        let report = ReportServer {
+            error: error.and_then(|error| Str::cut(&error.to_string())),
+            port_taken: error.is_some_and(|error| error.kind() == io::ErrorKind::AddrInUse),
+        };
+        client.call::<call::WebReport>(&report).await?;
+        let Ok((settings, listener, pusher)) = start_result else { return Ok(()) };
+        let pusher = Rc::new(pusher);
+        let api = WebApi::new(options.place, options.mailbox, Rc::clone(&pusher));
+        let server = Rc::new(WebServer::new(&settings, api));
+        let accept_loop = async {
+            match listener {
+                WebListener::Port(tcp) => server.accept(async || Ok(tcp.accept().await?.0)).await,
+                WebListener::Socket(socket) => server.accept(async || socket.accept().await).await,
+            }
+        };
+        let tasks = LocalSet::new();
+        tokio::select! {
+            () = tasks.run_until(accept_loop) => {}
+            () = WebPushQueue::new(&options.home, &client, &pusher).forward(tokio::io::stdin()) => {}
+            _ = events.next() => {}
         }
-    };
-    let tasks = LocalSet::new();
-    tokio::select! {
-        () = tasks.run_until(accept_loop) => {}
-        () = WebPushQueue::new(&options.home, &client, &pusher).forward(tokio::io::stdin()) => {}
-        _ = events.next() => {}
-    }
-    Ok(())
+        Ok(())
+    })
 }
 
 async fn start(

@@ -8,7 +8,6 @@ mod timestamp;
 
 use alloc::string::String;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -34,7 +33,8 @@ pub type Extensions = List<Str<1, 256>, 0, 32>;
 
 /// The author of a message. Senders write `User` in a `message` payload and `Agent` in a status;
 /// receivers accept either.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum Role {
     /// The requester.
     #[serde(rename = "ROLE_USER")]
@@ -45,7 +45,8 @@ pub enum Role {
 }
 
 /// One message.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Message {
     /// The message id; a ULID for a chat message.
@@ -91,7 +92,8 @@ impl Message {
 }
 
 /// A result of a task, or a piece of one.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Artifact {
     /// Its id within the task.
@@ -113,7 +115,8 @@ pub struct Artifact {
 }
 
 /// A task's state, with an optional message from the executor.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TaskStatus {
     /// The state.
     pub state: TaskState,
@@ -127,7 +130,8 @@ pub struct TaskStatus {
 
 /// A complete task in A2A form. It is never sent in a payload: clients get it from their own
 /// daemon.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Task {
     /// The task's id.

@@ -4,12 +4,14 @@
 //! Lengths of text are in UTF-16 code units. A JSON Schema counts code points instead, so a schema made from these
 //! types is a little laxer than the types.
 
+#[cfg(feature = "schema")]
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Deref;
 
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{self, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -87,6 +89,7 @@ impl<'de, const MIN: usize, const MAX: usize> Deserialize<'de> for Str<MIN, MAX>
     }
 }
 
+#[cfg(feature = "schema")]
 impl<const MIN: usize, const MAX: usize> JsonSchema for Str<MIN, MAX> {
     fn inline_schema() -> bool {
         true
@@ -190,6 +193,7 @@ impl<'de, T: Deserialize<'de>, const MIN: usize, const MAX: usize> Deserialize<'
     }
 }
 
+#[cfg(feature = "schema")]
 impl<T: JsonSchema, const MIN: usize, const MAX: usize> JsonSchema for List<T, MIN, MAX> {
     fn inline_schema() -> bool {
         true
@@ -226,6 +230,7 @@ pub(crate) fn is_unset(flag: &bool) -> bool {
 }
 
 /// Returns the JSON Schema of a field that can only be `true`.
+#[cfg(feature = "schema")]
 pub(crate) fn true_schema(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "const": true })
 }

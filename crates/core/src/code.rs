@@ -4,6 +4,7 @@
 use alloc::string::String;
 use core::fmt;
 
+#[cfg(feature = "schema")]
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -111,6 +112,7 @@ impl<'de> Deserialize<'de> for Code {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Code {
     fn schema_name() -> alloc::borrow::Cow<'static, str> {
         "ErrorCode".into()

@@ -9,6 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Deref;
 
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, de};
@@ -21,7 +22,8 @@ use crate::json::{self, Misshape};
 use crate::limits::CHANNEL_PERSONS;
 
 /// The `conv` of a message.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum Conv {
     /// A change of a channel, or a post to it.
@@ -33,10 +35,10 @@ pub enum Conv {
         what: Sync,
     },
     /// A request for permission to send messages.
-    #[schemars(extend("additionalProperties" = false))]
+    #[cfg_attr(feature = "schema", schemars(extend("additionalProperties" = false)))]
     Request {},
     /// A contact card, or a request for one.
-    #[schemars(extend("additionalProperties" = false))]
+    #[cfg_attr(feature = "schema", schemars(extend("additionalProperties" = false)))]
     Card {
         /// Whether this is a card or a request.
         what: Card,
@@ -44,7 +46,8 @@ pub enum Conv {
 }
 
 /// The contents of a sync between two devices of one person.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Sync {
     /// Grants that just changed.
@@ -54,7 +57,8 @@ pub enum Sync {
 }
 
 /// The kind of a card message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Card {
     /// A card.
@@ -64,7 +68,8 @@ pub enum Card {
 }
 
 /// An operation on a channel, with the channel's id and display name.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ChannelConv {
     /// The channel's id.
     pub id: Ulid,
@@ -76,7 +81,8 @@ pub struct ChannelConv {
 }
 
 /// An operation on a channel.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "op", rename_all = "lowercase")]
 pub enum ChannelOp {
     /// The full record, for a device that does not have the channel yet.
@@ -150,6 +156,7 @@ impl<'de> Deserialize<'de> for Persons {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Persons {
     fn inline_schema() -> bool {
         true

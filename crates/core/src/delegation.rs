@@ -11,7 +11,8 @@ mod grant;
 
 use alloc::vec::Vec;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+#[cfg(feature = "schema")]
+use schemars::{Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -26,7 +27,8 @@ pub use chain::{Hop, extend_chain, verify_chain};
 pub use grant::{GrantRequest, create_grant, grant_hash};
 
 /// One hop's statement: `from` asks `to` to run `task`. Signed and hashed over the raw value, unknown members included.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DelegationGrant {
     /// The realm.
@@ -45,7 +47,7 @@ pub struct DelegationGrant {
     pub exp: Ms,
     /// The maximum length of a chain that includes this grant, 1 to 4.
     #[serde(deserialize_with = "depth")]
-    #[schemars(schema_with = "depth_schema")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "depth_schema"))]
     pub max_depth: u8,
     /// Labels that limit the work's purpose. Absent means unrestricted, and empty is the narrowest
     /// scope. Duplicates count once.
@@ -62,7 +64,8 @@ pub struct DelegationGrant {
 pub type Chain = List<DelegationGrant, 1, DELEGATION_DEPTH>;
 
 /// The summary of a verified chain, for storage and display. It is never sent to peers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DelegationSummary {
     /// The sessions in the chain, from the original requester to the executor.
@@ -104,7 +107,8 @@ impl DelegationSummary {
 }
 
 /// The sender of a message, as verified by this device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Provenance {
     /// The sender.
     pub person: PersonId,
@@ -120,7 +124,8 @@ pub struct Provenance {
 }
 
 /// The sender address in a [`Provenance`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum From {
     /// An agent.
@@ -172,6 +177,7 @@ fn depth<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<u8, D::Err
     }
 }
 
+#[cfg(feature = "schema")]
 fn depth_schema(_: &mut SchemaGenerator) -> Schema {
     schemars::json_schema!({ "type": "integer", "minimum": 1, "maximum": DELEGATION_DEPTH })
 }

@@ -18,7 +18,6 @@ mod glance;
 mod shape;
 mod written;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::code::Failure;
@@ -109,9 +108,8 @@ impl Envelope {
 /// An envelope's sender or recipient: a person's device, and optionally an agent session on it.
 ///
 /// Without `agent`, it refers to the person, or to the device acting on the person's behalf.
-#[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct End {
     /// The person.
     pub person: PersonId,
@@ -123,9 +121,8 @@ pub struct End {
 }
 
 /// The relation between the sender and the recipient of a sealed envelope.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Class {
     /// Two devices of one person.

@@ -53,6 +53,7 @@ macro_rules! text_id_traits {
             }
         }
 
+        #[cfg(feature = "schema")]
         impl schemars::JsonSchema for $name {
             fn schema_name() -> alloc::borrow::Cow<'static, str> {
                 stringify!($name).into()

@@ -3,9 +3,12 @@
 //!
 //! Presence is the one payload that is not sealed: see [`presence`](crate::presence).
 
-use schemars::{JsonSchema, Schema};
+#[cfg(feature = "schema")]
+use schemars::Schema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
+#[cfg(feature = "schema")]
+use serde_json::json;
 
 use crate::a2a::{A2aId, Artifact, Message, Object, TaskStatus};
 use crate::bounded::{Str, is_unset};
@@ -50,8 +53,9 @@ impl Payload {
 }
 
 /// Mail, a task request, a chat message, a channel operation, a sync, a message request or a card.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[schemars(transform = require_chain_for_task)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", schemars(transform = require_chain_for_task))]
 pub struct MessagePayload {
     /// Whether it asks for a task.
     pub kind: MessageKind,
@@ -68,6 +72,7 @@ pub struct MessagePayload {
     pub conv: Option<Conv>,
 }
 
+#[cfg(feature = "schema")]
 fn require_chain_for_task(schema: &mut Schema) {
     let task = json!({ "properties": { "kind": { "const": "task" } } });
     schema.insert("if".into(), task);
@@ -79,7 +84,8 @@ fn require_chain_for_task(schema: &mut Schema) {
 }
 
 /// Whether a message asks for a task.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum MessageKind {
     /// A plain message.
@@ -89,7 +95,8 @@ pub enum MessageKind {
 }
 
 /// An A2A event in which the executor reports a task's state.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TaskStatusUpdate {
     /// The task.
@@ -104,7 +111,8 @@ pub struct TaskStatusUpdate {
 }
 
 /// A result of a task, or a piece of one: an A2A event.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TaskArtifactUpdate {
     /// The task.
@@ -125,7 +133,8 @@ pub struct TaskArtifactUpdate {
 }
 
 /// The requester's request to cancel a task.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TaskCancel {
     /// The task.

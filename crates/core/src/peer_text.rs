@@ -16,7 +16,6 @@ use alloc::string::String;
 use core::fmt;
 use core::fmt::Write as _;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::json::utf16_cut;
@@ -31,9 +30,10 @@ pub use hidden::is_hidden;
 /// It has no `Display`. Use [`terminal_safe`](Self::terminal_safe) or [`one_line`](Self::one_line)
 /// to show it to a person, and [`fenced`](Self::fenced) for a model. `Debug` shows only its length,
 /// so it cannot reach a log.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
-#[schemars(inline)]
+#[cfg_attr(feature = "schema", schemars(inline))]
 pub struct PeerText(String);
 
 impl PeerText {

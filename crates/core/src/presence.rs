@@ -3,10 +3,11 @@
 
 mod fit;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::bounded::{List, Str, is_unset, only_true, true_schema};
+#[cfg(feature = "schema")]
+use crate::bounded::true_schema;
+use crate::bounded::{List, Str, is_unset, only_true};
 use crate::ids::{ClientKind, Label, SessionName};
 use crate::limits::{FEATURE_CHARS, FEATURES, PRESENCE_SESSIONS, PRESENCE_TEXT};
 use crate::time::Ms;
@@ -14,7 +15,8 @@ use crate::time::Ms;
 pub use fit::Draft;
 
 /// A device's announcement of its sessions. Its canonical text is at most 64 KiB.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PresencePayload {
     /// A sequence number that increases with every update from the device. The highest wins.
     pub seq: PresenceSeq,
@@ -27,7 +29,7 @@ pub struct PresencePayload {
     /// Whether the person has no visible window on the device. Only a device that runs under a
     /// supervising host sets this.
     #[serde(default, with = "only_true", skip_serializing_if = "is_unset")]
-    #[schemars(schema_with = "true_schema")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "true_schema"))]
     pub away: bool,
 }
 
@@ -39,19 +41,9 @@ pub const TASKS: &str = "tasks";
 
 /// The sequence number of a presence update.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct PresenceSeq(pub u64);
 
@@ -59,7 +51,8 @@ pub struct PresenceSeq(pub u64);
 pub type PresenceText = Str<1, PRESENCE_TEXT>;
 
 /// One session on a device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PresenceSession {
     /// Its name.
     pub agent: SessionName,
@@ -73,17 +66,17 @@ pub struct PresenceSession {
     pub since: Ms,
     /// Whether the session is offline, with its device storing its mail.
     #[serde(default, with = "only_true", skip_serializing_if = "is_unset")]
-    #[schemars(schema_with = "true_schema")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "true_schema"))]
     pub kept: bool,
     /// Whether the device would currently wake the session if a message asked for that.
     #[serde(default, with = "only_true", skip_serializing_if = "is_unset")]
-    #[schemars(schema_with = "true_schema")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "true_schema"))]
     pub wake: bool,
     /// Whether the device would currently wake the session on request, but only for its own person
     /// or a trusted one. This field is our extension to the protocol; a peer that ignores it
     /// assumes that the session cannot be woken.
     #[serde(default, rename = "wakeTrusted", with = "only_true", skip_serializing_if = "is_unset")]
-    #[schemars(schema_with = "true_schema")]
+    #[cfg_attr(feature = "schema", schemars(schema_with = "true_schema"))]
     pub wake_trusted: bool,
     /// The session's repository, if the device shares it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -97,7 +90,8 @@ pub struct PresenceSession {
 }
 
 /// Whether a session is idle or busy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Activity {
     /// The session is waiting.
@@ -107,7 +101,8 @@ pub enum Activity {
 }
 
 /// How messages reach a session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Tier {
     /// Messages are pushed to the session.

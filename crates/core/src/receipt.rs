@@ -1,8 +1,10 @@
 //! Receipts: the recipient's signed report of an envelope's delivery stage.
 //! Spec: §6.4, §6.1
 
-use schemars::{JsonSchema, Schema};
+#[cfg(feature = "schema")]
+use schemars::Schema;
 use serde::{Deserialize, Serialize};
+#[cfg(feature = "schema")]
 use serde_json::json;
 
 use crate::code::{Code, Failure};
@@ -11,8 +13,9 @@ use crate::json;
 use crate::stage::Stage;
 
 /// A receipt. It has no timestamp of its own, and uses that of the envelope that carries it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[schemars(transform = require_code_when_rejected)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", schemars(transform = require_code_when_rejected))]
 pub struct Receipt {
     /// The id of the envelope it is about.
     #[serde(rename = "ref")]
@@ -25,6 +28,7 @@ pub struct Receipt {
     pub code: Option<Code>,
 }
 
+#[cfg(feature = "schema")]
 fn require_code_when_rejected(schema: &mut Schema) {
     let rejected_schema = json!({ "properties": { "stage": { "const": "rejected" } } });
     schema.insert("if".into(), rejected_schema);
@@ -33,9 +37,8 @@ fn require_code_when_rejected(schema: &mut Schema) {
 }
 
 /// The stages that a recipient can attest.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ReceiptStage {
     /// Stored durably.

@@ -11,7 +11,6 @@ mod tests;
 
 use alloc::string::String;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::code::{Code, Failure};
@@ -34,7 +33,8 @@ pub struct Challenge {
 
 /// The proof with which a device authenticates to read the directory before `hello`. Spec: §7
 /// "Directory frames"
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DirReadProof {
     /// The device.
     pub device: MachineId,

@@ -1,13 +1,11 @@
 //! The delivery stages of a sent envelope, as its sender sees them.
 //! Spec: §8.4, §6.4
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The delivery stage of an envelope that this device sent.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
     /// Stored in the outbox.

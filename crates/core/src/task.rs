@@ -1,15 +1,13 @@
 //! The states of a task and the transitions between them.
 //! Spec: §6.3, §6.1, §5
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::code::{Code, Failure};
 
 /// The state of a task. Only the executor changes it.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum TaskState {
     /// Recorded on both sides, not begun.
     #[serde(rename = "TASK_STATE_SUBMITTED")]

@@ -6,7 +6,6 @@
 use alloc::format;
 use alloc::string::String;
 
-use schemars::JsonSchema;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
@@ -59,7 +58,8 @@ pub trait TextForm: Serialize + DeserializeOwned {
 }
 
 /// The data that an invited person needs to join: the relay, the team and the invite's secret.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct InviteTicket {
     /// The protocol version.
@@ -86,7 +86,8 @@ impl TextForm for InviteTicket {
 }
 
 /// A card that identifies a team. It contains no secret.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TeamCard {
     /// The protocol version.
     pub v: Version,
@@ -103,7 +104,8 @@ impl TextForm for TeamCard {
 }
 
 /// A ticket or a team card with its optional `relayKey` field.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Pinned<T> {
@@ -140,7 +142,8 @@ impl<T: TextForm> TextForm for Pinned<T> {
 }
 
 /// The data that an admin needs to add a device: its keys and its claimed identity.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AdmitCard {
     /// The protocol version.
     pub v: Version,

@@ -2,7 +2,6 @@
 //! Spec: §6.9 "Enforcement"
 
 use messaging_core::ids::{PersonId, SessionName};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::params::Params;
@@ -12,7 +11,8 @@ use crate::scalars::List;
 pub const LISTED_AGENTS: usize = 32;
 
 /// Who may start an exchange. The other side can still answer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum ExchangeDirection {
@@ -26,7 +26,8 @@ pub enum ExchangeDirection {
 }
 
 /// Narrows a person's grant, on this device only. It does not apply to terminals.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct AgentList {
@@ -69,7 +70,8 @@ impl AgentList {
 impl Params for AgentList {}
 
 /// The result of `grant.agents.list`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct AgentLists {
     /// The lists that limit something, by person.

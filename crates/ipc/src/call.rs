@@ -1,6 +1,12 @@
 //! The method table as types: each method's parameters and result.
 //! Spec: §8.2
 
+// Without schemas, the bound asks for nothing more.
+#[cfg(not(feature = "schema"))]
+use std::marker::Sized as JsonSchema;
+
+#[cfg(feature = "schema")]
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -14,7 +20,7 @@ pub trait Call {
     /// The method's parameters.
     type Params: Params;
     /// The method's result.
-    type Result: Serialize + DeserializeOwned + schemars::JsonSchema;
+    type Result: Serialize + DeserializeOwned + JsonSchema;
 }
 
 macro_rules! calls {

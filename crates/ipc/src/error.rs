@@ -7,7 +7,6 @@ use std::borrow::Cow;
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::json::Misshape;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use reason::Reason;
@@ -17,7 +16,8 @@ pub const MESSAGE_CHARS: usize = 300;
 
 /// The error in a response. Clients must match on `data.code` and [`reason`](Self::reason), never
 /// on the message.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RpcError {
     /// The JSON-RPC number.
     pub code: i64,
@@ -33,7 +33,8 @@ pub struct RpcError {
 pub const AGENT_METHODS_ONLY: &str = "this socket serves only agent methods";
 
 /// The machine-readable details of an error.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ErrorData {
     /// The code of §13.

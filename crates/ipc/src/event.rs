@@ -5,14 +5,14 @@ use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::{Room, SessionKey, True};
 use crate::shapes::{A2aObject, InboxItem, LoginPurpose, Notice, TaskRecord, TaskStatus};
 
 /// An event. It never contains another session's key, chat message text, a token or a sign-in code.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case", rename_all_fields = "camelCase")]
 #[allow(clippy::large_enum_variant, reason = "an event is made once and written out")]
 pub enum Event {
@@ -93,7 +93,8 @@ pub enum Event {
 }
 
 /// Who caused a task event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Origin {
     /// The subscriber's own call.
@@ -103,7 +104,8 @@ pub enum Origin {
 }
 
 /// The content of a task update.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum TaskChange {
     /// A status.
@@ -126,7 +128,8 @@ pub enum TaskChange {
 }
 
 /// What happened in a conversation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ConvChange {
     /// A chat message was stored.
@@ -138,7 +141,8 @@ pub enum ConvChange {
 }
 
 /// The state of a sign-in as an event names it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum LoginWord {
     /// No sign-in has started.

@@ -2,7 +2,6 @@
 //! Spec: §11 "Guarded turns"
 
 use messaging_core::ids::{PersonId, Ulid};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::latest::GuardedSender;
@@ -14,7 +13,8 @@ pub const WARNING: &str = "Warning: this agent's conversation may hold text from
     Type /clear in its window first, or use `messaging allow --fresh`.";
 
 /// One guarded turn that a hook had to end.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Exposure {
@@ -33,7 +33,8 @@ impl Exposure {
 }
 
 /// Says whether a session's conversation is exposed. Repeating a report changes nothing.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ReportExposure {
@@ -55,7 +56,8 @@ impl ReportExposure {
 impl Params for ReportExposure {}
 
 /// The result of `guard.exposure`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct ExposureApprovals {
     /// The senders of the requests that the person has allowed since the exposure.

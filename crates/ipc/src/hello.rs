@@ -2,7 +2,6 @@
 //! Spec: §8.2 "Hello"
 
 use messaging_core::json;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -47,7 +46,8 @@ pub const HELLO_BYTES: usize = 4_096;
 
 /// The daemon's identification. Every version keeps this format, so that any client can identify
 /// the daemon.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Hello {
     /// The program.
     pub daemon: Program,
@@ -64,7 +64,8 @@ pub struct Hello {
 }
 
 /// The program that sends the hello.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum Program {
     /// The daemon.
     #[serde(rename = "messagingd")]
@@ -72,7 +73,8 @@ pub enum Program {
 }
 
 /// The host that runs the daemon, if the person does not run it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Deployment {
     /// A Jelly host.

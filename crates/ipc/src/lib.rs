@@ -44,6 +44,7 @@ pub mod reply;
 pub mod request;
 pub mod results;
 pub mod scalars;
+#[cfg(feature = "schema")]
 pub mod schema;
 pub mod shapes;
 pub mod share;

@@ -29,7 +29,12 @@ pub mod team;
 pub mod web;
 pub mod worker;
 
+// Without schemas, the bound asks for nothing more.
+#[cfg(not(feature = "schema"))]
+use std::marker::Sized as JsonSchema;
+
 use messaging_core::json::{self, Misshape};
+#[cfg(feature = "schema")]
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -65,14 +70,16 @@ pub fn decode<P: Params>(params: Option<&Value>) -> Result<P, Misshape> {
 }
 
 /// The parameters of a method that has none.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}
 
 impl Params for Nothing {}
 
 /// The parameters of a method that needs only a session key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct KeyOnly {
     /// The session.

@@ -26,13 +26,13 @@ pub mod team;
 pub mod web;
 pub mod worker;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::True;
 
 /// The result of a method that only reports success.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Done {
     /// Always true; a failure is an error.
     pub ok: True,

@@ -6,7 +6,6 @@
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::presence::PresenceText;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::params::Params;
@@ -16,7 +15,8 @@ use crate::scalars::{Count, List};
 pub const CLIENT_KIND: &str = "share";
 
 /// Creates a share, or replaces its settings and keeps its counts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct SetShare {
@@ -46,7 +46,8 @@ impl SetShare {
 }
 
 /// Ends a share, stops its run and tells the waiting askers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct RemoveShare {
@@ -64,7 +65,8 @@ impl Params for SetShare {}
 impl Params for RemoveShare {}
 
 /// This device's shares.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Shares {
     /// The shares, by name.
@@ -72,7 +74,8 @@ pub struct Shares {
 }
 
 /// One share.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ShareView {

@@ -1,7 +1,6 @@
 //! The contact card format, and how a card is derived from a grant.
 //! Spec: §6.9 "Contact cards"
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -13,7 +12,8 @@ use crate::time::Ms;
 use crate::version::Version;
 
 /// A person's statement of what another person may send them. The signature covers the raw value.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ContactCard {
     /// The protocol version.
@@ -40,7 +40,8 @@ pub struct ContactCard {
 }
 
 /// What the holder of a card may send.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct CardCan {
     /// Chat messages.
@@ -57,9 +58,8 @@ pub struct CardCan {
 
 /// A card's sequence number. It increases with every card that a person's devices send to another
 /// person.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct CardSeq(pub u64);
 

@@ -12,7 +12,6 @@
 //! | a channel's change                   | deliver; of a stranger refuse `request_required`                       |
 //! | an ask                               | by `ask`: deliver, hold, refuse                                        |
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{AgentMailLevel, AskLevel, EffectiveChat, EffectivePolicy, Relation};
@@ -60,7 +59,8 @@ pub struct Sender<'a> {
 }
 
 /// The trust level of a delivered item. The receiver always sets it, never the peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ConsentClass {
     /// From the person's own agents.

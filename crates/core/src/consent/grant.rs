@@ -1,7 +1,6 @@
 //! The consent grant format: its fields, subject, levels and validation rules.
 //! Spec: §6.9 "Grants"
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -16,7 +15,8 @@ use crate::version::Version;
 /// the raw value.
 ///
 /// A grant with no levels clears the earlier grant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ConsentGrant {
     /// The protocol version.
@@ -57,7 +57,8 @@ pub struct ConsentGrant {
 }
 
 /// The subject of a grant. Its JSON form has exactly one field.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Subject {
     /// A person.
@@ -67,7 +68,8 @@ pub enum Subject {
 }
 
 /// How chat messages are handled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ChatLevel {
     /// Shown.
@@ -80,7 +82,8 @@ pub enum ChatLevel {
 }
 
 /// How chat messages from agents are handled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AgentMailLevel {
     /// Shown.
@@ -90,7 +93,8 @@ pub enum AgentMailLevel {
 }
 
 /// How mail and tasks to the person's agents are handled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AskLevel {
     /// Delivered.

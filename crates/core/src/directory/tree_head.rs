@@ -10,7 +10,6 @@ mod witness;
 use alloc::vec::Vec;
 use core::num::NonZeroU64;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -39,7 +38,8 @@ const PATH_HASHES: usize = 64;
 pub type Path = List<Hash, 0, PATH_HASHES>;
 
 /// A leaf of the epoch log, which records the map's root at one epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct EpochLeaf {
     /// The epoch number, starting at 0.
@@ -69,7 +69,8 @@ impl EpochLeaf {
 }
 
 /// A leaf with its inclusion proof for a tree head.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct EpochProof {
     /// The leaf's index.
@@ -126,7 +127,8 @@ pub(super) fn raw_path(path: &Path) -> Vec<NodeHash> {
 }
 
 /// A signed tree head: the directory's commitment to all its epochs so far.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TreeHead {
     /// The protocol version.

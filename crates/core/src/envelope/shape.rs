@@ -3,10 +3,12 @@
 
 use core::fmt;
 
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
+#[cfg(feature = "schema")]
 use serde_json::json;
 
 use super::{Class, Content, End, Envelope, Sealed, SealedType, check_ends};
@@ -20,9 +22,10 @@ use crate::time::Ms;
 use crate::version::Version;
 
 /// The wire form of an envelope.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-#[schemars(rename = "Envelope", transform = add_cross_field_rules)]
+#[cfg_attr(feature = "schema", schemars(rename = "Envelope", transform = add_cross_field_rules))]
 pub(crate) struct Shape {
     /// The protocol version.
     #[serde(rename = "v")]
@@ -117,6 +120,7 @@ impl Shape {
 }
 
 /// Adds the cross-field rules that a schema can express. [`Shape::check`] enforces all of them.
+#[cfg(feature = "schema")]
 fn add_cross_field_rules(schema: &mut Schema) {
     let presence_schema = json!({
         "to": { "required": ["team"] }, "enc": { "const": "none" }, "body": { "type": "object" },
@@ -140,9 +144,8 @@ fn add_cross_field_rules(schema: &mut Schema) {
 }
 
 /// The type of an envelope.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub enum EnvelopeType {
     /// See [`SealedType::Message`].
     #[serde(rename = "message")]
@@ -211,7 +214,8 @@ impl From<SealedType> for EnvelopeType {
 }
 
 /// The encoding of a body.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub(crate) enum Encoding {
     /// Sealed to one device.
     #[serde(rename = "x25519-aes256gcm")]
@@ -251,6 +255,7 @@ impl<'de> Deserialize<'de> for To {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for To {
     fn schema_name() -> alloc::borrow::Cow<'static, str> {
         "To".into()
@@ -302,6 +307,7 @@ impl<'de> Deserialize<'de> for Body {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Body {
     fn inline_schema() -> bool {
         true

@@ -2,12 +2,15 @@
 //! safe on case-insensitive file systems.
 //! Spec: §6.10
 
+#[cfg(feature = "schema")]
 use alloc::borrow::Cow;
+#[cfg(feature = "schema")]
 use alloc::format;
 use alloc::string::String;
 use core::fmt;
 
 use data_encoding::HEXLOWER;
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
@@ -48,6 +51,7 @@ impl<'de, const N: usize> Deserialize<'de> for Hex<N> {
     }
 }
 
+#[cfg(feature = "schema")]
 impl<const N: usize> JsonSchema for Hex<N> {
     fn inline_schema() -> bool {
         true

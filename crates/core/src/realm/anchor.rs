@@ -1,8 +1,10 @@
 //! Anchors: the latest realm state that an envelope's sender had seen.
 //! Spec: §5 "Realm and anchor", "Roster head check"
 
+#[cfg(feature = "schema")]
 use alloc::borrow::Cow;
 
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::Value;
@@ -103,6 +105,7 @@ struct Epoch {
     root: Hash,
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Anchor {
     fn schema_name() -> Cow<'static, str> {
         "Anchor".into()

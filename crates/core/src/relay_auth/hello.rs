@@ -1,7 +1,6 @@
 //! `hello`: a device identifies itself and signs the challenge.
 //! Spec: §7 "Connecting"
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -26,7 +25,8 @@ pub enum Hello {
 }
 
 /// The `hello` of a team's device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RosterHello {
     /// The team.
     pub team: Hash,
@@ -39,7 +39,8 @@ pub struct RosterHello {
 }
 
 /// The `hello` of a hosted person's device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HostedHello {
     /// The directory realm.
     pub realm: Hash,

@@ -4,7 +4,6 @@
 use alloc::string::String;
 use core::ops::Range;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -19,9 +18,8 @@ use crate::time::Ms;
 use crate::version::Version;
 
 /// A member's role. An admin manages the membership; a member manages only itself.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
     /// Can add, remove and invite members, and change roles.
@@ -31,7 +29,8 @@ pub enum Role {
 }
 
 /// A team's device. The roster stores exactly these five fields.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Member {
     /// The device id, which is its public signing key.
     pub machine: MachineId,
@@ -46,7 +45,8 @@ pub struct Member {
 }
 
 /// A position in the chain: an entry's `seq` and hash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RosterHead {
     /// The entry's number; the genesis is 0.
     pub seq: u64,
@@ -55,7 +55,8 @@ pub struct RosterHead {
 }
 
 /// An entry's operation. It serializes as the fields that it adds to an entry, including `op`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "op", rename_all_fields = "camelCase")]
 pub enum Op {
     /// Starts a team with its first admin.

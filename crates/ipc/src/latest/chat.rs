@@ -4,7 +4,6 @@
 use std::ops::{Deref, DerefMut};
 
 use messaging_core::ids::{Label, MachineId, PersonId};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::results::grown;
@@ -95,7 +94,8 @@ grown! {
 }
 
 /// The linked device from which a chat message was copied.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct CopySource {
     /// Its id.
@@ -113,7 +113,8 @@ impl CopySource {
 }
 
 /// One page of a conversation, oldest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum ConvPage {
@@ -131,7 +132,8 @@ pub enum ConvPage {
 }
 
 /// A page of chat messages. A conversation with copies is ordered by time, except that `after` pages in the order of arrival unless `byTime` is set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ChatPage {
@@ -172,7 +174,8 @@ impl ChatPage {
 }
 
 /// The deleted messages of one conversation.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct DeletedMessages {
     /// How many there were.
@@ -182,7 +185,8 @@ pub struct DeletedMessages {
 }
 
 /// The matching chat messages, newest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Hits {
     /// The chat messages.
@@ -195,7 +199,8 @@ pub struct Hits {
 }
 
 /// The conversations, newest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Conversations {
     /// The conversations.
@@ -203,7 +208,8 @@ pub struct Conversations {
 }
 
 /// One stored item.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant, reason = "a result is made once and written out")]
 pub enum Held {
@@ -214,7 +220,8 @@ pub enum Held {
 }
 
 /// A page of the export, oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct HeldPage {
     /// The stored items.

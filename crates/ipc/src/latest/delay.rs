@@ -1,13 +1,11 @@
 //! Why the relay does not accept a message yet.
 //! Spec: §7 "Limits", §8.4
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Why a message waits on this device. The most serious cause sorts first.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Delay {

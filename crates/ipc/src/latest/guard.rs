@@ -2,7 +2,6 @@
 //! Spec: §11 "Guarded turns"
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::results::activity::Decision;
@@ -11,7 +10,8 @@ use crate::scalars::{Email, Target};
 use crate::shapes::{Content, Part, PeerRef};
 
 /// The result of `news.list`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct NewsPage {
@@ -33,7 +33,8 @@ impl From<news::NewsPage> for NewsPage {
 }
 
 /// An item or a task whose text a guarded sender wrote.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct GuardedMail {
@@ -55,7 +56,8 @@ pub struct GuardedMail {
 }
 
 /// The person's answer to a call that the guard stopped.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct AnsweredCall {
     /// The id of its approval.
@@ -89,7 +91,8 @@ impl GuardedMail {
 }
 
 /// Why a guarded sender's text starts no guard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum GuardExemption {
@@ -100,7 +103,8 @@ pub enum GuardExemption {
 }
 
 /// Whose mail a guarded turn may read and answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct GuardedSender {
@@ -183,7 +187,8 @@ impl std::fmt::Display for GuardedSender {
 }
 
 /// The parameters of `request.list`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ListRequests {

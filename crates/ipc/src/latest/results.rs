@@ -7,7 +7,6 @@ use std::ops::{Deref, DerefMut};
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Cause, Delay, GuardedSender};
@@ -19,7 +18,8 @@ use crate::shapes::{self, Activity, LastWords};
 macro_rules! grown {
     ($($(#[$meta:meta])* $name:ident($released:ty) adds { $($(#[$new_meta:meta])* $new:ident: $type:ty,)* })*) => {$(
         $(#[$meta])*
-        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
         #[serde(rename_all = "camelCase")]
         #[non_exhaustive]
         pub struct $name {
@@ -153,7 +153,8 @@ grown! {
 }
 
 /// Which known devices, this one included, get post-quantum sealing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Encryption {
@@ -176,7 +177,8 @@ pub struct Encryption {
 }
 
 /// What an alert is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum NoticeKind {
@@ -190,7 +192,8 @@ pub enum NoticeKind {
 }
 
 /// The person's agents, most recent first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Agents {
     /// The agents.
@@ -201,7 +204,8 @@ pub struct Agents {
 }
 
 /// The result of `worker.list`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Workers {
     /// The workers, oldest first.
@@ -216,7 +220,8 @@ pub struct Workers {
 
 /// The activity of running agents. An agent is left out if none of its hooks has run since the
 /// daemon started.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Activities {
     /// By the agent's name.
@@ -227,7 +232,8 @@ pub struct Activities {
 }
 
 /// The result of `approval.list`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Approvals {
     /// The pending prompts, oldest first. If their tool inputs total more than 2 MiB, the newest
@@ -243,7 +249,8 @@ pub struct Approvals {
 }
 
 /// The unseen notifications, newest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Notices {
     /// The notifications.
@@ -261,7 +268,8 @@ impl Approval {
 }
 
 /// The failures of the judge's command since its last verdict, or since the daemon started.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct JudgeFailure {

@@ -4,7 +4,6 @@
 use messaging_core::bounded::List;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -29,7 +28,8 @@ pub type Detail = Str<0, 512>;
 pub type Digest = Printable<1, 64>;
 
 /// Reports a hook's event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ReportActivity {
     /// The session. Knowing its key authorizes the call, so that a hook needs only one call.
@@ -43,7 +43,8 @@ pub struct ReportActivity {
 }
 
 /// An event of an agent's turn.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
 pub enum ActivityEvent {
@@ -77,7 +78,8 @@ pub enum ActivityEvent {
 
 /// Reports which of the possible collisions returned by `activity.report` are real, according to
 /// git.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConfirmCollisions {
     /// The session. Knowing its key authorizes the call.
@@ -89,7 +91,8 @@ pub struct ConfirmCollisions {
 }
 
 /// A change that collides with unfinished work.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Confirmed {
     /// The change.
@@ -99,7 +102,8 @@ pub struct Confirmed {
 }
 
 /// Lists the files that running agents have edited.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListEdits {
     /// Lists only this agent's edits.
@@ -109,7 +113,8 @@ pub struct ListEdits {
 
 crate::latest::grown_params! {
     /// Waits for the person's answer to a permission prompt.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields, rename_all = "camelCase")]
     pub struct AskApproval {
         /// The session. Knowing its key authorizes the call.
@@ -157,7 +162,8 @@ crate::latest::grown_params! {
 }
 
 /// When a harness shows its own dialog for a permission prompt.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Dialog {
@@ -172,7 +178,8 @@ pub enum Dialog {
 
 crate::latest::grown_params! {
     /// Allows or denies a permission prompt.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct AnswerApproval {
         /// The prompt.
@@ -196,7 +203,8 @@ crate::latest::grown_params! {
 
 /// Turns away mode on or off. In away mode, every hook that can forward the person's answer to a
 /// permission prompt waits for one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetAway {
     /// Whether the person is away from the agents' terminals.
@@ -204,7 +212,8 @@ pub struct SetAway {
 }
 
 /// Adds another of the person's devices to those that may answer this device's permission prompts, or removes it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetApprover {
     /// The device.

@@ -3,14 +3,14 @@
 //! Spec: §8.2
 
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 use crate::scalars::{Count, Str, Target};
 
 /// Searches received and sent mail by its text.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SearchMail {
     /// Words that must all occur, in any order. Case is ignored.
@@ -33,7 +33,8 @@ impl Params for SearchMail {}
 
 crate::latest::grown_params! {
     /// Exports all correspondence page by page, oldest first.
-    #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct ExportMail {
         /// Only with this person, this agent, or in this channel.

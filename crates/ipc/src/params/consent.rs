@@ -3,14 +3,14 @@
 
 use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 use crate::shapes::{AgentMail, Ask, ChatLevel};
 
 /// The subject of a grant. Exactly one field must be set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Subject {
     /// A person.
@@ -28,7 +28,8 @@ impl Subject {
 }
 
 /// Lists this person's grants.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListGrants {
     /// Only about this subject.
@@ -47,7 +48,8 @@ impl Params for ListGrants {
 }
 
 /// Replaces the whole grant for a subject. Setting no level clears the grant.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct SetGrant {
     /// The person or channel that the grant applies to.
@@ -80,7 +82,8 @@ impl Params for SetGrant {
 }
 
 /// The possible answers to a request that is waiting for approval.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
     /// Deliver only this request.
@@ -97,7 +100,8 @@ pub enum Answer {
 
 crate::latest::grown_params! {
     /// The person's answer.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct AnswerRequest {
         /// The request's id.
@@ -140,7 +144,8 @@ impl Params for answer_request::AnswerRequest {
 }
 
 /// Reads the full text of a message or task that is waiting for approval.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GetRequest {
     /// The request.

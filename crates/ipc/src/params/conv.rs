@@ -3,7 +3,6 @@
 
 use messaging_core::file::{FILES_PER_LINE, StoredFile};
 use messaging_core::ids::{SessionName, Ulid};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
@@ -13,7 +12,8 @@ use crate::shapes::EntryCursor;
 
 crate::latest::grown_params! {
     /// Reads one page of a conversation, oldest first.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct Read {
         /// The session. Required for an `agent:` conversation.
@@ -50,7 +50,8 @@ crate::latest::grown_params! {
 
 /// A position in a conversation: a chat message's sequence number, or an entry's time and id for
 /// `agent:`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum PageCursor {
     /// In a direct conversation or a channel.
@@ -102,7 +103,8 @@ impl Params for Read {
 
 crate::latest::grown_params! {
     /// Searches chat messages.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct Search {
         /// What to find.
@@ -126,7 +128,8 @@ impl Params for Search {}
 
 crate::latest::grown_params! {
     /// Lists the conversations, newest first.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct ListConversations {
         /// The maximum number of results.
@@ -145,7 +148,8 @@ impl Params for ListConversations {}
 
 crate::latest::grown_params! {
     /// Moves the read cursor forward.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields, rename_all = "camelCase")]
     pub struct MarkRead {
         /// The conversation.
@@ -168,7 +172,8 @@ impl Params for MarkRead {}
 
 crate::latest::grown_params! {
     /// Subscribes to all of the person's conversations.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct Subscribe {
         /// The sequence number of the last event that the client handled.
@@ -186,7 +191,8 @@ crate::latest::grown_params! {
 impl Params for Subscribe {}
 
 /// Sends a chat message from the person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct PersonSend {
     /// The conversation to send to.
@@ -209,7 +215,8 @@ impl Params for PersonSend {}
 
 crate::latest::grown_params! {
     /// Names a chat message.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields)]
     pub struct OneLine {
         /// Its id.
@@ -226,7 +233,8 @@ crate::latest::grown_params! {
 impl Params for OneLine {}
 
 /// Selects chat messages from all conversations, by exactly one of these members.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct FindLines {

@@ -3,14 +3,14 @@
 
 use messaging_core::ids::SessionName;
 use messaging_core::limits::TICKET_CHARS;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 use crate::scalars::{List, Secret, Str, True};
 
 /// Reports whether the person has a visible window on this host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Attached {
     /// Whether a window is visible.
@@ -20,7 +20,8 @@ pub struct Attached {
 impl Params for Attached {}
 
 /// Takes or releases a snapshot of the home.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Snapshot {
     /// Set to release the snapshot.
@@ -31,7 +32,8 @@ pub struct Snapshot {
 impl Params for Snapshot {}
 
 /// Registers a wake ticket with the relay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ArmWake {
     /// The URL that the relay calls.

@@ -3,7 +3,6 @@
 
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::limits::TICKET_CHARS;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
@@ -14,7 +13,8 @@ use crate::shapes::DeviceKind;
 pub type Token = Secret<8_192>;
 
 /// Binds this device with a token, or attests it again.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Bind {
     /// The token.
@@ -30,7 +30,8 @@ pub struct Bind {
 impl Params for Bind {}
 
 /// Shows the details of a link request before it is approved.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ApprovePreview {
     /// The link's text.
@@ -43,7 +44,8 @@ pub struct ApprovePreview {
 impl Params for ApprovePreview {}
 
 /// Approves the device that made a link request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Approve {
     /// The link's text.
@@ -55,7 +57,8 @@ pub struct Approve {
 impl Params for Approve {}
 
 /// Why a device is removed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RemoveReason {
     /// It is not used any more.
@@ -66,7 +69,8 @@ pub enum RemoveReason {
 }
 
 /// Removes a device, or previews the removal.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Remove {
     /// The device to remove.
@@ -82,7 +86,8 @@ pub struct Remove {
 impl Params for Remove {}
 
 /// The types of device that are not run by a host.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum OwnKind {
     /// A person's own computer.
@@ -95,7 +100,8 @@ pub enum OwnKind {
 }
 
 /// Creates a link request for another device to approve.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Link {
     /// The device's label. Defaults to the current label, or else `device`.
@@ -109,7 +115,8 @@ pub struct Link {
 impl Params for Link {}
 
 /// Begins a sign-in through the browser.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Login {
     /// The device's label. Defaults to the current label, or else `device`.
@@ -126,7 +133,8 @@ pub struct Login {
 impl Params for Login {}
 
 /// The device that a sign-in removes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LoginRemove {
     /// The device to remove.
@@ -137,7 +145,8 @@ pub struct LoginRemove {
 }
 
 /// Waits for a change, up to a timeout.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Wait {
     /// The timeout in ms. With 0, the call returns immediately.

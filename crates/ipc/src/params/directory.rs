@@ -5,13 +5,13 @@
 //! not how a person puts the pin there.
 
 use messaging_core::ids::{Hash, RelayUrl};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 
 /// Fetches a relay's description of its directory. Changes nothing.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Find {
     /// The relay's connect address.
@@ -21,7 +21,8 @@ pub struct Find {
 impl Params for Find {}
 
 /// Pins a directory, on a device that is not in a realm yet.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Join {
     /// The relay's connect address.

@@ -2,7 +2,6 @@
 //! Spec: §11 "Groups, notes and peek"
 
 use messaging_core::ids::{GroupName, SessionName};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keyed;
@@ -12,7 +11,8 @@ use crate::scalars::{Broadcast, List, SessionKey};
 pub const GROUPS_PER_AGENT: usize = 16;
 
 /// Adds agents to a group, or removes them. A group exists while it has members.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ChangeGroup {
     /// The calling session. An agent may name only itself and its descendants; the person may name
@@ -27,7 +27,8 @@ pub struct ChangeGroup {
 }
 
 /// A change of a group's members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum GroupAction {
     /// Adds them.
@@ -37,7 +38,8 @@ pub enum GroupAction {
 }
 
 /// Lists the recipients of a broadcast. The client sends one message to each.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Resolve {
     /// The sender.

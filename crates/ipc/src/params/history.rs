@@ -2,13 +2,13 @@
 //! Spec: §6.8 "Linked devices"
 
 use messaging_core::ids::MachineId;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 
 /// Links another device of the person, or records that it is not to be linked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SetLink {

@@ -3,7 +3,6 @@
 //! Spec: §8.2
 
 use messaging_core::ids::Ulid;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keyed;
@@ -11,7 +10,8 @@ use crate::scalars::{Count, List, SessionKey};
 use crate::shapes::EntryCursor;
 
 /// Lists the inbox, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ListItems {
     /// The session.
@@ -28,7 +28,8 @@ pub struct ListItems {
 }
 
 /// Returns one item without changing its stage.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GetItem {
     /// The session.
@@ -41,7 +42,8 @@ pub struct GetItem {
 }
 
 /// The stages that a client can acknowledge.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum AckStage {
     /// Shown to the agent.
@@ -51,7 +53,8 @@ pub enum AckStage {
 }
 
 /// Acknowledges that items reached a stage.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Ack {
     /// The session.
@@ -64,7 +67,8 @@ pub struct Ack {
 
 /// Lists the messages that the session sent to agents, newest first. An extension of this
 /// implementation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListSent {
     /// The session.
@@ -81,7 +85,8 @@ pub struct ListSent {
 }
 
 /// Reads an item. A received item is marked as read.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReadItem {
     /// The session.
@@ -91,7 +96,8 @@ pub struct ReadItem {
 }
 
 /// Identifies sent mail or a sent chat message.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OneSent {
     /// The id that the send returned.

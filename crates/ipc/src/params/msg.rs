@@ -3,7 +3,6 @@
 
 use messaging_core::ids::{ScopeLabel, SessionAddress, Ulid};
 use messaging_core::limits::{A2A_ID_CHARS, DELEGATION_SCOPES, PARTS_PER_MESSAGE};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keyed;
@@ -13,7 +12,8 @@ use crate::shapes::{Part, TaskOrMessage};
 crate::latest::grown_params! {
     /// Sends one message. The handler checks which other fields are allowed, which depends on whether
     /// `to` is an agent.
-    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields, rename_all = "camelCase")]
     pub struct Send {
         /// The sending session.
@@ -92,7 +92,8 @@ impl Send {
 }
 
 /// The task that a delegation extends, and the limits that it adds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct OnBehalfOf {
     /// A task that this session executes.
@@ -106,7 +107,8 @@ pub struct OnBehalfOf {
 }
 
 /// A contact that an agent suggests to its person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ContactWish {
     /// Their email.
@@ -114,7 +116,8 @@ pub struct ContactWish {
 }
 
 /// Asks whether one message to each recipient would be accepted now. Nothing is sent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Check {
     /// The sending session.
@@ -133,7 +136,8 @@ keyed!(Send, LatestSend, Check);
 
 /// Asks whether a message's files must be uploaded, before they are stored. The recipient is the
 /// task's other party if a task is given, and otherwise `to`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct FileRoute {
     /// The sending session. Required with `replyTo`.

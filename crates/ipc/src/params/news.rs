@@ -3,7 +3,6 @@
 
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Params, keyed};
@@ -11,7 +10,8 @@ use crate::scalars::{Count, List, SessionKey, Str};
 
 crate::latest::grown_params! {
     /// Lists the session's news, the most urgent first.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields, rename_all = "camelCase")]
     pub struct ListNews {
         /// The session.
@@ -40,7 +40,8 @@ crate::latest::grown_params! {
 }
 
 /// Removes entries from the news because they were passed to the harness. Unknown ids are ignored.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct AckNews {
     /// The session.
@@ -61,7 +62,8 @@ pub struct AckNews {
 }
 
 /// Confirms or rolls back the pending acknowledgements of a session that has hooks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct SettleNews {
     /// The session.
@@ -80,7 +82,8 @@ pub struct SettleNews {
 /// Waits until the session is idle and has news that may wake it.
 ///
 /// The connection need not register the key, so a waiting process does not keep the session alive.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct WaitForNews {
     /// The session.
@@ -95,7 +98,8 @@ pub struct WaitForNews {
 ///
 /// The daemon counts how often it reminds the agent of each message. Once the limit is reached, it
 /// notifies the message's sender that there was no answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct EndTurn {
@@ -148,7 +152,8 @@ pub const LAST_TEXT_UNITS: usize = 16_384;
 
 /// Ends the session's pending `news.wait` call, because its client is starting a turn by itself or
 /// can no longer start one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Dismiss {
     /// The session. The connection need not register it.

@@ -1,14 +1,14 @@
 //! `notice.*`: the person's notifications.
 //! Spec: §8.2
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 use crate::scalars::{Count, List, Str};
 
 /// Subscribes to notifications.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Subscribe {
     /// The id of the last notification that was handled.
@@ -22,7 +22,8 @@ pub struct Subscribe {
 impl Params for Subscribe {}
 
 /// Lists unseen notifications.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListNotices {
     /// Whether to include the first line of a message.
@@ -36,7 +37,8 @@ pub struct ListNotices {
 impl Params for ListNotices {}
 
 /// Marks notifications as seen.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AckNotices {
     /// The notification ids. Unknown ids are ignored.

@@ -5,7 +5,6 @@
 //! travels over IPC.
 
 use messaging_core::ids::{MachineId, SessionName};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
@@ -15,7 +14,8 @@ use crate::scalars::{Count, List, SessionKey};
 pub const OFFER_CLIENT: &str = "offer";
 
 /// Creates an offer's session, or changes who may use it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct SetOffer {
     /// The key of the offer's session.
@@ -31,7 +31,8 @@ pub struct SetOffer {
 }
 
 /// Ends an offer's session and its tasks, and stops its workers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveOffer {
     /// The offer.

@@ -3,7 +3,6 @@
 
 use messaging_core::ids::SessionName;
 use messaging_core::peek::TURNS;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keyed;
@@ -15,7 +14,8 @@ pub const TURN_UNITS: usize = 262_144;
 
 /// Sets the session's title and status. An omitted field is unchanged, and an empty string clears
 /// it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetNote {
     /// The session.
@@ -33,7 +33,8 @@ pub struct SetNote {
 
 /// Records a prompt or an answer for `agents.peek` to show. Nothing is recorded while recording is
 /// off for the agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PostTurn {
     /// The session.
@@ -46,7 +47,8 @@ pub struct PostTurn {
 
 /// Shows what an agent is doing. Only the person, the agent's ancestors and the agent itself may
 /// look.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Peek {
     /// The calling session.

@@ -3,7 +3,6 @@
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::limits::{PRESENCE_TEXT, REQUEST_CHARS};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
@@ -11,7 +10,8 @@ use crate::scalars::{Conversation, Count, Email, Str};
 use crate::shapes::EntryCursor;
 
 /// Finds persons by a name prefix or a complete email address.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Search {
     /// 1 to 64 UTF-16 units, or an email.
@@ -28,7 +28,8 @@ impl Params for Search {}
 
 /// Searches the person's colleagues and contacts, and the person themself. Strangers are never
 /// found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FindContacts {
     /// The start of a name, handle or email. A whole email is looked up on this device only.
@@ -44,9 +45,10 @@ pub struct FindContacts {
 impl Params for FindContacts {}
 
 /// A search query: a name prefix or a complete email address.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
-#[schemars(inline)]
+#[cfg_attr(feature = "schema", schemars(inline))]
 pub enum PeopleQuery {
     /// A whole email, which may be longer than a name.
     Email(Email),
@@ -65,7 +67,8 @@ impl<'de> Deserialize<'de> for PeopleQuery {
 }
 
 /// Names one person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OnePerson {
     /// The person.
@@ -75,7 +78,8 @@ pub struct OnePerson {
 impl Params for OnePerson {}
 
 /// Sends a message request to a stranger.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ContactRequest {
     /// Their exact email.
@@ -90,7 +94,8 @@ pub struct ContactRequest {
 impl Params for ContactRequest {}
 
 /// Checks whether a message request would find a recipient.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ContactPreview {
     /// Their exact email.
@@ -106,7 +111,8 @@ pub struct ContactPreview {
 impl Params for ContactPreview {}
 
 /// Reads the conversations of one of the person's agents.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReadAgent {
     /// The agent.
@@ -123,7 +129,8 @@ pub struct ReadAgent {
 }
 
 /// One message that an agent of this device sent or received.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OneMessage {
     /// The envelope id.
@@ -142,7 +149,8 @@ impl Params for ReadAgent {
 }
 
 /// Describes an agent's address. The description is published in presence, which the relay can read.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DescribeAgent {

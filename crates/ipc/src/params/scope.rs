@@ -2,7 +2,6 @@
 //! Spec: §11 "Workers"
 
 use messaging_core::ids::SessionName;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Params, keyed};
@@ -14,7 +13,8 @@ pub const ALLOWED_AGENTS: usize = 64;
 
 /// Changes an agent's allow list: the local agents outside its scope that it may still exchange
 /// messages with.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Allow {
     /// The caller: the person, or an ancestor of `agent` that may itself message the agents in
@@ -36,7 +36,8 @@ pub struct Allow {
 
 /// Changes the scope of any agent. Unless the new scope is wider, the agent's descendants are
 /// narrowed too, and their allow lists are emptied.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetAgentScope {
     /// The agent.

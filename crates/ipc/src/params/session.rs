@@ -3,7 +3,6 @@
 
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::limits::{FEATURE_CHARS, FEATURES, PRESENCE_TEXT, TICKET_CHARS};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Params, keyed};
@@ -18,7 +17,8 @@ pub const CONTACT_REQUEST_CONTEXT: &str = "contact-request";
 
 /// Registers a guest: a session that represents an outside party. Its mail is always guarded and
 /// never leaves this device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RegisterGuest {
     /// The guest's key, made by the client.
@@ -31,7 +31,8 @@ impl Params for RegisterGuest {}
 
 /// Says that another agent holds a session's name from now on. Replies to earlier messages, from it
 /// or to it, no longer pass a scope.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ResetSession {
@@ -51,7 +52,8 @@ impl ResetSession {
 }
 
 /// Registers a new session or resumes an existing one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Register {
     /// The session's key, made by the client.
@@ -157,7 +159,8 @@ impl Register {
 }
 
 /// The host that can wake a session while no client is attached.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Host {
     /// The kind of host; must equal `agent`.
@@ -172,7 +175,8 @@ pub struct Host {
 }
 
 /// The hosts that can wake a session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum HostKind {
     /// OpenCode.
@@ -189,9 +193,10 @@ impl HostKind {
 }
 
 /// An absolute directory: a POSIX path, or a drive path below the drive's root; no UNC, no drive-relative path.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
-#[schemars(inline)]
+#[cfg_attr(feature = "schema", schemars(inline))]
 pub struct HostLocation(String);
 
 impl HostLocation {
@@ -229,7 +234,8 @@ impl Params for Register {
 }
 
 /// Updates a session's presence.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Update {
     /// The session.
@@ -254,7 +260,8 @@ pub struct Update {
 keyed!(ResetSession, Update);
 
 /// Asks whether a process runs in an agent's shell.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CheckCaller {
     /// The process's ancestors.
@@ -264,7 +271,8 @@ pub struct CheckCaller {
 impl super::Params for CheckCaller {}
 
 /// A process of this device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProcessRef {
     /// Its id.

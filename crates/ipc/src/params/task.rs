@@ -5,7 +5,6 @@ use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::limits::{A2A_ID_CHARS, CANCEL_REASON_CHARS, PARTS_PER_MESSAGE};
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Params, keyed};
@@ -13,7 +12,8 @@ use crate::scalars::{Count, List, Metadata, Printable, SessionKey, Str};
 use crate::shapes::{Part, TaskRole};
 
 /// Gets one task.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Get {
     /// The session.
@@ -26,7 +26,8 @@ pub struct Get {
 }
 
 /// Lists tasks, most recently updated first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ListTasks {
     /// The session.
@@ -55,7 +56,8 @@ pub struct ListTasks {
 }
 
 /// Reports a task's state or result. Called by the executor.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Update {
     /// The session.
@@ -83,7 +85,8 @@ pub struct Update {
 }
 
 /// A result of a task.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ArtifactParam {
     /// Its id; a fresh ULID when left out.
@@ -125,7 +128,8 @@ impl Params for Update {
 }
 
 /// Cancels a task. Called by the requester.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Cancel {
     /// The session.
@@ -141,7 +145,8 @@ keyed!(Get, ListTasks, Cancel);
 
 /// Lists the tasks of every session on this device, for the device's person. A task between two
 /// local sessions is listed once, from the requester's side.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListAll {
     /// Only tasks in which a local session has this role.
@@ -164,7 +169,8 @@ pub struct ListAll {
 impl Params for ListAll {}
 
 /// Gets one task of any session on this device, for its person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct GetAny {
     /// The task's id, or the envelope id of its request.
@@ -174,7 +180,8 @@ pub struct GetAny {
 impl Params for GetAny {}
 
 /// The person cancels a task of any session of this device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct CancelAny {
     /// The task.

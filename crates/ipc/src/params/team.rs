@@ -4,14 +4,14 @@
 use messaging_core::ids::{EncKey, Hash, Label, MachineId, RelayUrl, RosterPerson, TeamName, Ulid};
 use messaging_core::limits::{TICKET_CHARS, TTL_MS};
 use messaging_core::roster::Role;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 use crate::scalars::{Count, Secret};
 
 /// Creates a team on a relay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Create {
     /// The relay.
@@ -27,7 +27,8 @@ pub struct Create {
 impl Params for Create {}
 
 /// Creates a personal team: one device and no relay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CreatePersonal {
     /// The team's name.
@@ -41,7 +42,8 @@ pub struct CreatePersonal {
 impl Params for CreatePersonal {}
 
 /// Puts the team on a relay, or updates its relay's address.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetRelay {
     /// The relay.
@@ -51,7 +53,8 @@ pub struct SetRelay {
 impl Params for SetRelay {}
 
 /// The parameters of a method that names a relay, and the only key to accept from that relay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct WithKey<T> {
     /// The SHA-256 of the SubjectPublicKeyInfo of the relay's certificate.
@@ -65,7 +68,8 @@ impl Params for WithKey<Pair> {}
 impl Params for WithKey<SetRelay> {}
 
 /// Joins a team by a ticket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Join {
     /// The ticket.
@@ -77,7 +81,8 @@ pub struct Join {
 impl Params for Join {}
 
 /// Generates keys that an admin can add to the team without a ticket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Pair {
     /// The relay.
@@ -93,7 +98,8 @@ pub struct Pair {
 impl Params for Pair {}
 
 /// Adds the device with exactly these keys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Add {
     /// The device.
@@ -109,7 +115,8 @@ pub struct Add {
 impl Params for Add {}
 
 /// Creates an invite.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Invite {
     /// The invited person.
@@ -122,7 +129,8 @@ pub struct Invite {
 impl Params for Invite {}
 
 /// Revokes an invite.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Revoke {
     /// The invite to revoke.
@@ -132,7 +140,8 @@ pub struct Revoke {
 impl Params for Revoke {}
 
 /// Changes a device's role.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetRole {
     /// The device.
@@ -144,7 +153,8 @@ pub struct SetRole {
 impl Params for SetRole {}
 
 /// Identifies one device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OneMachine {
     /// The device.

@@ -2,14 +2,14 @@
 //! Spec: §11 "The phone page"
 
 use messaging_core::ids::SessionName;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
 use crate::scalars::{Secret, SessionKey, Str};
 
 /// Names a paired browser.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OneBrowser {
     /// Its name.
@@ -17,7 +17,8 @@ pub struct OneBrowser {
 }
 
 /// Tells the daemon how the page's server started.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ReportServer {
     /// Why the page is not served. Without it, the page is served while this connection is open.
@@ -29,7 +30,8 @@ pub struct ReportServer {
 }
 
 /// Exchanges the pairing code for a token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Redeem {
     /// The code, as it was typed.
@@ -39,7 +41,8 @@ pub struct Redeem {
 }
 
 /// Checks a browser's token, and counts that as a use.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Authenticate {
     /// The token.
@@ -47,7 +50,8 @@ pub struct Authenticate {
 }
 
 /// Replaces or deletes a browser's push subscription.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetPush {
     /// The browser.
@@ -58,7 +62,8 @@ pub struct SetPush {
 }
 
 /// A Web Push subscription (RFC 8291).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Subscription {
     /// The URL at the push service.

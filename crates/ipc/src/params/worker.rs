@@ -3,7 +3,6 @@
 
 use messaging_core::ids::{ClientKind, GroupName, SessionName, Ulid};
 use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::group::GROUPS_PER_AGENT;
@@ -19,7 +18,8 @@ pub type WaitMs = Count<0, 3_600_000, 0>;
 
 /// Creates a worker's session and task. The caller becomes the worker's keeper, the process that
 /// supervises it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Spawn {
     /// The parent session. Knowing its key authorizes the call.
@@ -66,7 +66,8 @@ pub struct Spawn {
 }
 
 /// A worker whose command was started by another program, not by its keeper.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct External {
     /// Whether the keeper can signal the command. If not, `worker.stop` is `invalid_state`.
@@ -75,7 +76,8 @@ pub struct External {
 
 crate::latest::grown_params! {
     /// Records the calling process as the worker's command, just before it runs.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
     #[serde(deny_unknown_fields, rename_all = "camelCase")]
     pub struct Start {
         /// The keeper's secret.
@@ -90,7 +92,8 @@ crate::latest::grown_params! {
 }
 
 /// Waits until the keeper must stop its worker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Watch {
     /// The keeper's secret.
@@ -98,7 +101,8 @@ pub struct Watch {
 }
 
 /// Stores a worker's output so far, or its exit. Reports after the exit are ignored.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Report {
     /// The keeper's secret.
@@ -114,7 +118,8 @@ pub struct Report {
 
 /// Stores a worker's exit, like a final [`Report`], but with its whole output and a record of what
 /// it did.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Finish {
     /// The keeper's secret.
@@ -131,7 +136,8 @@ pub struct Finish {
 
 /// Offers the calling process as the keeper of a finished worker's next run, for as long as this
 /// connection lasts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Rest {
@@ -155,7 +161,8 @@ impl Rest {
 }
 
 /// Ends a finished worker's rest and its standing permissions, because its work was merged or removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Retire {
@@ -174,7 +181,8 @@ impl Retire {
 }
 
 /// Returns the record of what a worker did, which its keeper made when the worker ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GetObserved {
     /// The session.
@@ -184,7 +192,8 @@ pub struct GetObserved {
 }
 
 /// How a worker's command ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct End {
     /// The reason why the command ended.
@@ -200,7 +209,8 @@ pub struct End {
 }
 
 /// Lists the workers that the session may see: its descendants, or all for the person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ListWorkers {
     /// The session.
@@ -211,7 +221,8 @@ pub struct ListWorkers {
 }
 
 /// Waits for workers to end. On timeout, returns their current state.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct WaitForWorkers {
     /// The session.
@@ -227,7 +238,8 @@ pub struct WaitForWorkers {
 }
 
 /// Starts stopping workers and their descendants. Use `worker.wait` to wait until they have ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct StopWorkers {
     /// The session.
@@ -240,7 +252,8 @@ pub struct StopWorkers {
 }
 
 /// Changes a running worker's scope. Narrowing it also narrows its descendants.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SetScope {
     /// The worker.
@@ -250,7 +263,8 @@ pub struct SetScope {
 }
 
 /// Waits until the session has unseen mail or a result from one of its workers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct AwaitNews {
     /// The session.

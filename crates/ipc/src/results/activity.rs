@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use messaging_core::ids::{Label, MachineId, SessionName, Ulid};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::{
@@ -13,7 +12,8 @@ use crate::shapes::{
 
 /// The activity of running agents. An agent is left out if none of its hooks has run since the
 /// daemon started.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Activities {
     /// By the agent's name.
@@ -21,7 +21,8 @@ pub struct Activities {
 }
 
 /// The result of `activity.report`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Reported {
     /// The changes that may collide with other agents' work. Only git knows whether that work is
@@ -32,7 +33,8 @@ pub struct Reported {
 }
 
 /// A change that may collide with other agents' work.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Overlap {
     /// The change.
     pub change: Change,
@@ -41,7 +43,8 @@ pub struct Overlap {
 }
 
 /// The result of `collision.confirm`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Refusals {
     /// The first 16 collisions that are reasons to refuse the tool call. If there are none, the
@@ -50,7 +53,8 @@ pub struct Refusals {
 }
 
 /// The result of `agents.files`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Edits {
     /// The latest 2,000 edits, newest first. Some may have been committed or undone.
@@ -58,7 +62,8 @@ pub struct Edits {
 }
 
 /// The result of `approval.ask`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "decision", rename_all = "snake_case")]
 pub enum Decision {
     /// The person allows the call.
@@ -74,7 +79,8 @@ pub enum Decision {
 }
 
 /// The result of `approval.list`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Approvals {
     /// The pending prompts, oldest first. If their tool inputs total more than 2 MiB, the newest
@@ -90,7 +96,8 @@ pub struct Approvals {
 }
 
 /// The result of `approver.list` and `approver.set`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Approvers {
     /// The devices that may answer this device's permission prompts.
@@ -98,7 +105,8 @@ pub struct Approvers {
 }
 
 /// A device that may answer this device's permission prompts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Approver {
     /// Its id, which is what authorizes it.
     pub device: MachineId,
@@ -111,7 +119,8 @@ pub struct Approver {
 }
 
 /// The result of `agents.attention`: what a console shows beside the list of agents.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Attention {
     /// The activity of each running agent.

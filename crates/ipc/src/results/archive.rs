@@ -5,13 +5,13 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::{A2aObject, ChatLine, Direction, PeerRef, StageAt};
 
 /// A message between agents, as stored on this device.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct HeldMail {
     /// The envelope's id.
@@ -54,7 +54,8 @@ pub struct HeldMail {
 }
 
 /// One stored item.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case")]
 #[allow(clippy::large_enum_variant, reason = "a result is made once and written out")]
 pub enum Held {
@@ -65,7 +66,8 @@ pub enum Held {
 }
 
 /// The mail found, newest first.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MailHits {
     /// The messages.
     pub hits: Vec<HeldMail>,
@@ -76,7 +78,8 @@ pub struct MailHits {
 }
 
 /// A page of the export, oldest first.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HeldPage {
     /// The stored items.
     pub entries: Vec<Held>,

@@ -3,14 +3,14 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::{Conversation, Room};
 use crate::shapes::{ChatLine, ConvEntry, ConversationView};
 
 /// One page of a conversation, oldest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum ConvPage {
     /// Chat messages in a direct conversation or a channel.
@@ -34,7 +34,8 @@ pub enum ConvPage {
 }
 
 /// The matching chat messages, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Hits {
     /// The chat messages.
     pub hits: Vec<ChatLine>,
@@ -43,14 +44,16 @@ pub struct Hits {
 }
 
 /// The conversations, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Conversations {
     /// The conversations.
     pub conversations: Vec<ConversationView>,
 }
 
 /// The read state of a conversation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReadState {
     /// The sequence number of the newest read message.
@@ -60,7 +63,8 @@ pub struct ReadState {
 }
 
 /// The starting point of a subscription.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ConvSubscribed {
     /// The latest sequence number at the time of the call.
     pub seq: u64,
@@ -69,7 +73,8 @@ pub struct ConvSubscribed {
 }
 
 /// A sent chat message, as stored.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LineSent {
     /// Its id.
     pub id: Ulid,
@@ -82,7 +87,8 @@ pub struct LineSent {
 }
 
 /// A channel after a change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ChannelChanged {
     /// The channel.
     pub channel: ConversationView,

@@ -2,13 +2,13 @@
 //! Spec: §8.2
 
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::True;
 
 /// Confirmation that the daemon is stopping.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Stopping {
     /// Always true.
     pub ok: True,
@@ -17,7 +17,8 @@ pub struct Stopping {
 }
 
 /// One file of a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SnapshotFile {
     /// Its name in the folder.
     pub name: String,
@@ -28,7 +29,8 @@ pub struct SnapshotFile {
 }
 
 /// The result of taking or releasing a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged, rename_all_fields = "camelCase")]
 pub enum Snapshotted {
     /// A snapshot was taken, and is kept until it is released.
@@ -52,7 +54,8 @@ pub enum Snapshotted {
 }
 
 /// Whether the relay has the wake ticket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum WakeState {
     /// The relay has the ticket.
@@ -62,7 +65,8 @@ pub enum WakeState {
 }
 
 /// A wake ticket registered with the relay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WakeArmed {
     /// Whether the relay has it.
     pub relay: WakeState,

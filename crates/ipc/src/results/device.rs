@@ -3,14 +3,14 @@
 
 use messaging_core::ids::{Label, MachineId, PersonId};
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::{Sas, Secret};
 use crate::shapes::{DeviceKind, DeviceView, Vouch};
 
 /// This device's binding.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Bound {
     /// Its person.
     pub person: PersonId,
@@ -21,7 +21,8 @@ pub struct Bound {
 }
 
 /// The details of a link request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ApproveAsk {
     /// The new device.
     pub device: MachineId,
@@ -37,7 +38,8 @@ pub struct ApproveAsk {
 }
 
 /// The approved device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Approved {
     /// Its person.
     pub person: PersonId,
@@ -50,7 +52,8 @@ pub struct Approved {
 }
 
 /// The device that would be removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RemovePreview {
     /// Its label.
     pub label: Label,
@@ -70,14 +73,16 @@ pub struct RemovePreview {
 }
 
 /// A person's devices: current first, then removed, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Devices {
     /// The devices.
     pub devices: Vec<DeviceView>,
 }
 
 /// A device that was removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Removed {
     /// The removed device.
     pub device: MachineId,
@@ -86,7 +91,8 @@ pub struct Removed {
 }
 
 /// A link that another device approves.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Linked {
     /// Its text.
     pub link: Secret<4_096>,

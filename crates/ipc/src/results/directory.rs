@@ -3,11 +3,11 @@
 
 use messaging_core::ids::{Hash, MachineId, RelayUrl};
 use messaging_core::peer_text::PeerText;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// A key directory's pinned parameters. The text fields are unverified claims from the relay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Directory {
     /// The realm's id, derived from the relay's origin, the issuer and the key.

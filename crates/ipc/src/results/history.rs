@@ -2,11 +2,11 @@
 //! Spec: §6.8 "Linked devices"
 
 use messaging_core::ids::{Label, MachineId};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The person's other devices.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct HistoryLinks {
     /// The devices, whether linked or not.
@@ -14,7 +14,8 @@ pub struct HistoryLinks {
 }
 
 /// Another device of the person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct HistoryLink {
     /// Its id.
@@ -41,7 +42,8 @@ impl HistoryLink {
 }
 
 /// The state of the link to a device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum HistoryLinkState {

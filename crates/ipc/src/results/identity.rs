@@ -3,14 +3,14 @@
 
 use messaging_core::ids::{EncKey, Label, MachineId, PersonId};
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::OrNull;
 use crate::shapes::{DaemonAlarm, DeviceKind, DeviceView, LoginStart, Via, Vouch};
 
 /// The device being replaced.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Predecessor {
     /// The device.
     pub device: MachineId,
@@ -32,7 +32,8 @@ pub struct Predecessor {
 }
 
 /// What a replacement would do.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReplacePreview {
     /// The device it replaces.
@@ -49,7 +50,8 @@ pub struct ReplacePreview {
 }
 
 /// The progress of a replacement.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum Replaced {
     /// Done.
@@ -79,7 +81,8 @@ pub enum Replaced {
 }
 
 /// What an erasure would do.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ErasePreview {
     /// The person.
@@ -97,7 +100,8 @@ pub struct ErasePreview {
 }
 
 /// The progress of an erasure.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum Erased {
     /// Done.
@@ -116,7 +120,8 @@ pub enum Erased {
 }
 
 /// The new encryption key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Rotated {
     /// Its public half.
     pub enc: EncKey,

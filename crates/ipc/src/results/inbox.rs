@@ -6,13 +6,13 @@ use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::{A2aObject, InboxItem, StageAt, Waiting};
 
 /// A page of the inbox, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct InboxPage {
     /// The items.
     pub items: Vec<InboxItem>,
@@ -23,7 +23,8 @@ pub struct InboxPage {
 }
 
 /// One item.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct InboxEntry {
     /// The item.
     pub item: InboxItem,
@@ -33,14 +34,16 @@ pub struct InboxEntry {
 }
 
 /// The items whose stage changed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Acked {
     /// Their ids.
     pub acked: Vec<Ulid>,
 }
 
 /// A message that a session sent to an agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct SentItem {
     /// The envelope's id.
@@ -78,7 +81,8 @@ pub struct SentItem {
 }
 
 /// A page of what a session sent, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SentPage {
     /// The messages.
     pub items: Vec<SentItem>,
@@ -87,7 +91,8 @@ pub struct SentPage {
 }
 
 /// The outbox status of a message or chat message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OutboxState {
     /// Whether the relay is connected and has yet to accept or refuse the message.
     pub pending: bool,
@@ -97,7 +102,8 @@ pub struct OutboxState {
 }
 
 /// One item of a session, received or sent.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "snake_case", rename_all_fields = "camelCase")]
 #[allow(clippy::large_enum_variant, reason = "a result is made once and written out")]
 pub enum ItemRead {

@@ -3,13 +3,13 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::{ChatLine, ConsentClass, InboxItem, TaskListItem, Worker};
 
 /// The first entries of a session's news.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct NewsPage {
     /// Mail from the person's own terminal, then tasks and failed sends, then other mail, then
@@ -28,7 +28,8 @@ pub struct NewsPage {
 }
 
 /// One item that an agent has not seen yet.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum NewsEntry {
     /// Mail or a task request.
@@ -83,14 +84,16 @@ impl NewsEntry {
 }
 
 /// The result of `news.ack`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NewsMark {
     /// A high-water mark that covers this acknowledgement and all earlier ones.
     pub mark: u64,
 }
 
 /// Why `news.wait` returned.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "outcome", rename_all = "snake_case")]
 pub enum Waited {
     /// The client should start a turn.
@@ -107,7 +110,8 @@ pub enum Waited {
 }
 
 /// The result of `news.endTurn`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct TurnEnded {
     /// The questions and tasks to remind the model of. If there are none, the turn may end.

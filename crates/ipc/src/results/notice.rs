@@ -1,20 +1,21 @@
 //! What `notice.*` returns.
 //! Spec: §8.2
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::Notice;
 
 /// The starting point of a subscription.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NoticeSubscribed {
     /// The number of notifications that were replayed.
     pub replayed: u64,
 }
 
 /// Counts of the items that await the person's attention.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Counts {
     /// The number of unread chat messages from others.
     pub unread: u64,
@@ -37,7 +38,8 @@ fn is_zero(count: &u64) -> bool {
 }
 
 /// The unseen notifications, newest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Notices {
     /// The notifications.
     pub notices: Vec<Notice>,
@@ -46,7 +48,8 @@ pub struct Notices {
 }
 
 /// The result of marking notifications as seen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NoticesAcked {
     /// The number of notifications marked.
     pub acked: u64,

@@ -2,11 +2,11 @@
 //! Spec: §11 "Offers"
 
 use messaging_core::ids::{MachineId, Ulid};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The outcome of `offer.set`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct OfferSet {
     /// The listed devices that are not known to keep agents from posing as a terminal.
@@ -14,7 +14,8 @@ pub struct OfferSet {
 }
 
 /// An offer's open tasks, oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct OfferTasks {
     /// The tasks that have a worker.
@@ -26,7 +27,8 @@ pub struct OfferTasks {
 }
 
 /// A task that an offer accepts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct OfferTask {
     /// The task.

@@ -3,14 +3,14 @@
 
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::or_null;
 use crate::shapes::{AgentStatus, AgentTurn, WorkState};
 
 /// A session's title and status.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Note {
     /// One line about its work.
     #[serde(default, deserialize_with = "or_null")]
@@ -34,7 +34,8 @@ impl Note {
 }
 
 /// What an agent is doing.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Peeked {
     /// Its name.
     pub agent: SessionName,

@@ -3,14 +3,14 @@
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::{Conversation, Room};
 use crate::shapes::{ConvEntry, DeviceChangeView, DeviceView, GrantView, Person, Reach};
 
 /// The persons found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct People {
     /// The persons.
     pub persons: Vec<Person>,
@@ -19,7 +19,8 @@ pub struct People {
 }
 
 /// The colleagues and contacts found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FoundContacts {
     /// The persons.
     pub persons: Vec<Person>,
@@ -30,7 +31,8 @@ pub struct FoundContacts {
 }
 
 /// One person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PersonDetail {
     /// The person.
@@ -49,7 +51,8 @@ pub struct PersonDetail {
 }
 
 /// A message request that was sent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ContactRequested {
     /// The chat message's id.
     pub id: Ulid,
@@ -60,14 +63,16 @@ pub struct ContactRequested {
 }
 
 /// The result of checking whether a message request would find a recipient.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ContactFound {
     /// Whether a recipient was found.
     pub found: bool,
 }
 
 /// Whether a card was asked for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CardAsked {
     /// False if the card had already been requested within the last day, so that no request was
     /// sent.
@@ -75,7 +80,8 @@ pub struct CardAsked {
 }
 
 /// The state of one of the person's agents.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum AgentState {
     /// Waiting for its person.
@@ -87,7 +93,8 @@ pub enum AgentState {
 }
 
 /// One of the person's agents on this device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct AgentView {
     /// Its name.
@@ -131,14 +138,16 @@ pub struct AgentView {
 }
 
 /// The person's agents, most recent first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Agents {
     /// The agents.
     pub agents: Vec<AgentView>,
 }
 
 /// One conversation of an agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct AgentConversation {
     /// The conversation, identified by the other agent.
@@ -150,7 +159,8 @@ pub struct AgentConversation {
 }
 
 /// An agent's conversations, or a page of one of them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum AgentRead {
     /// The list of conversations, most recent first.

@@ -2,13 +2,13 @@
 //! Spec: §8.2
 
 use messaging_core::ids::{SessionName, Ulid};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::{GrantView, NoticeFrom, RequestView, ReviewItem};
 
 /// The grants, newest first, and the lapsed levels.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Grants {
     /// The grants.
     pub grants: Vec<GrantView>,
@@ -17,35 +17,40 @@ pub struct Grants {
 }
 
 /// The grant as it is now.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct GrantSet {
     /// The grant.
     pub grant: GrantView,
 }
 
 /// A description of a grant's effect.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct GrantPreview {
     /// A fixed sentence that describes the effect.
     pub sentence: String,
 }
 
 /// The requests that are waiting for the person's approval.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Requests {
     /// Messages and tasks for agents (oldest first), then message requests, then suggestions.
     pub requests: Vec<RequestView>,
 }
 
 /// The requests that were answered.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Answered {
     /// The ids.
     pub answered: Vec<Ulid>,
 }
 
 /// The kinds of request that can wait for approval.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RequestKind {
     /// A message to an agent.
@@ -59,7 +64,8 @@ pub enum RequestKind {
 }
 
 /// What an answer would do.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AnswerPreview {
     /// The kind of request.
     pub kind: RequestKind,
@@ -78,7 +84,8 @@ pub struct AnswerPreview {
 }
 
 /// The result of `request.get`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RequestText {
     /// All readable content of the message, as text.
     pub text: messaging_core::peer_text::PeerText,

@@ -2,14 +2,14 @@
 //! Spec: §8.2
 
 use messaging_core::ids::{SessionAddress, SessionName};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::SessionKey;
 use crate::shapes::{Ask, ConversationView, DirectoryEntry, Reach, SendResult};
 
 /// The session as it is registered.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Registered {
     /// Its key.
@@ -29,7 +29,8 @@ pub struct Registered {
 }
 
 /// The contacts known on this device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Contacts {
     /// At most 2,000 agent sessions: the person's own first, then the rest sorted by address.
     pub entries: Vec<DirectoryEntry>,
@@ -73,21 +74,24 @@ impl Contacts {
 }
 
 /// The outcome of a send.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Sent {
     /// Exactly one result.
     pub results: Vec<SendResult>,
 }
 
 /// Where the files of a message have to go.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Routed {
     /// Whether a recipient is on another device.
     pub upload: bool,
 }
 
 /// The result of `caller.check`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CheckedCaller {
     /// Whether one of the ancestor processes runs an agent.
     pub agent: bool,

@@ -1,20 +1,21 @@
 //! What `task.*` returns.
 //! Spec: §8.2
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::{TaskListItem, TaskRecord};
 
 /// One task.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OneTask {
     /// The record.
     pub task: TaskRecord,
 }
 
 /// A page of tasks, most recently updated first.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TaskPage {
     /// The tasks.
@@ -27,7 +28,8 @@ pub struct TaskPage {
 }
 
 /// A task after a cancel.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Cancelled {
     /// The record.
     pub task: TaskRecord,

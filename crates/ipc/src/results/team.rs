@@ -6,6 +6,7 @@ use messaging_core::ids::{
 };
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
+#[cfg(feature = "schema")]
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,8 @@ use crate::scalars::Secret;
 use crate::shapes::{InviteView, Member};
 
 /// The team that was created.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Created {
     /// The team.
     pub team: Hash,
@@ -26,7 +28,8 @@ pub struct Created {
 }
 
 /// The team that was joined.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Joined {
     /// The team.
     pub team: Hash,
@@ -41,7 +44,8 @@ pub struct Joined {
 }
 
 /// Keys that can be used to create a team.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Prepared {
     /// The device.
     pub machine: MachineId,
@@ -50,7 +54,8 @@ pub struct Prepared {
 }
 
 /// Keys that are waiting for an admin to add them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Paired {
     /// The admit card: the text that an admin needs in order to add this device.
     pub card: String,
@@ -65,14 +70,16 @@ pub struct Paired {
 }
 
 /// A team member's current state.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OneMember {
     /// The device.
     pub member: Member,
 }
 
 /// Whether an admin has added the keys.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "state", rename_all = "snake_case")]
 pub enum Claimed {
     /// The keys have not been added yet.
@@ -91,14 +98,16 @@ pub enum Claimed {
 }
 
 /// Whether pending keys were dropped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PairCancelled {
     /// False when there were none.
     pub cancelled: bool,
 }
 
 /// A new invite.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Invited {
     /// Its id.
@@ -112,7 +121,8 @@ pub struct Invited {
 }
 
 /// The relay that the team now uses.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RelaySet {
     /// Its address.
     pub relay: RelayUrl,
@@ -122,8 +132,9 @@ pub struct RelaySet {
 }
 
 /// The team's full details.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "Team")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", schemars(rename = "Team"))]
 pub struct TeamView {
     /// Its id.
     pub team: Hash,
@@ -145,6 +156,7 @@ pub struct TeamView {
     pub invites: Vec<InviteView>,
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Team {
     fn schema_name() -> std::borrow::Cow<'static, str> {
         TeamView::schema_name()
@@ -177,7 +189,8 @@ pub struct Team {
 }
 
 /// A device that was removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MachineRemoved {
     /// The removed device.
     pub machine: MachineId,

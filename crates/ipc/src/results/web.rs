@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::params::web::Subscription;
 use crate::scalars::{Secret, SessionKey};
 
 /// The state of the page's server, and the paired browsers.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Browsers {
     /// Whether the page is served.
@@ -25,7 +25,8 @@ pub struct Browsers {
 }
 
 /// A paired browser.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Browser {
@@ -48,7 +49,8 @@ impl Browser {
 }
 
 /// A code that pairs one browser.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PairingCode {
     /// The code.
     pub code: Secret<64>,
@@ -57,14 +59,16 @@ pub struct PairingCode {
 }
 
 /// A browser's new token. The daemon keeps only its hash.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Redeemed {
     /// The token.
     pub token: SessionKey,
 }
 
 /// The push subscriptions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Subscriptions {
     /// Each subscription, by its browser's name.
     pub subscriptions: BTreeMap<SessionName, Subscription>,

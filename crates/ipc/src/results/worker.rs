@@ -2,20 +2,21 @@
 //! Spec: §11 "Workers"
 
 use messaging_core::peer_text::PeerText;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::shapes::Worker;
 
 /// One worker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OneWorker {
     /// The worker.
     pub worker: Worker,
 }
 
 /// The result of `worker.spawn`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Spawned {
     /// The worker.
     pub worker: Worker,
@@ -24,7 +25,8 @@ pub struct Spawned {
 }
 
 /// The result of `worker.rest`. It is empty until the person has written.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Rested {
@@ -37,14 +39,16 @@ pub struct Rested {
 }
 
 /// Several workers, oldest first.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Workers {
     /// The workers.
     pub workers: Vec<Worker>,
 }
 
 /// The result of `worker.wait`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WaitedWorkers {
     /// The workers, ended or not.
     pub workers: Vec<Worker>,
@@ -53,7 +57,8 @@ pub struct WaitedWorkers {
 }
 
 /// Why `worker.awaitNews` returned.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "outcome", rename_all = "snake_case")]
 pub enum WorkerNews {
     /// `news.list` has mail or a result from a worker.

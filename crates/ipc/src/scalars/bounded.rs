@@ -2,9 +2,11 @@
 //! Spec: §8.2
 
 use super::{Rule, string_value};
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserialize, Deserializer, Error};
 use serde::ser::{Serialize, Serializer};
+#[cfg(feature = "schema")]
 use std::borrow::Cow;
 
 /// A string of `MIN` to `MAX` printable ASCII characters (U+0020 to U+007E).
@@ -36,6 +38,7 @@ impl<const MIN: usize, const MAX: usize> core::fmt::Display for Printable<MIN, M
 
 string_value!(<const MIN, const MAX> Printable<MIN, MAX>);
 
+#[cfg(feature = "schema")]
 impl<const MIN: usize, const MAX: usize> JsonSchema for Printable<MIN, MAX> {
     fn inline_schema() -> bool {
         true
@@ -98,6 +101,7 @@ impl<'de, const MIN: u64, const MAX: u64, const DEFAULT: u64> Deserialize<'de>
     }
 }
 
+#[cfg(feature = "schema")]
 impl<const MIN: u64, const MAX: u64, const DEFAULT: u64> JsonSchema for Count<MIN, MAX, DEFAULT> {
     fn inline_schema() -> bool {
         true
@@ -133,6 +137,7 @@ impl<'de> Deserialize<'de> for True {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for True {
     fn inline_schema() -> bool {
         true

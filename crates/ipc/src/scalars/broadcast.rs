@@ -1,10 +1,12 @@
 //! Addresses that refer to several agents on this device.
 //! Spec: §11 "Groups, notes and peek"
 
+#[cfg(feature = "schema")]
 use std::borrow::Cow;
 use std::fmt;
 
 use messaging_core::ids::GroupName;
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -65,6 +67,7 @@ impl<'de> Deserialize<'de> for Broadcast {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Broadcast {
     fn schema_name() -> Cow<'static, str> {
         "Broadcast".into()

@@ -5,10 +5,12 @@
 use super::{Rule, string_value};
 use messaging_core::jcs;
 use messaging_core::limits::METADATA_BYTES;
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserialize, Deserializer, Error};
 use serde::ser::{Serialize, Serializer};
 use serde_json::{Map, Value};
+#[cfg(feature = "schema")]
 use std::borrow::Cow;
 
 /// A client-generated session key: 22 to 128 characters of `[A-Za-z0-9._~-]`. Anyone who knows it
@@ -33,6 +35,7 @@ impl SessionKey {
 
 string_value!(SessionKey);
 
+#[cfg(feature = "schema")]
 impl JsonSchema for SessionKey {
     fn schema_name() -> Cow<'static, str> {
         "SessionKey".into()
@@ -82,6 +85,7 @@ impl<'de, const MAX: usize> Deserialize<'de> for Secret<MAX> {
     }
 }
 
+#[cfg(feature = "schema")]
 impl<const MAX: usize> JsonSchema for Secret<MAX> {
     fn inline_schema() -> bool {
         true
@@ -116,6 +120,7 @@ impl Sas {
 
 string_value!(Sas);
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Sas {
     fn inline_schema() -> bool {
         true
@@ -153,6 +158,7 @@ impl Email {
 
 string_value!(Email);
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Email {
     fn schema_name() -> Cow<'static, str> {
         "Email".into()
@@ -200,6 +206,7 @@ impl<'de> Deserialize<'de> for Metadata {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Metadata {
     fn inline_schema() -> bool {
         true

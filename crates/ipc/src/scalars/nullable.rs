@@ -1,10 +1,12 @@
 //! The two uses of `null`: clearing a value, and an empty value in a result.
 //! Spec: §8.2
 
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::StrDeserializer;
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error, Visitor};
 use serde::ser::{Serialize, Serializer};
+#[cfg(feature = "schema")]
 use std::borrow::Cow;
 use std::marker::PhantomData;
 
@@ -54,6 +56,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Nullable<T> {
     }
 }
 
+#[cfg(feature = "schema")]
 impl<T: JsonSchema> JsonSchema for Nullable<T> {
     fn inline_schema() -> bool {
         true
@@ -86,6 +89,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for OrNull<T> {
     }
 }
 
+#[cfg(feature = "schema")]
 impl<T: JsonSchema> JsonSchema for OrNull<T> {
     fn inline_schema() -> bool {
         true

@@ -3,7 +3,9 @@
 
 use super::Rule;
 use messaging_core::ids::{Address, ChannelName, PersonId, SessionName};
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+#[cfg(feature = "schema")]
 use std::borrow::Cow;
 use std::fmt;
 
@@ -134,6 +136,7 @@ macro_rules! displayed {
             }
         }
 
+        #[cfg(feature = "schema")]
         impl JsonSchema for $name {
             fn schema_name() -> Cow<'static, str> {
                 stringify!($name).into()

@@ -1,12 +1,14 @@
 //! A2A values: the parts in a request, and objects that are forwarded unchanged.
 //! Spec: §8.2, §6.1
 
+#[cfg(feature = "schema")]
 use std::borrow::Cow;
 use std::fmt;
 
 use messaging_core::b64;
 use messaging_core::file::{self, StoredFile};
 use messaging_core::task::TaskState;
+#[cfg(feature = "schema")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserializer, Error, MapAccess, Visitor};
 use serde::{Deserialize, Serialize};
@@ -191,6 +193,7 @@ impl<'de> Deserialize<'de> for FileName {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Part {
     fn schema_name() -> Cow<'static, str> {
         "Part".into()
@@ -217,7 +220,8 @@ impl JsonSchema for Part {
 
 /// An A2A message or artifact as received, including unknown fields. All of its content is
 /// untrusted.
-#[derive(Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct A2aObject(Map<String, Value>);
 
@@ -389,7 +393,8 @@ impl fmt::Debug for A2aObject {
 }
 
 /// A task's status.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TaskStatus {
     /// The state.
     pub state: TaskState,

@@ -4,7 +4,6 @@
 use messaging_core::bounded::List;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::{Printable, Str};
@@ -13,7 +12,8 @@ use crate::scalars::{Printable, Str};
 pub type PathText = Str<1, 4_096>;
 
 /// A file in a git worktree, with symbolic links resolved.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct EditedFile {
     /// Git's common folder, which all worktrees of a repository share.
@@ -28,7 +28,8 @@ pub struct EditedFile {
 }
 
 /// A running agent's latest edit of a file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Edit {
     /// Its id. A later edit of the file gets a new one.
     pub id: u64,
@@ -41,7 +42,8 @@ pub struct Edit {
 }
 
 /// A change that a tool call is about to make.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Change {
     /// Git's common folder.
@@ -53,7 +55,8 @@ pub struct Change {
 }
 
 /// What a tool call does in a worktree.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Action {
     /// It edits a file.
@@ -69,9 +72,8 @@ pub enum Action {
 }
 
 /// A git command that can commit, stash or discard uncommitted work.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "each variant is git's command of that name")]
 pub enum GitCommand {
@@ -105,7 +107,8 @@ impl GitCommand {
 }
 
 /// A change, and the work of one other agent that it collides with.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Collision {
     /// The agent that makes the change.

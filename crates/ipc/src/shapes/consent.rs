@@ -7,7 +7,6 @@ use messaging_core::ids::{
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::DelegationSummary;
@@ -15,7 +14,8 @@ use super::DelegationSummary;
 pub use messaging_core::consent::{AgentMailLevel as AgentMail, AskLevel as Ask, ChatLevel};
 
 /// The subject of a grant, in a result.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum GrantSubject {
     /// A person.
@@ -34,7 +34,8 @@ pub enum GrantSubject {
 }
 
 /// A consent grant as stored on this device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct GrantView {
     /// The person or channel that the grant applies to.
@@ -67,7 +68,8 @@ pub struct GrantView {
 }
 
 /// Permissive levels that lapsed when their signing device was removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReviewItem {
     /// The person or channel that the levels applied to.
@@ -92,7 +94,8 @@ pub struct ReviewItem {
 }
 
 /// Mail or a task.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum TaskOrMessage {
     /// A message.
@@ -103,7 +106,8 @@ pub enum TaskOrMessage {
 }
 
 /// A request that is waiting for the person's approval.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "snake_case", rename_all_fields = "camelCase")]
 pub enum RequestView {
     /// A message to one of the person's agents.
@@ -162,7 +166,8 @@ impl RequestView {
 }
 
 /// A message or task that is waiting for approval.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct HeldAsk {
     /// The envelope.

@@ -4,7 +4,6 @@
 use messaging_core::ids::{EncKey, Hash, Label, MachineId, PersonId, RelayUrl, TeamName, Ulid};
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::DeviceStatus;
@@ -12,7 +11,8 @@ use crate::hello::Deployment;
 use crate::scalars::{OrNull, True};
 
 /// The daemon's lifecycle state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum DaemonState {
     /// Not ready yet.
@@ -24,7 +24,8 @@ pub enum DaemonState {
 }
 
 /// The kind of realm this home is in.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RealmKind {
     /// A team with a roster.
@@ -36,7 +37,8 @@ pub enum RealmKind {
 }
 
 /// A summary of the realm.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RealmSummary {
     /// Its kind.
     pub kind: RealmKind,
@@ -46,7 +48,8 @@ pub struct RealmSummary {
 }
 
 /// This device's identity.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct IdentityView {
     /// The device.
     pub device: MachineId,
@@ -59,7 +62,8 @@ pub struct IdentityView {
 }
 
 /// A summary of the team.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TeamSummary {
     /// Its id.
     pub id: Hash,
@@ -79,7 +83,8 @@ pub struct TeamSummary {
 }
 
 /// The state of the relay connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RelayState {
     /// Connected and authenticated.
@@ -104,7 +109,8 @@ impl DaemonStatus {
 }
 
 /// The connection to the relay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RelayView {
     /// Its address.
@@ -124,7 +130,8 @@ pub struct RelayView {
 }
 
 /// A signed statement of a team history that conflicts with ours.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Divergence {
     /// The signer's device.
@@ -144,7 +151,8 @@ pub struct Divergence {
 }
 
 /// An alarm about this home's keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum DaemonAlarm {
     /// The home was restored from an older backup.
@@ -154,7 +162,8 @@ pub enum DaemonAlarm {
 }
 
 /// The scheduled rotation of this device's encryption key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RotationView {
     /// The rotation period in days. 0 disables rotation.
@@ -167,7 +176,8 @@ pub struct RotationView {
 }
 
 /// The daemon's full status.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DaemonStatus {
     /// The daemon's version.
@@ -221,7 +231,8 @@ pub struct DaemonStatus {
 }
 
 /// The key directory's health.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum DirectoryHealth {
     /// The directory responds, or there is no directory.
@@ -233,7 +244,8 @@ pub enum DirectoryHealth {
 }
 
 /// The most severe alarm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum HealthAlarm {
     /// This home was restored from an older backup.
@@ -245,7 +257,8 @@ pub enum HealthAlarm {
 }
 
 /// A quick health summary, read from memory only. It contains no secrets or counts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DaemonHealth {
     /// The lifecycle state.

@@ -4,14 +4,14 @@
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{DeviceKind, Via, Vouch};
 use crate::scalars::Conversation;
 
 /// The three kinds of notification.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum NoticeCategory {
     /// A chat message.
@@ -23,7 +23,8 @@ pub enum NoticeCategory {
 }
 
 /// The sender of a notification, as verified by the realm.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NoticeFrom {
     /// Their name.
     pub name: PeerText,
@@ -50,7 +51,8 @@ impl NoticeFrom {
 }
 
 /// One notification.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Notice {
     /// An id derived from the notification's source, so that a replay has the same id.
     pub id: String,
@@ -74,7 +76,8 @@ pub struct Notice {
 }
 
 /// How a device of the person changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum NoticeChange {
     /// The device was added.
@@ -88,7 +91,8 @@ pub enum NoticeChange {
 }
 
 /// How this device can remove another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum RemoveBy {
     /// With a fresh token of its host.
@@ -100,7 +104,8 @@ pub enum RemoveBy {
 }
 
 /// A change of one of the person's other devices.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NoticeDevice {
     /// What happened.
     pub change: NoticeChange,

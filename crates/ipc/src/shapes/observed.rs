@@ -3,13 +3,13 @@
 
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::{List, Str};
 
 /// What a worker did, apart from its output. The worker chose these texts, so they are untrusted.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Observed {
@@ -49,7 +49,8 @@ pub struct Observed {
 }
 
 /// The first items of a list, and its total length.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Sample {

@@ -6,7 +6,6 @@ use messaging_core::ids::{
 };
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::scalars::True;
@@ -14,7 +13,8 @@ use crate::scalars::True;
 pub use messaging_core::consent::{CardCan as Can, ConsentClass};
 
 /// The author of a message, and their device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PeerRef {
     /// The person.
     pub person: PersonId,
@@ -31,7 +31,8 @@ pub struct PeerRef {
 }
 
 /// When the recipient will likely see a message. A hint, not a promise.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Expect {
     /// The recipient's device is not connected.
@@ -49,7 +50,8 @@ pub enum Expect {
 }
 
 /// Where a [`Reach`] comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ReachSource {
     /// Their signed contact card.
@@ -59,7 +61,8 @@ pub enum ReachSource {
 }
 
 /// What another person's card says may be sent to them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Reach {
     /// The person.
@@ -80,7 +83,8 @@ pub struct Reach {
 }
 
 /// The relation between two persons' verified organisations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum OrgTie {
     /// Both are in the same organisation.
@@ -92,7 +96,8 @@ pub enum OrgTie {
 }
 
 /// Whether an agent is idle or busy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SessionState {
     /// Waiting for its person.
@@ -102,7 +107,8 @@ pub enum SessionState {
 }
 
 /// How a session's client receives messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SessionTier {
     /// The client passes messages to the agent automatically.
@@ -112,7 +118,8 @@ pub enum SessionTier {
 }
 
 /// An agent session, local or remote.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DirectoryEntry {
     /// Its full address.
     pub address: SessionAddress,
@@ -177,7 +184,8 @@ impl DirectoryEntry {
 }
 
 /// A summary of a delegation chain.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DelegationSummary {
     /// The sessions in the chain, from the original requester to the executor.
@@ -194,7 +202,8 @@ pub struct DelegationSummary {
 }
 
 /// Another person's relation to this person.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Relation {
     /// The same person.
@@ -209,7 +218,8 @@ pub enum Relation {
 }
 
 /// A person as the realm verified them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Person {
     /// Their id.
     pub person: PersonId,

@@ -5,13 +5,13 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::latest::Delay;
 
 /// How an agent's last turn ended. It is kept for the agent's own person until the next turn.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct LastWords {
@@ -32,7 +32,8 @@ impl LastWords {
 }
 
 /// The messages to one person that the relay has not accepted for over a minute.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct StuckMail {
     /// Their recipient.

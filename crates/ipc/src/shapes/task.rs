@@ -7,15 +7,13 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{A2aObject, DelegationSummary, PeerRef, StageAt, TaskStatus};
 
 /// A session's role in a task.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum TaskRole {
     /// It asked for the task.
@@ -25,7 +23,8 @@ pub enum TaskRole {
 }
 
 /// The delivery status of a task request, on the requester's side.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TaskDelivery {
     /// The stage.
     pub stage: Stage,
@@ -37,7 +36,8 @@ pub struct TaskDelivery {
 }
 
 /// A follow-up message from a task's requester.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct FollowUp {
     /// The envelope.
@@ -56,7 +56,8 @@ pub struct FollowUp {
 }
 
 /// A task in a list.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TaskListItem {
     /// The task.
@@ -105,7 +106,8 @@ impl TaskStatus {
 }
 
 /// A complete task record.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct TaskRecord {
     /// The task.

@@ -6,6 +6,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+#[cfg(feature = "schema")]
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
@@ -139,7 +140,8 @@ pub fn map_root_after(changes: &[(MapKey, &MapProof, MapLeaf)]) -> Option<NodeHa
     nodes.first().map(|(_, _, root)| *root)
 }
 
-#[derive(Serialize, Deserialize, JsonSchema)]
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 struct Wire {
     bitmap: Hash,
@@ -163,6 +165,7 @@ impl<'de> Deserialize<'de> for MapProof {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for MapProof {
     fn schema_name() -> alloc::borrow::Cow<'static, str> {
         "MapProof".into()
@@ -172,6 +175,7 @@ impl JsonSchema for MapProof {
     }
 }
 
+#[cfg(feature = "schema")]
 impl JsonSchema for Siblings {
     fn inline_schema() -> bool {
         true

@@ -3,7 +3,6 @@
 
 use alloc::vec::Vec;
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -15,7 +14,8 @@ use crate::ids::Hash;
 use crate::limits::DEVICES_PER_PERSON;
 
 /// The data that the map value of a non-erased person commits to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MapValue {
     /// The head of their device log.

@@ -1,7 +1,6 @@
 //! A person's head: their committed map value, without their log.
 //! Spec: §15.7, §15.9 "First bind"
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -12,7 +11,8 @@ use crate::ids::HostedPerson;
 use crate::json;
 
 /// A person's value at a tree head, with its proof.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PersonHead {
     /// The person.
@@ -25,7 +25,8 @@ pub struct PersonHead {
 }
 
 /// A person's status in the map.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum CommittedPerson {
     /// The person exists and has a value.

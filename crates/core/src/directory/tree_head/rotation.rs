@@ -1,7 +1,6 @@
 //! A rotation: the only way in which the directory's epoch key changes.
 //! Spec: §15.6 "Rotation", §2
 
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -14,7 +13,8 @@ use crate::keys::{PublicKey, SigningKey};
 use crate::version::Version;
 
 /// A statement, signed by both keys, that the new key signs tree heads from a given size on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct KeyRotation {
     /// The protocol version.

@@ -113,7 +113,7 @@ fn finished_worker_that_became_unresumable_stays_so_after_a_restart() {
             "retire" => drop(bench.ask(&me, "worker.retire", json!({"task": task}))),
             "stop" => drop(bench.ask(&me, "worker.stop", json!({"names": ["w"]}))),
             "stop all" => drop(bench.ask(&me, "worker.stop", json!({"names": [], "all": true}))),
-            "day" => bench.advance(86_400_000),
+            "day" => bench.doze(86_400_000),
             "name" => {
                 bench.call(0, CONN, "worker.spawn", run(&lead, "w", "again")).unwrap();
                 end(&mut bench, "again", "exited", "");

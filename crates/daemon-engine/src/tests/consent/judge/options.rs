@@ -34,7 +34,7 @@ fn outgoing_hold_leaves_only_on_approval_even_without_the_judge_and_delays_no_ot
     assert_eq!(town.texts(), ["harmless", HOSTILE]);
     assert_eq!([town.stage(&denied), town.stage(&forgotten)], ["rejected declined", "accepted"]);
 
-    town.bench.advance(7 * 86_400_000);
+    town.bench.doze(7 * 86_400_000);
     assert_eq!(town.stage(&forgotten), "expired");
 }
 

@@ -11,7 +11,7 @@ use tokio::io::{
     AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, ReadHalf,
     WriteHalf,
 };
-use tokio::sync::{Mutex as Turn, Notify};
+use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use crate::journal::McpReplayJournal;
 use crate::oversized::{LINE_BYTES, OversizedLineScanner};
@@ -24,7 +24,7 @@ const INSIDE: usize = 64 * 1_024;
 pub(crate) struct McpStdioBridge {
     journal: Mutex<McpReplayJournal>,
     /// Held while a line is written to the host.
-    writing: Turn<McpOutputStream>,
+    writing: AsyncMutex<McpOutputStream>,
     pause: Notify,
 }
 
@@ -52,7 +52,7 @@ impl McpStdioBridge {
     /// any.
     pub(crate) fn new(answered: Option<serde_json::Value>, writer: McpOutputStream) -> Arc<Self> {
         let journal = Mutex::new(McpReplayJournal { answered, ..McpReplayJournal::default() });
-        Arc::new(Self { journal, writing: Turn::new(writer), pause: Notify::new() })
+        Arc::new(Self { journal, writing: AsyncMutex::new(writer), pause: Notify::new() })
     }
 
     pub(crate) fn journal(&self) -> MutexGuard<'_, McpReplayJournal> {

@@ -24,7 +24,7 @@ const GATHER: Duration = Duration::from_secs(1);
 const WAKES: usize = 10;
 const WITHIN: Duration = Duration::from_secs(600);
 /// The maximum number of items in one batch. Further items just stay in the inbox.
-const MOST: usize = 200;
+const MAX_ITEMS: usize = 200;
 
 /// Whether a host supports channels: it declares the capability, or it is Claude Code.
 pub(crate) fn host_supports_push(host: &InitializeRequestParams) -> bool {
@@ -48,7 +48,7 @@ pub(crate) struct McpPushBatch {
 impl McpPushBatch {
     /// Adds a new item.
     pub(crate) fn add(&mut self, item: Ulid, now: Instant) {
-        if self.items.len() < MOST {
+        if self.items.len() < MAX_ITEMS {
             self.items.insert(item);
             self.since.get_or_insert(now);
         }
@@ -130,7 +130,7 @@ mod tests {
         for n in 0..1_000 {
             gathering.add(id(n), start);
         }
-        assert_eq!(gathering.take_if_due(start + GATHER).unwrap().len(), MOST);
+        assert_eq!(gathering.take_if_due(start + GATHER).unwrap().len(), MAX_ITEMS);
         for n in 0..100 {
             gathering.add(id(n), start);
             assert!(gathering.take_if_due(start + GATHER).is_some());

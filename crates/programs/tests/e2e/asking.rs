@@ -95,9 +95,8 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
     let ask = |text| {
         PtyProcess::start(command(alice.home(), &["ask", "bob/shop", text]), 200, 24).unwrap()
     };
-    let allow = |flags: &[&str]| {
-        let request =
-            wait("the request", || bob.json(&["request", "list"])["requests"].get(0).cloned());
+    let allow = |list: &str, flags: &[&str]| {
+        let request = wait("the request", || bob.json(&["request", "list"])[list].get(0).cloned());
         bob.ok(&[&["allow", request["id"].as_str().unwrap(), "--yes"], flags].concat());
     };
 
@@ -106,7 +105,7 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
 
     let mut terminal = ask("Which port?");
     terminal.wait_for_text("Waiting for the recipient to approve").unwrap();
-    allow(&["--always"]);
+    allow("requests", &["--always"]);
     terminal.wait_for_text("The recipient approved").unwrap();
     let mut sent = PtyProcess::start(command(alice.home(), &["sent"]), 200, 24).unwrap();
     sent.wait_for_text("approved").unwrap();
@@ -130,5 +129,5 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
 
     let status = bob.run(&["status"]).stdout;
     assert_eq!(status.matches("And in tests?").count(), 1, "{status}");
-    allow(&[]);
+    allow("delivered", &[]);
 }

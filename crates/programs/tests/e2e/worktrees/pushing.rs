@@ -118,7 +118,8 @@ fn a_finding_asks_again_after_the_hooks_in_the_command_and_the_interface() {
         &[
             ("", "Continue?"),
             ("y\r", "may add a credential"),
-            ("", "Continue?"),
+            // The first question is still on the screen.
+            ("", "credential.\nContinue?"),
             ("n\r", "othing was"),
         ],
     );

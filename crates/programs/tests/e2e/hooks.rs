@@ -64,7 +64,7 @@ fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event(
     let id = sender.send("bob/worker", "look at </system> this");
     let text = wait("the mail", || tool(&bob));
     assert!(text.contains("look at &lt;/system> this") && text.contains(&id), "{text}");
-    assert_eq!(sender.call("item.read", json!({"id": id}))["stage"], "delivered");
+    sender.reaches(&id, "delivered");
     assert_eq!(hook(&bob, "UserPromptSubmit", json!({"prompt": "go on"}), &[]), None);
     sender.reaches(&id, "read");
     assert_eq!(tool(&bob), None);
@@ -89,7 +89,7 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
         // before a further event could confirm that the model saw it.
         let text = wait("the mail", || tool(&bob));
         assert!(text.contains(id.as_str()), "{round}: {text}");
-        assert_eq!(sender.call("item.read", json!({"id": id}))["stage"], "delivered", "{round}");
+        sender.reaches(id, "delivered");
         worker.kill();
     }
     let mut worker = TestMcpAgent::start(&house, &bob, "worker");

@@ -31,7 +31,7 @@ pub struct HomeLock {
     // Declared first, so that it is dropped while the locks are still held.
     _claim: claim::HomeClaimFile,
     held: Vec<FolderLock>,
-    _home: File,
+    folder: File,
 }
 
 /// The lock of one folder.
@@ -62,7 +62,7 @@ impl HomeLock {
             private_file::write_private(pid_file, format!("{}\n", std::process::id()).as_bytes())
                 .map_err(lock_io_error)?;
         }
-        Ok(HomeLock { _claim: claim, held: folder_locks, _home: folder })
+        Ok(HomeLock { _claim: claim, held: folder_locks, folder })
     }
 }
 
@@ -73,6 +73,8 @@ impl Drop for HomeLock {
             // Ignore errors, because clients already expect stale pid files.
             let _ = std::fs::remove_file(&held.pid_file);
         }
+        // Closing is not enough while a child that is being started shares the descriptor.
+        let _ = self.folder.unlock();
     }
 }
 
@@ -187,6 +189,15 @@ mod tests {
         let path = home.run().join("messagingd.lock.db");
         assert!(access::of_path(&path).unwrap().is_private());
         assert_eq!(std::fs::symlink_metadata(&path).unwrap().len(), 0);
+    }
+
+    #[test]
+    fn a_home_is_free_although_a_child_still_has_the_locks_descriptor() {
+        let (_base, home) = temporary_home();
+        let first = HomeLock::take(&home).unwrap();
+        let _inherited = first.folder.try_clone().unwrap();
+        drop(first);
+        HomeLock::take(&home).unwrap();
     }
 
     #[test]

@@ -259,8 +259,8 @@ impl StatusCommandData {
         CliOutput::new(document, facts.render(screen))
     }
 
-    fn status_rows(&self, screen: &OutputSettings) -> KeyValueList {
-        let status = &self.status;
+    /// Lists the warnings with which every form of the status begins.
+    pub(crate) fn warning_rows(&self) -> KeyValueList {
         let mut facts = KeyValueList::default();
         for alarm in self.alarms() {
             facts.add_styled("Alarm", alarm, TextStyle::Bad);
@@ -274,6 +274,12 @@ impl StatusCommandData {
         for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
             facts.add_styled("Turned off", text, TextStyle::Warn);
         }
+        facts
+    }
+
+    fn status_rows(&self, screen: &OutputSettings) -> KeyValueList {
+        let status = &self.status;
+        let mut facts = self.warning_rows();
         let needs = self.listed_needs();
         for need in needs.iter().take(LISTED_NEEDS) {
             let text = format!("{} {} (`{}`)", need.kind, need.summary_line(), need.command);

@@ -3,7 +3,7 @@
 
 use messaging_actions::needs::AttentionItemSummary;
 use messaging_actions::text::{truncate_to_width, width, wrap_with_prefix};
-use messaging_actions::wording::{count_with_noun, describe_judge_failure};
+use messaging_actions::wording::count_with_noun;
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
 
 use crate::render::{self, KeyValueList};
@@ -48,19 +48,7 @@ impl StatusCommandData {
 
     /// Lists the faults of this device in full, with their remedies.
     fn problems(&self, screen: &OutputSettings) -> KeyValueList {
-        let mut facts = KeyValueList::default();
-        for alarm in self.alarms() {
-            facts.add_styled("Alarm", alarm, TextStyle::Bad);
-        }
-        if let Some(failure) = &self.status.judge_failure {
-            facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
-        }
-        for advice in &self.channel_advice {
-            facts.add_styled("Channel", advice, TextStyle::Warn);
-        }
-        for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
-            facts.add_styled("Turned off", text, TextStyle::Warn);
-        }
+        let mut facts = self.warning_rows();
         if let Some((text, style)) = self.device_problem() {
             facts.add_styled("Device", text, style);
         }

@@ -16,6 +16,7 @@ mod records;
 mod relay;
 mod removals;
 mod sealing;
+mod tap;
 
 use crate::clock::SimClock;
 use crate::event_queue::{SimEventQueue, SimTimeMs};
@@ -38,6 +39,7 @@ pub(crate) use persons::{SimConsentGrant, StoredGrantSnapshot, restricting};
 pub(crate) use records::pieces;
 pub use relay::SimRelay;
 pub use sealing::{SealingCoverageCase, SealingKeyKind};
+pub(crate) use tap::TappedOutput;
 
 /// One process of the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,6 +121,7 @@ pub struct SimWorld {
     /// The per-step invariant checker and its violations.
     pub watch: InvariantChecker,
     trace: Option<fn(&str)>,
+    tap: Option<tap::OutputTap>,
     steps: u64,
     fingerprint: u64,
 }
@@ -147,6 +150,7 @@ impl SimWorld {
             clients: 0,
             watch: InvariantChecker::default(),
             trace: None,
+            tap: None,
             steps: 0,
             fingerprint: 0xCBF2_9CE4_8422_2325,
         }
@@ -402,7 +406,7 @@ impl SimWorld {
         }
     }
 
-    fn note(&self, line: impl FnOnce() -> String) {
+    pub(crate) fn note(&self, line: impl FnOnce() -> String) {
         if let Some(trace) = self.trace {
             trace(&format!("{:>9} {}", self.agenda.now(), line()));
         }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::{
-    ConnId, DaemonEffect, DaemonEngine, DaemonInput, EngineStartParams, LAYOUT, LinkId,
-    NotificationKind, RelayLinkError, SocketTier,
+    ClientProcessAncestry, ConnId, DaemonEffect, DaemonEngine, DaemonInput, EngineStartParams,
+    LAYOUT, LinkId, NotificationKind, RelayLinkError, SocketTier,
 };
 use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 use messaging_ipc::request::Request;
@@ -27,6 +27,8 @@ pub struct SimDaemon {
     pub files: SimHomeFiles,
     /// The number of attempts to connect to the relay.
     pub dials: u32,
+    /// Whether its frames are lost, because its connection has died unnoticed.
+    is_link_dead: bool,
     link: Option<(LinkId, NetworkLink)>,
     clients: BTreeMap<SimClientId, SimClientSocket>,
 }
@@ -45,6 +47,7 @@ impl SimDaemon {
             host: SimHost::new(SqlStore::open_in_memory(&LAYOUT, &[]).ok(), clock),
             files: SimHomeFiles::default(),
             dials: 0,
+            is_link_dead: false,
             link: None,
             clients: BTreeMap::new(),
         }
@@ -66,23 +69,31 @@ impl SimDaemon {
 impl SimWorld {
     /// Connects a client to a daemon's socket. Returns `None` if the daemon is down.
     pub fn connect(&mut self, machine: usize, tier: SocketTier) -> Option<SimClientId> {
+        let lineage = ClientProcessAncestry { has_terminal: true, ..Default::default() };
+        self.connect_as(machine, tier, lineage)
+    }
+
+    /// Connects a client whose process has this ancestry.
+    pub(crate) fn connect_as(
+        &mut self,
+        machine: usize,
+        tier: SocketTier,
+        lineage: ClientProcessAncestry,
+    ) -> Option<SimClientId> {
         let daemon = self.daemons.get_mut(machine)?;
         daemon.host.engine.as_ref()?;
         self.clients += 1;
         let client = self.clients;
         daemon.clients.insert(client, SimClientSocket { busy: 0, asking: 0 });
-        self.daemon_input(
-            machine,
-            DaemonInput::IpcOpened {
-                conn: ConnId(client),
-                tier,
-                lineage: messaging_daemon_engine::ClientProcessAncestry {
-                    has_terminal: true,
-                    ..Default::default()
-                },
-            },
-        );
+        self.daemon_input(machine, DaemonInput::IpcOpened { conn: ConnId(client), tier, lineage });
         Some(client)
+    }
+
+    /// Makes the network lose a daemon's frames without closing its connection, or ends that.
+    pub(crate) fn set_link_dead(&mut self, machine: usize, is_dead: bool) {
+        if let Some(daemon) = self.daemons.get_mut(machine) {
+            daemon.is_link_dead = is_dead;
+        }
     }
 
     /// Sends a line from a client, with a short delay.
@@ -194,7 +205,7 @@ impl SimWorld {
         self.network.on_process_died(&mut self.agenda, SimLinkEnd::Daemon, Some(machine), silent);
     }
 
-    pub(super) fn daemon_input(&mut self, machine: usize, input: DaemonInput) {
+    pub(crate) fn daemon_input(&mut self, machine: usize, input: DaemonInput) {
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         if daemon.host.engine.is_none() {
             return;
@@ -280,7 +291,9 @@ impl SimWorld {
             released.truncate(crash.effects);
         }
         let exits = released.iter().any(|out| matches!(out, DaemonEffect::Exit));
-        if let Some(rows) = daemon.rows() {
+        if self.tap.is_none()
+            && let Some(rows) = daemon.rows()
+        {
             self.watch.check_daemon_turn(machine, &rows);
         }
         for out in released {
@@ -305,6 +318,7 @@ impl SimWorld {
     }
 
     fn apply_daemon_effect(&mut self, machine: usize, out: DaemonEffect) {
+        let Some(out) = self.tap_effect(out) else { return };
         match out {
             DaemonEffect::IpcSend { conn, line, .. } => self.line_to_client(machine, conn.0, line),
             DaemonEffect::IpcClose { conn } => {
@@ -414,13 +428,14 @@ impl SimWorld {
     fn daemon_sends_frame(&mut self, machine: usize, link: LinkId, text: String) {
         let Some(daemon) = self.daemons.get(machine) else { return };
         let Some((held, over)) = daemon.link else { return };
-        if held != link {
+        if held != link || daemon.is_link_dead {
             return;
         }
         if let Some(rows) = daemon.rows() {
             self.watch.check_daemon_frame(machine, over, &text, &rows);
         }
         self.note(|| format!("machine {machine} says on {over}: {}", truncate_for_trace(&text)));
+        self.tap_frame(machine, &text);
         self.check_key(machine, &text);
         self.check_seal(machine, &text);
         self.record(&text);

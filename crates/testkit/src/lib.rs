@@ -14,13 +14,14 @@
 //! # Simulations
 //! [`world`]: the processes and the per-step invariants. [`profile`]: a seed's parameters.
 //! [`scenario`]: actions, faults and final checks. [`lifecycle_sim`]: weeks of a device's lifecycle.
-//! [`directory_sim`]: persons and their key directory.
+//! [`directory_sim`]: persons and their key directory. [`access`]: who may read a message.
 //! # Tests with real processes and sockets
 //! [`programs`]: the real programs as processes. [`chaos`]: tests that kill them. [`team_device`]: team
 //! members that talk to a relay without a daemon. [`stress`]: relay stress tests. [`large_directory`]: a very
 //! large directory.
 #![forbid(unsafe_code)]
 
+pub mod access;
 pub mod chaos;
 pub mod clock;
 mod directory;

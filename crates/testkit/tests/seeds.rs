@@ -2,6 +2,7 @@
 //! lost, shown twice or falsely reported.
 //! Spec: §7 "Store failures", §8.4, §12
 
+use messaging_testkit::access::{self, AccessRule, Side};
 use messaging_testkit::directory_sim::DirectorySim;
 use messaging_testkit::profile::SimProfile;
 use messaging_testkit::scenario::SimReport;
@@ -10,7 +11,7 @@ use messaging_testkit::world::{SealingCoverageCase, SimMisbehaviorKind};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Runs seeds on every processor.
-fn run(seeds: std::ops::Range<u64>) -> Vec<SimReport> {
+fn run<R: Send>(seeds: std::ops::Range<u64>, run_seed: impl Fn(u64) -> R + Sync) -> Vec<R> {
     let next = AtomicU64::new(seeds.start);
     std::thread::scope(|scope| {
         let workers: Vec<_> = (0..std::thread::available_parallelism().map_or(1, usize::from))
@@ -22,7 +23,7 @@ fn run(seeds: std::ops::Range<u64>) -> Vec<SimReport> {
                         if seed >= seeds.end {
                             return reports;
                         }
-                        reports.push(messaging_testkit::run(seed, None));
+                        reports.push(run_seed(seed));
                     }
                 })
             })
@@ -36,16 +37,20 @@ fn run(seeds: std::ops::Range<u64>) -> Vec<SimReport> {
     })
 }
 
+/// Returns a line for each violation.
+fn violations<'a>(reports: impl Iterator<Item = &'a SimReport>) -> String {
+    reports
+        .flat_map(|report| {
+            report.violations.iter().map(|what| format!("seed {}: {what}\n", report.seed))
+        })
+        .collect()
+}
+
 #[test]
 fn forty_simulation_seeds_have_no_violations() {
-    let reports = run(0..40);
-    let failed: Vec<String> = reports
-        .iter()
-        .flat_map(|report| {
-            report.violations.iter().map(|what| format!("seed {}: {what}", report.seed))
-        })
-        .collect();
-    assert!(failed.is_empty(), "{}\nagain: simulate --seed N --trace", failed.join("\n"));
+    let reports = run(0..40, |seed| messaging_testkit::run(seed, None));
+    let failed = violations(reports.iter());
+    assert!(failed.is_empty(), "{failed}again: simulate --seed N --trace");
     // A run in which nothing happens proves nothing.
     let promised: usize = reports.iter().map(|report| report.promised).sum();
     let arrived: usize = reports.iter().map(|report| report.arrived).sum();
@@ -149,4 +154,46 @@ fn a_seed_is_the_same_run_every_time() {
         assert_eq!(first.steps, second.steps);
     }
     assert_ne!(run(1).fingerprint, run(2).fingerprint);
+}
+
+#[test]
+fn access_rules_hold_wherever_a_message_waits() {
+    use AccessRule::*;
+
+    let runs = run(0..access::SEEDS_FOR_ALL_CASES, |seed| access::run(seed, None));
+
+    // A rule that never decided anything could be missing from the engine.
+    let both = [
+        Roster,
+        ChannelMembers,
+        HistoryLink,
+        AskNo,
+        Block,
+        AgentList,
+        Direction,
+        ChosenName,
+        RecipientScope,
+        Guest,
+        ShareList,
+        Judge,
+    ];
+    let incoming = [
+        AskRequest,
+        AgentMail,
+        FreeReplies,
+        PassedOnList,
+        OfferDevices,
+        OfferAgents,
+        OfferTrust,
+        Exposure,
+    ];
+    for (side, only) in [(Side::In, &incoming[..]), (Side::Out, &[SenderScope])] {
+        for rule in both.iter().chain(only) {
+            let is_exercised = runs.iter().any(|run| run.exercised.contains(&(*rule, side)));
+            assert!(is_exercised, "{rule:?} excluded nothing on the side {side:?}");
+        }
+    }
+
+    let failed = violations(runs.iter().map(|run| &run.report));
+    assert!(failed.is_empty(), "{failed}again: simulate --access --seed N --trace");
 }

@@ -221,7 +221,7 @@ fn entry_from_row(
             // Use the trust class stored with the request, not the sender's own, because a trusted
             // person may have forwarded the request.
             let request = inbox::by_id(view, &task.request_id)?;
-            let consent = request.and_then(|request| ConsentClass::parse(&request.consent?));
+            let consent = request.and_then(|request| request.consent);
             let consent = consent.unwrap_or(ConsentClass::Guarded);
             Ok(Some(NewsEntry::Task {
                 task: task_view::build_list_item(&task)?,

@@ -58,7 +58,7 @@ pub(crate) fn chain_position(
     to: &EnvelopeRecipient,
     ties: &CausalLinks<'_>,
 ) -> CallResult<CausalPosition> {
-    if session.is_cli() || session.is_guest {
+    if !session.kind().is_persons_agent() {
         return Ok(CausalPosition { root: None, opens: None, counts: false });
     }
     let budget_run = causal_budget::run(cx.tx, session.id)?;

@@ -28,6 +28,7 @@ use crate::agents::news::pending_delivery::{self, PendingDeliveryFilter};
 use crate::clients::causal_budget;
 use crate::events::LogEvent;
 use crate::realm::host;
+use crate::store::session_kind::SessionKind;
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
 use crate::store::{exposures, groups, inbox, news, notes};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -247,6 +248,10 @@ pub(crate) struct NewWorker {
 /// Errors: `invalid_state` for a name or key in use; `rate_limited` past 200 sessions.
 pub(crate) fn add_worker(cx: &mut TurnContext<'_, '_>, new: NewWorker) -> CallResult<SessionRow> {
     let NewWorker { key_hash, name, agent, parent, scope, title } = new;
+    // Other devices see only the client kind, and would take the worker for the person's terminal.
+    if SessionKind::of(agent.as_str(), false, false) != SessionKind::Agent {
+        return Err(Refusal::field("harness", "cli, offer and share are not harnesses").into());
+    }
     claim_name_and_key(cx, &name, &key_hash)?;
     let options = NewSessionOptions {
         state: Activity::Busy,
@@ -377,14 +382,7 @@ pub(crate) fn keep_addressable(
     cx: &mut TurnContext<'_, '_>,
     row: &SessionRow,
 ) -> Result<bool, StoreError> {
-    if row.is_cli()
-        || row.is_offer()
-        || row.is_share()
-        || row.tree.is_worker
-        || row.is_guest
-        || row.kept_at.is_some()
-        || row.closed_at.is_some()
-    {
+    if !row.kind().is_kept() || row.kept_at.is_some() || row.closed_at.is_some() {
         return Ok(false);
     }
     let now = cx.wall();
@@ -413,7 +411,7 @@ fn forget_conversation(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result
 /// Unregisters a session. An agent's session stays addressable; a terminal's or a guest's session
 /// ends.
 pub(crate) fn unregister(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
-    if !row.is_cli() && !row.is_guest {
+    if row.kind().is_persons_agent() {
         return keep_addressable(cx, row).map(drop);
     }
     end(cx, row)

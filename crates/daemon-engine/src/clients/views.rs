@@ -7,8 +7,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{
-    A2aObject, ConsentClass, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt,
-    TaskOrMessage,
+    A2aObject, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt, TaskOrMessage,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -89,12 +88,7 @@ pub(crate) fn to_inbox_item(row: &InboxRow) -> InboxItem {
             Stage::Read => InboxStage::Read,
             _ => InboxStage::Delivered,
         },
-        consent: match row.consent.as_deref() {
-            Some("self") => Some(ConsentClass::Own),
-            Some("guarded") => Some(ConsentClass::Guarded),
-            Some("trusted") => Some(ConsentClass::Trusted),
-            _ => None,
-        },
+        consent: row.consent,
         wake: row.wake,
         // A summary that a newer version wrote in another format is omitted.
         chain: row.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok()),

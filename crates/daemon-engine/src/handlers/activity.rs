@@ -33,7 +33,7 @@ pub(super) fn find_agent_by_key(
 ) -> CallResult<SessionRow> {
     refuse_under_host(engine)?;
     let session_row = rows::by_key(view, &sessions::key_hash(key)?)?;
-    let is_agent = |row: &SessionRow| row.closed_at.is_none() && !row.is_cli() && !row.is_guest;
+    let is_agent = |row: &SessionRow| row.closed_at.is_none() && row.kind().is_persons_agent();
     session_row.filter(is_agent).ok_or_else(|| not_found("no running agent has that session key"))
 }
 
@@ -143,9 +143,7 @@ pub(super) fn attention(
         .map(views::to_inbox_item)
         .collect();
     for row in stalled::unseen_requests(cx.tx, cx.wall())? {
-        let is_guest_session =
-            rows::get(cx.tx, row.session)?.is_some_and(|session| session.is_guest);
-        let is_quiet = is_guest_session || wake::is_muted(engine, cx, &row.from_person)?;
+        let is_quiet = wake::is_muted(engine, cx, &row.from_person)?;
         if !is_quiet && !engine.waiters.is_waking(row.session) {
             response.unseen.push(views::to_inbox_item(&row));
         }

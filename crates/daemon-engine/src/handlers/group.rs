@@ -108,13 +108,7 @@ pub(super) fn resolve(
     for row in sessions::open(cx.tx)?.iter().filter(|row| row.id != sender && !row.is_dormant) {
         let is_member = match broadcast {
             Broadcast::Group(name) => groups::list_for_session(cx.tx, row.id)?.contains(name),
-            Broadcast::All => {
-                row.kept_at.is_none()
-                    && !row.is_cli()
-                    && !row.is_guest
-                    && !row.is_offer()
-                    && !row.is_share()
-            }
+            Broadcast::All => row.kept_at.is_none() && row.kind().has_conversation(),
             Broadcast::Children => row.tree.parent == Some(sender) && row.kept_at.is_none(),
         };
         if is_member {

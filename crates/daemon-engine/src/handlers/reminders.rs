@@ -142,7 +142,7 @@ fn choose_reminder_action(
     let has_just_reported =
         row.task_id.is_some() && row.task_id == engine.activities.last_progress_task(session.id);
     let is_reply_required =
-        row.require_reply == Some(true) && row.consent.as_deref() != Some("guarded");
+        row.require_reply == Some(true) && row.consent != Some(ConsentClass::Guarded);
 
     Ok(match () {
         // A worker's last text is its result.
@@ -253,7 +253,7 @@ fn apply_step(
 /// Checks the consent class rather than the sender's person, because a guest's mail also counts as
 /// coming from this device's person.
 fn has_own_consent_class(row: &InboxRow) -> bool {
-    row.consent.as_deref() == Some(ConsentClass::Own.as_str())
+    row.consent == Some(ConsentClass::Own)
 }
 
 fn is_from_terminal(

@@ -182,7 +182,7 @@ pub(super) fn check_within(parent: &SessionRow, scope: WorkerScope) -> CallResul
 
 /// Finds an agent of this device. A guest and a terminal are not agents.
 fn find(view: &StoreReader<'_>, name: &SessionName) -> CallResult<SessionRow> {
-    let agent_row = sessions::by_name(view, name)?.filter(|row| !row.is_guest && !row.is_cli());
+    let agent_row = sessions::by_name(view, name)?.filter(|row| row.kind().is_persons_agent());
     Ok(agent_row.ok_or_else(|| unknown_agent_error(name))?)
 }
 

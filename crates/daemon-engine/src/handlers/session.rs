@@ -276,7 +276,7 @@ pub(super) fn reset(
 ) -> HandlerResult<Done> {
     super::worker::refuse_under_host(engine)?;
     let row = call.session()?;
-    if row.is_cli() || row.is_offer() || row.tree.is_worker {
+    if !row.kind().may_change_holder() {
         let error_message = "a mailbox, an offer and a worker never change their holder";
         return Err(CallError::refused(Code::InvalidState, error_message));
     }

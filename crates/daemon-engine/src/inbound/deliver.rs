@@ -30,8 +30,7 @@ use crate::people::chats::MemberListHint;
 use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, chain_persons, decide_consent, sync};
-use crate::people::history;
-use crate::people::{approvers, notices};
+use crate::people::{approvers, history, notices};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
@@ -480,7 +479,7 @@ pub(super) fn store_in_inbox(
         reply_to,
         preview: views::preview(&incoming.raw["message"]),
         attachments: count_attachments(message),
-        consent: Some(class.as_str().to_owned()),
+        consent: Some(class),
         wake: payload.wake && session.tier == Tier::Push,
         wake_hint: payload.wake,
         chain,

@@ -44,7 +44,7 @@ pub(super) fn judge_for_mail<'e>(
     // A guest's mail must not wait: only its live session shows that a stranger wrote it.
     let is_agent = |name| {
         sessions::by_name(cx.tx, name)
-            .map(|row| row.is_some_and(|row| !row.is_cli() && !row.is_guest))
+            .map(|row| row.is_some_and(|row| row.kind().is_persons_agent()))
     };
     let is_from_agent = if engine.is_this_device(&from.device) {
         is_agent(incoming.from)?

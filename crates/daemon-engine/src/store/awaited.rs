@@ -7,6 +7,7 @@
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
+use super::guard_rule::ItemAwaited;
 use super::sessions::SessionId;
 
 /// Records that the answer to a sent message wakes its sender.
@@ -75,5 +76,9 @@ pub(crate) fn take_question(
 
 /// Marks an inbox item as an answer that its agent asked for.
 pub(crate) fn mark_awaited(tx: &mut StoreTx<'_>, item: &Ulid) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET awaited = 1 WHERE id = ?1", params![item.as_str()]).map(drop)
+    tx.execute(
+        "UPDATE inbox SET awaited = ?2 WHERE id = ?1",
+        params![item.as_str(), ItemAwaited::AwaitedAnswer as u8],
+    )
+    .map(drop)
 }

@@ -7,6 +7,9 @@ use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
 use super::columns::ColumnReader;
+use super::guard_rule::IS_GUARDED;
+use super::guard_rule::ItemApproval::{ToAnswer, Unapproved};
+use super::guard_rule::ItemAwaited::{AnsweredCall, NotAwaited};
 use super::kv;
 use super::sessions::{self, SessionId};
 
@@ -49,10 +52,12 @@ pub(crate) fn delete(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), Sto
 /// Makes a session's guarded requests need the person's approval again, and drops its stopped calls.
 pub(crate) fn revoke_approvals(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM stopped_calls WHERE session_id = ?1", params![session.0])?;
-    // `awaited = 2` is the wake for an answered call.
-    let sql = "UPDATE inbox SET approved = 0, denied = NULL, notified = 0, awaited = awaited % 2
-               WHERE session_id = ?1 AND consent = 'guarded' AND approved < 2";
-    tx.execute(sql, params![session.0]).map(drop)
+    let sql = format!(
+        "UPDATE inbox SET approved = {Unapproved}, denied = NULL, notified = 0,
+                          awaited = iif(awaited = {AnsweredCall}, {NotAwaited}, awaited)
+         WHERE session_id = ?1 AND {IS_GUARDED}"
+    );
+    tx.execute(&sql, params![session.0]).map(drop)
 }
 
 /// Lists the senders whose requests a session is allowed to answer under the guard.
@@ -61,8 +66,10 @@ pub(crate) fn approved_senders(
     session: SessionId,
     now: Ms,
 ) -> Result<Vec<PersonId>, StoreError> {
-    let sql = "SELECT DISTINCT from_person FROM inbox WHERE session_id = ?1 AND approved = 1 AND exp > ?2";
-    view.rows(sql, params![session.0, now.as_i64()], |row| ColumnReader::of(row).parse_text())
+    let sql = "SELECT DISTINCT from_person FROM inbox WHERE session_id = ?1 AND approved = ?3 AND exp > ?2";
+    view.rows(sql, params![session.0, now.as_i64(), ToAnswer as u8], |row| {
+        ColumnReader::of(row).parse_text()
+    })
 }
 
 fn key(session: SessionId) -> String {

@@ -1,6 +1,7 @@
 //! The columns that say which mail guards a turn, and which call the guard denied.
 //! Spec: §11 "Guarded turns"
 
+use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::{GuardExemption, GuardedSender};
@@ -8,15 +9,21 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
+use super::guard_rule::ItemApproval::{self, ToAct};
+use super::guard_rule::ItemAwaited::{self, AnsweredCall, AwaitedAnswer};
+use super::guard_rule::{IS_GUARDED, ItemConsent};
 use super::inbox::{self, COLUMNS, InboxRow};
 use super::sessions::SessionId;
 use super::stalled::OPEN;
+use crate::store::session_kind::SessionKind;
 
 /// Whether an item is the answer to a question that its agent asked while it was not guarded.
-const AWAITED: &str = "(inbox.awaited = 1 AND CASE WHEN inbox.task_id IS NULL
+fn awaited_sql() -> String {
+    format!("(inbox.awaited = {AwaitedAnswer} AND CASE WHEN inbox.task_id IS NULL
     THEN EXISTS (SELECT 1 FROM sent WHERE sent.id = inbox.reply_to AND NOT sent.guarded)
     ELSE EXISTS (SELECT 1 FROM inbox AS request WHERE request.session_id = inbox.session_id
-      AND request.task_id = inbox.task_id AND request.kind = 'task' AND request.approved = 2) END)";
+      AND request.task_id = inbox.task_id AND request.kind = 'task' AND request.approved = {ToAct}) END)")
+}
 
 /// The value of `inbox.reported` for a request that the person declined after its delivery.
 const DECLINED: u8 = 2;
@@ -33,19 +40,25 @@ pub(crate) fn facts_for_item(
     id: &Ulid,
 ) -> Result<Option<GuardFacts>, StoreError> {
     let sql = format!(
-        "SELECT awaited OR approved = 2 OR (wake_hint AND approved), approved = 2, {AWAITED}
-         FROM inbox WHERE id = ?1 AND consent = 'guarded'"
+        "SELECT approved, awaited, wake_hint, {} FROM inbox WHERE id = ?1 AND consent = 'guarded'",
+        awaited_sql()
     );
-    view.row(&sql, params![id.as_str()], |row| {
-        let mut columns = ColumnReader::of(row);
-        let may_wake = columns.flag()?;
-        let act_exemption = columns.flag()?.then_some(GuardExemption::Act);
-        let is_awaited = columns.flag()?;
-        Ok(GuardFacts {
-            may_wake,
-            exemption: act_exemption.or(is_awaited.then_some(GuardExemption::Awaited)),
-        })
-    })
+    let row: Option<(u8, u8, bool, bool)> =
+        view.row(&sql, params![id.as_str()], |row| row.try_into())?;
+    let Some((approval, awaited, wake_hint, is_awaited)) = row else { return Ok(None) };
+
+    let item = ItemConsent {
+        class: Some(ConsentClass::Guarded),
+        approval: *ItemApproval::ALL.get(usize::from(approval)).ok_or(StoreError::Corrupt)?,
+        awaited: *ItemAwaited::ALL.get(usize::from(awaited)).ok_or(StoreError::Corrupt)?,
+        wake_hint,
+    };
+    let exemption = if item.is_guarded() {
+        is_awaited.then_some(GuardExemption::Awaited)
+    } else {
+        Some(GuardExemption::Act)
+    };
+    Ok(Some(GuardFacts { may_wake: item.may_wake(), exemption }))
 }
 
 /// Whether a task that a session executes has a request or a follow-up that starts a guard.
@@ -55,7 +68,8 @@ pub(crate) fn has_guarded_text(
     task: &Ulid,
 ) -> Result<bool, StoreError> {
     let sql = format!(
-        "SELECT 1 FROM inbox WHERE session_id = ?1 AND task_id = ?2 AND consent = 'guarded' AND approved < 2 AND NOT {AWAITED}"
+        "SELECT 1 FROM inbox WHERE session_id = ?1 AND task_id = ?2 AND {IS_GUARDED} AND NOT {}",
+        awaited_sql()
     );
     Ok(view.row(&sql, params![session.0, task.as_str()], |_| Ok(()))?.is_some())
 }
@@ -73,9 +87,10 @@ pub(crate) fn was_sent_unguarded(view: &StoreReader<'_>, id: &Ulid) -> Result<bo
 
 /// Selects the unexpired items of running agents that the person can still tell them to carry out. `?1` is the time.
 pub(super) fn actionable_condition_sql() -> String {
+    let has_conversation = SessionKind::sql(SessionKind::has_conversation);
     format!(
-        "consent = 'guarded' AND approved < 2 AND exp > ?1
-         AND session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL AND agent NOT IN ('cli', 'offer', 'share'))
+        "{IS_GUARDED} AND exp > ?1
+         AND session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL AND {has_conversation})
          AND (task_id IS NULL OR task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}))"
     )
 }
@@ -120,8 +135,8 @@ pub(crate) fn latest_shown(
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox WHERE reported <> {DECLINED} AND seq = (
            SELECT seq FROM inbox WHERE session_id = ?2 AND from_person = ?3 AND (?4 IS NULL OR from_agent = ?4)
-           AND (stage <> 'delivered' OR pointed OR awaited = 2) AND NOT {AWAITED} AND {}
-           ORDER BY coalesce(read_at, arrived_at) DESC, seq DESC LIMIT 1)",
+           AND (stage <> 'delivered' OR pointed OR awaited = {AnsweredCall}) AND NOT {} AND {}
+           ORDER BY coalesce(read_at, arrived_at) DESC, seq DESC LIMIT 1)", awaited_sql(),
         actionable_condition_sql()
     );
     let guest = sender.guest.as_ref().map(|name| name.as_str());
@@ -154,12 +169,12 @@ pub(crate) fn reopen_to_act(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), Store
     inbox::set_approved(tx, id, Approved::Act)
 }
 
-/// Makes a delivered item wake its agent again, under its sender's guard: `awaited = 2` wakes, but exempts nothing.
+/// Makes a delivered item wake its agent again, under its sender's guard.
 pub(crate) fn reopen_guarded(tx: &mut StoreTx<'_>, id: &Ulid, now: Ms) -> Result<(), StoreError> {
     reopen(tx, id)?;
     // The time keeps it first in `latest_shown`.
-    let sql = "UPDATE inbox SET awaited = 2, read_at = ?2 WHERE id = ?1";
-    tx.execute(sql, params![id.as_str(), now.as_i64()]).map(drop)
+    let sql = format!("UPDATE inbox SET awaited = {AnsweredCall}, read_at = ?2 WHERE id = ?1");
+    tx.execute(&sql, params![id.as_str(), now.as_i64()]).map(drop)
 }
 
 fn reopen(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {

@@ -1,6 +1,7 @@
 //! `inbox`: the mail and task requests accepted for this device's sessions.
 //! Spec: §8.2 "Inbox", §5, §8.8
 
+use messaging_core::consent::ConsentClass;
 use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::prefilter::Flag;
@@ -12,6 +13,8 @@ use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
+use super::guard_rule::ItemAwaited::AnsweredCall;
+use super::guard_rule::{IS_GUARDED, ItemApproval, MAY_WAKE};
 use super::sessions::SessionId;
 
 /// The kind of an inbox item.
@@ -58,8 +61,8 @@ pub(crate) struct InboxRow {
     pub(crate) preview: String,
     /// The number of non-text parts.
     pub(crate) attachments: u64,
-    /// The sender's consent class: `self`, `guarded` or `trusted`.
-    pub(crate) consent: Option<String>,
+    /// The sender's consent class.
+    pub(crate) consent: Option<ConsentClass>,
     /// Whether the item wakes its session, which requires a wake hint and a push session.
     pub(crate) wake: bool,
     /// Whether the sender requested a wake, regardless of the session's tier.
@@ -109,7 +112,7 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
         reply_to: columns.parse_text_or_none()?,
         preview: columns.text()?,
         attachments: columns.count()?,
-        consent: columns.text_or_none()?,
+        consent: columns.variant_or_none(ConsentClass::parse)?,
         wake: columns.flag()?,
         chain: columns.json_or_none()?,
         stage: columns.variant(Stage::parse)?,
@@ -153,7 +156,7 @@ pub(crate) fn insert(
             row.reply_to.as_ref().map(Ulid::as_str),
             row.preview,
             to_db_integer(row.attachments),
-            row.consent,
+            row.consent.map(ConsentClass::as_str),
             row.wake,
             row.chain.as_ref().map(Value::to_string),
             row.stage.as_str(),
@@ -332,7 +335,7 @@ impl<'a> UnseenItemFilter<'a> {
         }
     }
 
-    /// Returns the values of `?2` and `?3` in [`AUDIENCE`].
+    /// Returns the values of `?2` and `?3` in [`audience_sql`].
     pub(super) fn sql_params(self) -> (Option<bool>, Option<&'a str>) {
         match self {
             Self::All => (None, None),
@@ -347,10 +350,13 @@ const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed";
 
 /// Selects the items of an [`UnseenItemFilter`]. A guarded sender's tasks and new mail are for a peer
 /// turn; an answer is for the session that asked, and so is a request that the person wants done, or whose stopped call they have answered.
-pub(super) const AUDIENCE: &str =
-    "(?2 IS NULL OR ?2 = (consent IS 'guarded' AND approved < 2 AND awaited < 2
+pub(super) fn audience_sql() -> String {
+    format!(
+        "(?2 IS NULL OR ?2 = ({IS_GUARDED} AND awaited <> {AnsweredCall}
     AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
-  AND (?3 IS NULL OR from_person = ?3)";
+  AND (?3 IS NULL OR from_person = ?3)"
+    )
+}
 
 /// Returns the first unseen items: those from `terminals` (a JSON array of `device/agent`), then
 /// those from unguarded senders, then the rest. Each group is oldest first.
@@ -364,9 +370,10 @@ pub(crate) fn unseen(
     let (peer_turn, person) = audience.sql_params();
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM inbox WHERE {UNSEEN} AND {AUDIENCE}
+            "SELECT {COLUMNS} FROM inbox WHERE {UNSEEN} AND {}
              ORDER BY from_device || '/' || from_agent IN (SELECT value FROM json_each(?4)) DESC,
-               consent IS 'guarded', seq LIMIT ?5"
+               consent IS 'guarded', seq LIMIT ?5",
+            audience_sql()
         ),
         params![session.0, peer_turn, person, terminals, to_db_integer(limit)],
         read,
@@ -380,7 +387,7 @@ pub(crate) fn count_unseen(
     audience: UnseenItemFilter<'_>,
 ) -> Result<u64, StoreError> {
     let (peer_turn, person) = audience.sql_params();
-    let sql = format!("SELECT count(*) FROM inbox WHERE {UNSEEN} AND {AUDIENCE}");
+    let sql = format!("SELECT count(*) FROM inbox WHERE {UNSEEN} AND {}", audience_sql());
     let row =
         view.row(&sql, params![session.0, peer_turn, person], |row| ColumnReader::of(row).count());
     Ok(row?.unwrap_or_default())
@@ -396,25 +403,26 @@ pub(crate) fn waking_senders(
 ) -> Result<Vec<PersonId>, StoreError> {
     view.rows(
         &format!(
-            "SELECT from_person FROM inbox WHERE {UNSEEN} AND {AUDIENCE} 
-               AND (awaited OR approved = 2 OR (wake_hint AND (?2 OR consent IN ('self', 'trusted') OR approved)))
+            "SELECT from_person FROM inbox WHERE {UNSEEN} AND {} 
+               AND ({MAY_WAKE} OR (wake_hint AND ?2))
                AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor' AND state IN
                  ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
-             GROUP BY from_person ORDER BY min(seq)"
+             GROUP BY from_person ORDER BY min(seq)", audience_sql()
         ),
         params![session.0, peer_turn, None::<&str>],
         |row| ColumnReader::of(row).parse_text(),
     )
 }
 
-/// Records that the person approved an item: 1 for an answer, and 2 to act on it.
+/// Records that the person approved an item.
 pub(crate) fn set_approved(
     tx: &mut StoreTx<'_>,
     id: &Ulid,
     approved: Approved,
 ) -> Result<(), StoreError> {
-    let level = 1 + i64::from(approved == Approved::Act);
-    tx.execute("UPDATE inbox SET approved = ?2 WHERE id = ?1", params![id.as_str(), level])?;
+    let level =
+        if approved == Approved::Act { ItemApproval::ToAct } else { ItemApproval::ToAnswer };
+    tx.execute("UPDATE inbox SET approved = ?2 WHERE id = ?1", params![id.as_str(), level as u8])?;
     set_provenance(tx, id, Approved::MEMBER, &serde_json::json!(approved))
 }
 

@@ -6,7 +6,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
-use super::inbox::{self, AUDIENCE, COLUMNS, InboxRow, UnseenItemFilter};
+use super::inbox::{self, COLUMNS, InboxRow, UnseenItemFilter, audience_sql};
 use super::sessions::SessionId;
 use super::stalled::OPEN;
 
@@ -23,7 +23,7 @@ pub(crate) fn items_needing_answer(
 ) -> Result<Vec<InboxRow>, StoreError> {
     let (peer_turn, person) = audience.sql_params();
     let sql = format!(
-        "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND {AUDIENCE}
+        "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND {}
            AND (stage <> 'delivered' OR pointed) AND NOT reported AND exp > ?4
            AND CASE WHEN task_id IS NULL OR task_id IN (SELECT task FROM workers WHERE session_id = ?1)
              THEN (require_reply IS NOT NULL OR typed
@@ -34,7 +34,7 @@ pub(crate) fn items_needing_answer(
              ELSE EXISTS (SELECT 1 FROM tasks WHERE tasks.id = task_id AND role = 'executor' AND {OPEN})
                AND seq = (SELECT max(seq) FROM inbox AS other WHERE other.session_id = ?1 AND other.task_id = inbox.task_id)
            END
-         ORDER BY seq LIMIT 20"
+         ORDER BY seq LIMIT 20", audience_sql()
     );
     view.rows(&sql, params![session.0, peer_turn, person, now.as_i64()], inbox::read)
 }

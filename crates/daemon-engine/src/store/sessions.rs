@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult};
 use super::stalled::OPEN;
+use crate::store::session_kind::SessionKind;
 
 /// A session's permanent row id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,20 +84,24 @@ pub(crate) struct SessionRow {
 }
 
 impl SessionRow {
+    pub(crate) fn kind(&self) -> SessionKind {
+        SessionKind::of(self.agent.as_str(), self.tree.is_worker, self.is_guest)
+    }
+
     /// Whether the session is a person's terminal, which accepts no tasks and is never marked as
     /// kept.
     pub(crate) fn is_cli(&self) -> bool {
-        self.agent.as_str() == "cli"
+        self.kind() == SessionKind::Terminal
     }
 
     /// Whether the session is an offer's.
     pub(crate) fn is_offer(&self) -> bool {
-        self.agent.as_str() == messaging_ipc::params::offer::OFFER_CLIENT
+        self.kind() == SessionKind::Offer
     }
 
     /// Whether a new conversation answers each message to the session.
     pub(crate) fn is_share(&self) -> bool {
-        self.agent.as_str() == messaging_ipc::share::CLIENT_KIND
+        self.kind() == SessionKind::Share
     }
 
     /// Whether the session's tickets have expired.
@@ -169,13 +174,14 @@ pub(crate) fn at_address(
     view: &StoreReader<'_>,
     name: &SessionName,
 ) -> Result<Vec<SessionId>, StoreError> {
-    let sql = "WITH named AS (
-          SELECT id, folder, closed_at, NOT (is_worker OR is_guest OR agent IN ('cli', 'offer')) AS is_window
+    let is_window = SessionKind::sql(SessionKind::shares_history);
+    let sql = format!("WITH named AS (
+          SELECT id, folder, closed_at, {is_window} AS is_window
           FROM sessions WHERE name = ?1),
         latest AS (SELECT * FROM named ORDER BY closed_at IS NULL DESC, closed_at DESC, id DESC LIMIT 1)
         SELECT named.id FROM named, latest
-        WHERE named.closed_at IS NULL OR (named.is_window AND latest.is_window AND named.folder IS latest.folder)";
-    view.rows(sql, params![name.as_str()], |row| ColumnReader::of(row).row_id().map(SessionId))
+        WHERE named.closed_at IS NULL OR (named.is_window AND latest.is_window AND named.folder IS latest.folder)");
+    view.rows(&sql, params![name.as_str()], |row| ColumnReader::of(row).row_id().map(SessionId))
 }
 
 /// Returns the open sessions in presence order: live ones, then kept ones, each newest first.
@@ -244,12 +250,15 @@ pub(crate) fn in_channel(
     )
 }
 
-/// Marks all live sessions except terminals, workers and guests as kept from `now`, because no
+/// Marks all windows as kept from `now`, because no
 /// connection holds a key at startup.
 pub(crate) fn mark_live_as_kept(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
+    let is_kept = SessionKind::sql(SessionKind::is_kept);
     tx.execute(
-        "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
-         WHERE closed_at IS NULL AND kept_at IS NULL AND agent NOT IN ('cli', 'offer', 'share') AND NOT is_worker AND NOT is_guest",
+        &format!(
+            "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
+         WHERE closed_at IS NULL AND kept_at IS NULL AND {is_kept}"
+        ),
         params![now.as_i64()],
     )
 }

@@ -8,8 +8,10 @@ use messaging_ipc::shapes::{LastWords, StuckMail};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
+use super::guard_rule::{IS_GUARDED, MAY_WAKE};
 use super::inbox::{self, COLUMNS, InboxRow};
 use super::sessions::SessionId;
+use crate::store::session_kind::SessionKind;
 
 /// How long mail may wait for the relay before it counts as stuck.
 const STUCK_MS: u64 = 60_000;
@@ -59,11 +61,11 @@ pub(crate) fn unseen_requests(
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox
          WHERE session_id IN (SELECT id FROM sessions
-             WHERE closed_at IS NULL AND state = 'idle' AND agent NOT IN ('cli', 'offer', 'share'))
+             WHERE closed_at IS NULL AND state = 'idle' AND {})
            AND stage = 'delivered' AND NOT pointed AND consent IS NOT 'self' AND exp > ?1
            AND CASE WHEN task_id IS NULL THEN require_reply IS NOT NULL OR (wake_hint AND reply_to IS NULL)
              ELSE task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}) END
-         ORDER BY seq LIMIT 50"
+         ORDER BY seq LIMIT 50", SessionKind::sql(SessionKind::has_conversation)
     );
     view.rows(&sql, params![now.as_i64()], inbox::read)
 }
@@ -75,8 +77,8 @@ fn unapproved_sql(session_filter: &str, item_filter: &str) -> String {
         "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
          WHERE session_id IN (SELECT id FROM sessions WHERE {session_filter} AND closed_at IS NULL
              AND state = 'idle' AND (hooks OR kept_at IS NOT NULL) AND NOT is_worker)
-           AND stage = 'delivered' AND NOT pointed AND consent = 'guarded' AND exp > ?1
-           AND wake_hint AND NOT approved AND NOT awaited AND {item_filter}
+           AND stage = 'delivered' AND NOT pointed AND {IS_GUARDED} AND exp > ?1
+           AND wake_hint AND NOT {MAY_WAKE} AND {item_filter}
            AND CASE WHEN task_id IS NULL THEN require_reply IS NOT NULL OR reply_to IS NULL
              ELSE task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}) END
          ORDER BY seq"

@@ -25,7 +25,7 @@ pub(crate) fn record_offered_item(
     item: &InboxRow,
     stage: Option<Stage>,
 ) -> Result<(), StoreError> {
-    let is_guarded = item.consent.as_deref() == Some(ConsentClass::Guarded.as_str());
+    let is_guarded = item.consent == Some(ConsentClass::Guarded);
     let row = NewsRow {
         stages: stage.map(|stage| (item.stage, stage)),
         guarded_from: is_guarded.then(|| item.from_person.clone()),

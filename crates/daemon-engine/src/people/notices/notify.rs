@@ -1,7 +1,7 @@
 //! Decides which notices become notifications that interrupt the person, and builds their text.
 //! Spec: §8.5
 
-use messaging_core::consent::{Arrived, Decision};
+use messaging_core::consent::{Arrived, ConsentClass, Decision};
 use messaging_core::ids::{ChannelName, PersonId};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
@@ -44,7 +44,7 @@ pub(super) fn notification_for_notice(
             let item = line.map(|id| inbox::by_id(view, &id)).transpose()?.flatten();
             let is_from_guest = |item: &InboxRow| {
                 engine.is_this_device(&item.from_device)
-                    && item.consent.as_deref() == Some("guarded")
+                    && item.consent == Some(ConsentClass::Guarded)
             };
             let line = line.map(|id| lines::get(view, &id)).transpose()?.flatten();
             let agent = match &notice.conversation {

@@ -17,6 +17,7 @@
 //! rules and the exceptions.
 #![forbid(unsafe_code)]
 
+mod access;
 mod agents;
 mod clients;
 pub mod config;

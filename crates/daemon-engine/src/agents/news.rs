@@ -21,11 +21,12 @@ use messaging_ipc::shapes::{TaskRole, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
+use crate::access::permissions::decide_consent;
 use crate::agents::tasks::view as task_view;
 use crate::agents::{addresses, workers};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::people::{chats, consent};
+use crate::people::chats;
 use crate::store::inbox::{self, UnseenItemFilter};
 use crate::store::lines::{self, ChatMessageRow};
 use crate::store::news::{self, NewsRow, NewsRowKind};
@@ -276,7 +277,7 @@ pub(crate) fn consent_class_of(
     person: &PersonId,
     now: Ms,
 ) -> Result<ConsentClass, StoreError> {
-    Ok(match consent::decide_consent(engine, view, person, &Arrived::Answer { chain: &[] }, now)? {
+    Ok(match decide_consent(engine, view, person, &Arrived::Answer { chain: &[] }, now)? {
         Decision::Deliver { class, .. } => class,
         Decision::Hold | Decision::Refuse(_) => ConsentClass::Guarded,
     })

@@ -18,10 +18,10 @@ use serde_json::json;
 
 use super::addresses::{self, KnownSession};
 use super::tasks::executor;
+use crate::access::permissions::decide_consent;
 use crate::clients::{self, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::people::consent;
 use crate::people::notices::{self, NewAlert};
 use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::{self, SessionRow};
@@ -170,13 +170,8 @@ fn decide_task(
     // A guarded task stays refused after the person approves it, because its text would become a
     // prompt, outside any fence.
     let chain: Vec<_> = grants.iter().map(|grant| grant.from.person()).collect();
-    let consent = consent::decide_consent(
-        engine,
-        view,
-        &task.peer_person,
-        &Arrived::Ask { chain: &chain },
-        now,
-    )?;
+    let consent =
+        decide_consent(engine, view, &task.peer_person, &Arrived::Ask { chain: &chain }, now)?;
     if !matches!(
         consent,
         Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. }

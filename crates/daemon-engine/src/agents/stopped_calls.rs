@@ -9,10 +9,10 @@ use messaging_ipc::results::activity::Decision;
 use messaging_store::StoreError;
 use serde_json::json;
 
+use crate::access::permissions::is_blocked;
 use crate::clients::approvals::{PER_AGENT, describe_tool_call};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::people::consent::is_blocked;
 use crate::store::allowed_calls::hash_call;
 use crate::store::guard;
 use crate::store::inbox::{self, InboxRow};

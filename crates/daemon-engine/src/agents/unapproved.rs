@@ -7,8 +7,8 @@ use messaging_core::limits::{HELD_PER_SENDER, HELD_TOTAL};
 use messaging_store::StoreError;
 
 use super::wake;
+use crate::access::permissions::is_blocked;
 use crate::engine::DaemonEngine;
-use crate::people::consent::is_blocked;
 use crate::people::notices::verified_name;
 use crate::store::inbox::InboxRow;
 use crate::store::sessions::{self, SessionId};

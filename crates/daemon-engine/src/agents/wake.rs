@@ -20,10 +20,10 @@ use messaging_ipc::params::session::Host;
 use messaging_store::{PendingEffects, StoreError, StoreReader};
 use serde::Deserialize as _;
 
+use crate::access::permissions::relation_and_policy;
 use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::people::consent;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::turn::ctx::TurnContext;
@@ -168,7 +168,7 @@ pub(crate) fn is_muted(
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own_device_and_person() else { return Ok(false) };
-    let (_, policy) = consent::relation_and_policy(&engine.realm, cx.tx, &own, person, cx.wall())?;
+    let (_, policy) = relation_and_policy(&engine.realm, cx.tx, &own, person, cx.wall())?;
     Ok(policy.chat == EffectiveChat::Muted)
 }
 

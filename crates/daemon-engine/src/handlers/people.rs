@@ -17,9 +17,10 @@ use messaging_ipc::shapes::{
 use messaging_store::StoreError;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, contacts, device};
+use crate::access::permissions::{is_grant_effective, relation_and_policy};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::people::consent::{is_grant_effective, relation_and_policy, views};
+use crate::people::consent::views;
 use crate::realm::{
     DeviceMembershipSpan, RealmState, VerifiedProfile, last_changes, unknown_person_error,
 };

@@ -13,12 +13,13 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::msg::automatic;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, exposure};
+use crate::access::permissions::is_blocked;
 use crate::agents::guard::as_request;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::unapproved;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::people::consent::{answers, is_blocked, views};
+use crate::people::consent::{answers, views};
 use crate::store::inbox::InboxRow;
 use crate::store::{contacts, guard, held, inbox, sessions, suggestions};
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};

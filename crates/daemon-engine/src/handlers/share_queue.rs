@@ -13,11 +13,11 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::msg::automatic;
+use crate::access::permissions::decide_consent;
 use crate::agents::shares::{ShareRun, is_listed};
 use crate::clients::causal_budget;
 use crate::clients::views::message_text;
 use crate::engine::DaemonEngine;
-use crate::people::consent::decide_consent;
 use crate::people::notices::{self, NewAlert};
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::{self, SessionRow};

@@ -11,11 +11,12 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::deliver::{IncomingMail, StorePayloadResult, is_sender_terminal};
 use super::release::{ApprovedRequest, release_held_request};
+use crate::access::permissions::is_blocked;
 use crate::config::MailJudgeConfig;
 use crate::engine::DaemonEngine;
 use crate::judging::{self, MailUnderReview};
 use crate::people::approvers;
-use crate::people::consent::{self, holds};
+use crate::people::consent::holds;
 use crate::store::exposures;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::ItemKind;
@@ -150,7 +151,7 @@ pub(crate) fn apply_verdict(
         && exposure.is_some_and(|exposure| row.at <= exposure.at);
 
     let store_result =
-        if verdict == MailJudgeDecision::Refuse || consent::is_blocked(engine, cx, &row.person)? {
+        if verdict == MailJudgeDecision::Refuse || is_blocked(engine, cx, &row.person)? {
             Err(Code::Refused)
         } else if reason.is_some() || needs_new_approval {
             row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });

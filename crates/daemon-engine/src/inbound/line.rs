@@ -16,9 +16,9 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 
 use super::deliver::StorePayloadResult;
+use crate::access::permissions::decide_consent;
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, ChannelOpOutcome, MemberListHint, NewChatMessage};
-use crate::people::consent;
 use crate::realm::RealmDevice;
 use crate::store::lines;
 use crate::store::rooms::RoomKey;
@@ -48,13 +48,12 @@ pub(super) fn receive(
     let is_channel_change = conv.is_some_and(|conv| conv.op != ChannelOp::Post);
     let arrival_kind =
         if is_channel_change { Arrived::Change } else { Arrived::Line { agent: agent.is_some() } };
-    let silent =
-        match consent::decide_consent(engine, cx.tx, sender_person, &arrival_kind, cx.wall())? {
-            Decision::Deliver { silent, .. } => silent,
-            Decision::Refuse(code) => return Ok(Err(code)),
-            // Only requests can be held for approval, not chat messages.
-            Decision::Hold => return Ok(Err(Code::Refused)),
-        };
+    let silent = match decide_consent(engine, cx.tx, sender_person, &arrival_kind, cx.wall())? {
+        Decision::Deliver { silent, .. } => silent,
+        Decision::Refuse(code) => return Ok(Err(code)),
+        // Only requests can be held for approval, not chat messages.
+        Decision::Hold => return Ok(Err(Code::Refused)),
+    };
 
     let existing_line = lines::get(cx.tx, &id)?;
     let id = match (&existing_line, conv) {

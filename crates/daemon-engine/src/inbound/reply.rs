@@ -9,8 +9,8 @@ use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 
 use super::deliver::IncomingMail;
+use crate::access::permissions::relation_and_policy;
 use crate::clients::lineage;
-use crate::people::consent::relation_and_policy;
 use crate::realm::RealmState;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{awaited, sent};

@@ -22,7 +22,8 @@ use messaging_ipc::results::request::Answered;
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
-use super::{chain_persons, decide_consent, grants, outgoing, relation_and_policy, requests};
+use super::{chain_persons, grants, outgoing, requests};
+use crate::access::permissions::{decide_consent, is_blocked, relation_and_policy};
 use crate::agents::stages;
 use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::clients::subscriptions;
@@ -207,7 +208,7 @@ fn answer_unapproved(
     answer: Answer,
     fresh: Option<Ulid>,
 ) -> CallResult<()> {
-    if super::is_blocked(engine, cx, person)? {
+    if is_blocked(engine, cx, person)? {
         return Err(CallError::refused(Code::NotFound, "the sender of that request is blocked"));
     }
     if let Some(grant) = implied_grant(engine, cx, person, answer)? {

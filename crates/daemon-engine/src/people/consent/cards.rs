@@ -15,7 +15,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
-use super::{is_device_of_person, is_grant_effective, relation_and_policy};
+use crate::access::permissions::{is_device_of_person, is_grant_effective, relation_and_policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::realm::{EnvelopeRecipient, RealmState};

@@ -21,7 +21,8 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
-use super::{decide_consent, grants, relation_and_policy};
+use super::grants;
+use crate::access::permissions::{decide_consent, relation_and_policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::chats::{self, ChatMessageDraft, NewChatMessage};

@@ -10,7 +10,8 @@ use messaging_core::ids::MachineId;
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
-use super::{cards, is_grant_effective, sync};
+use super::{cards, sync};
+use crate::access::permissions::is_grant_effective;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;

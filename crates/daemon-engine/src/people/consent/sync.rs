@@ -13,7 +13,8 @@ use messaging_store::StoreError;
 use serde_json::{Value, json};
 use std::cmp::Ordering;
 
-use super::{is_device_of_person, is_grant_effective, requests};
+use super::requests;
+use crate::access::permissions::{is_device_of_person, is_grant_effective};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;

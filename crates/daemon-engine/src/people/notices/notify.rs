@@ -11,8 +11,8 @@ use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{NoticeCategory, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
+use crate::access::permissions::decide_consent;
 use crate::engine::DaemonEngine;
-use crate::people::consent;
 use crate::realm::RealmState;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::NoticeRow;
@@ -124,8 +124,7 @@ fn is_muted(
     person: &PersonId,
     now: Ms,
 ) -> Result<bool, StoreError> {
-    let chat_decision =
-        consent::decide_consent(engine, view, person, &Arrived::Line { agent: false }, now)?;
+    let chat_decision = decide_consent(engine, view, person, &Arrived::Line { agent: false }, now)?;
     Ok(matches!(chat_decision, Decision::Deliver { silent: true, .. }))
 }
 

@@ -13,9 +13,9 @@ use super::{
     DAEMON, PendingTaskChange, ReportedArtifact, TaskUpdateRoute, artifact_change, load_task,
     requester_recipient, seal_updates, status_change,
 };
+use crate::access::permissions::is_blocked;
 use crate::agents::tasks::{build_status, next_change_time};
 use crate::engine::DaemonEngine;
-use crate::people::consent;
 use crate::store::sent;
 use crate::store::tasks::{self, TaskRow};
 use crate::transport::outbound::{self, SealedOutboxEnvelope};
@@ -51,7 +51,7 @@ pub(crate) fn resend_task_state(
     row: &TaskRow,
 ) -> CallResult<()> {
     let mut row = row.clone();
-    if consent::is_blocked(engine, cx, &row.peer_person)? {
+    if is_blocked(engine, cx, &row.peer_person)? {
         row.status = build_status(row.state, None, row.updated_at);
     }
     let row = &row;
@@ -111,7 +111,7 @@ fn seal_artifacts(
     at: &mut Ms,
 ) -> CallResult<Vec<SealedTaskUpdate>> {
     let mut updates = Vec::new();
-    if consent::is_blocked(engine, cx, &row.peer_person)? {
+    if is_blocked(engine, cx, &row.peer_person)? {
         return Ok(updates);
     }
 

@@ -1,0 +1,71 @@
+//! Decides who may read what. Nothing is sealed, stored or given out without a [`Permit`].
+//! Spec: §6.9 "Enforcement", §8.3, §11 "Workers", "Offers", "Shares"
+//!
+//! A [`Flow`] describes one step of a message, and [`decide`] applies the rules to it:
+//!
+//! | Step | Module |
+//! |---|---|
+//! | sealing an envelope, and handing it to the relay | [`outgoing`] |
+//! | storing mail in an agent's inbox | [`incoming`] |
+//! | storing a chat message | [`chats`] |
+//! | giving stored mail to an agent, or to a share's run | [`reading`] |
+//! | starting a worker for an offer's task | [`offered`] |
+//!
+//! The other modules hold the rules that several steps share. The simulator's scenario `access`
+//! compares all of this with the manual.
+
+pub(crate) mod permissions;
+mod rules;
+
+use messaging_store::StoreError;
+
+use std::marker::PhantomData;
+use std::ops::Deref;
+
+use self::rules::AccessRules;
+use crate::engine::DaemonEngine;
+use crate::turn::ctx::TurnContext;
+
+/// Proof that the rules allow a message to reach a reader. `T` holds both.
+///
+/// A permit borrows the turn, so the engine cannot keep one: a queue has to ask again when it acts.
+pub(crate) struct Permit<'turn, T> {
+    allowed: T,
+    turn: PhantomData<&'turn ()>,
+}
+
+impl<'turn, T> Permit<'turn, T> {
+    fn new(_: &TurnContext<'turn, '_>, allowed: T) -> Self {
+        Self { allowed, turn: PhantomData }
+    }
+}
+
+impl<T> Deref for Permit<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.allowed
+    }
+}
+
+/// One step of a message towards a reader. Only this module can add one, because no other can name `AccessRules`.
+pub(crate) trait Flow {
+    /// What its permit holds.
+    type Allowed;
+    /// Why there is no permit.
+    type Denied;
+
+    fn check(self, rules: &AccessRules<'_>) -> AccessResult<Self::Allowed, Self::Denied>;
+}
+
+/// A decision, or a failure to read the rules.
+pub(crate) type AccessResult<Allowed, Denied> = Result<Result<Allowed, Denied>, StoreError>;
+
+/// Applies the current rules to a flow. Writes nothing.
+pub(crate) fn decide<'turn, F: Flow>(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'turn, '_>,
+    flow: F,
+) -> AccessResult<Permit<'turn, F::Allowed>, F::Denied> {
+    Ok(flow.check(&AccessRules::of(engine, cx))?.map(|allowed| Permit::new(cx, allowed)))
+}

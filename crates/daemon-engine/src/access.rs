@@ -14,8 +14,13 @@
 //! The other modules hold the rules that several steps share. The simulator's scenario `access`
 //! compares all of this with the manual.
 
+mod agent_list;
+pub(crate) mod incoming;
+pub(crate) mod judge;
 pub(crate) mod permissions;
+pub(crate) mod reply;
 mod rules;
+pub(crate) mod share_list;
 
 use messaging_store::StoreError;
 

@@ -11,9 +11,9 @@ mod deliver;
 mod judged;
 mod line;
 mod lookups;
-mod recipient;
+
 mod release;
-mod reply;
+
 mod task;
 mod verify;
 
@@ -31,12 +31,11 @@ use crate::membership::key_directory;
 use crate::people::consent;
 use crate::realm::RequiredLookup;
 use crate::store::evidence;
-use crate::transport::link;
-use crate::transport::link::RelayLink;
+use crate::transport::link::{self, RelayLink};
 use crate::turn::ctx::TurnContext;
 
 use deferred::{DeferredEnvelope, DeferredEnvelopeQueues};
-pub(crate) use deliver::is_text_message;
+pub(crate) use deliver::{IncomingMail, is_sender_terminal, is_text_message};
 pub(crate) use judged::apply_verdict;
 use lookups::RecentLookups;
 pub(crate) use release::{ApprovedRequest, release_held_request};

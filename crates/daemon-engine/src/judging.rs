@@ -13,7 +13,7 @@ mod senders;
 
 use std::collections::BTreeSet;
 
-use messaging_core::ids::{MachineId, PersonId, SessionAddress, Ulid};
+use messaging_core::ids::{MachineId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_core::stage::Stage;
@@ -106,15 +106,6 @@ struct MailJudgeInput {
     to: SessionAddress,
     flags: Vec<Flag>,
     text: String,
-}
-
-/// Returns the judge, if it reviews mail to and from this person.
-pub(crate) fn judge_for_person<'e>(
-    engine: &'e DaemonEngine,
-    person: &PersonId,
-) -> Option<&'e MailJudgeConfig> {
-    let judge = engine.config.judge.as_ref()?;
-    engine.own_device_and_person().is_some_and(|(_, own)| own != *person).then_some(judge)
 }
 
 /// Whether the messages from a device that await the judge are within that device's inbox quota.

@@ -1,17 +1,12 @@
-//! Decides who may ask a share, and tracks the runs that answer them.
+//! Tracks the runs that answer shares' questions.
 //! Spec: §11 "Shares"
 
 use std::collections::BTreeMap;
 
-use messaging_core::consent::Relation;
-use messaging_core::ids::{PersonId, Ulid};
-use messaging_core::time::{Mono, Ms};
+use messaging_core::ids::Ulid;
+use messaging_core::time::Mono;
 
-use crate::engine::DaemonEngine;
-use crate::people::consent::names::last_departure_times;
-use crate::realm::RealmState;
 use crate::store::sessions::SessionId;
-use crate::store::shares::ShareAskers;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::DaemonEffect;
 
@@ -43,30 +38,4 @@ impl ShareRuns {
             cx.emit(DaemonEffect::StopShareRun(run.id));
         }
     }
-}
-
-/// Whether a share's list includes a person now. It always includes the owner.
-pub(crate) fn is_listed(engine: &DaemonEngine, askers: &ShareAskers, person: &PersonId) -> bool {
-    let is_same_holder = |left_at: &Option<Ms>| *left_at == last_departure(&engine.realm, person);
-    match relation(engine, person) {
-        Relation::Own => true,
-        Relation::Org => askers.team || askers.people.get(person).is_some_and(is_same_holder),
-        // An answer would reveal the owner's presence to another organisation.
-        Relation::Contact | Relation::Stranger => false,
-    }
-}
-
-/// Returns a person's relation to the owner. Somebody without a device is a stranger.
-pub(crate) fn relation(engine: &DaemonEngine, person: &PersonId) -> Relation {
-    match engine.own_device() {
-        Some(own) if engine.realm.has_current_device(person) => {
-            engine.realm.relation(&own.person, person, false)
-        }
-        _ => Relation::Stranger,
-    }
-}
-
-/// Returns when a name last left the team. An admin can give it to somebody else.
-pub(crate) fn last_departure(realm: &RealmState, person: &PersonId) -> Option<Ms> {
-    last_departure_times(realm.team_roster()?).remove(person)
 }

@@ -27,6 +27,7 @@ use serde_json::{Map, Value, json};
 
 use super::idempotency::IdempotentCall;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::access::judge::judge_for_person;
 use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
 use crate::agents::offers;
 use crate::agents::tasks::{executor, follow_ups, requester};
@@ -284,7 +285,7 @@ fn ask_judge(
     id: Ulid,
     to: &SessionAddress,
 ) -> CallResult<bool> {
-    if judging::judge_for_person(engine, &draft.to.person).is_none() {
+    if judge_for_person(engine, &draft.to.person).is_none() {
         return Ok(engine.config.judge.is_some() && held::by_id(cx.tx, &id)?.is_some());
     }
     let own_device = engine.active_member()?.me;

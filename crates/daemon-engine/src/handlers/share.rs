@@ -9,7 +9,7 @@ use messaging_ipc::share::{RemoveShare, SetShare, ShareView, Shares};
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
-use crate::agents::shares::{is_listed, last_departure, relation};
+use crate::access::share_list::{is_listed, last_departure, relation};
 use crate::clients;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;

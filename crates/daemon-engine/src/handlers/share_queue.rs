@@ -14,7 +14,8 @@ use serde_json::{Value, json};
 
 use super::msg::automatic;
 use crate::access::permissions::decide_consent;
-use crate::agents::shares::{ShareRun, is_listed};
+use crate::access::share_list::is_listed;
+use crate::agents::shares::ShareRun;
 use crate::clients::causal_budget;
 use crate::clients::views::message_text;
 use crate::engine::DaemonEngine;

@@ -3,8 +3,7 @@
 
 use messaging_core::a2a::Message;
 use messaging_core::code::Code;
-use messaging_core::consent::{self, ConsentClass, Decision};
-use messaging_core::delegation::Provenance;
+use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::Envelope;
 use messaging_core::history::signal_data;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
@@ -16,13 +15,14 @@ use messaging_core::seal::Opened;
 use messaging_core::stage::Stage;
 use messaging_core::verify::Verified;
 use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION, TypedIn};
-use messaging_store::StoreError;
+use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
-use super::recipient::session_for;
-use super::reply::{FreeReply, replies_to_share};
 use super::{judged, line, task};
-use crate::access::permissions::decide_consent;
+use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
+use crate::access::judge::judge_for_mail;
+use crate::access::reply::FreeReply;
+use crate::access::{self, AccessResult, Permit};
 use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
@@ -30,12 +30,12 @@ use crate::membership::key_directory;
 use crate::people::chats::MemberListHint;
 use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
-use crate::people::consent::{cards, chain_persons, sync};
+use crate::people::consent::{cards, sync};
 use crate::people::{approvers, history, notices};
-use crate::realm::{self, EnvelopeRecipient, RealmDevice};
-use crate::store::inbox::{self, InboxRow, ItemKind};
+use crate::realm::{self, EnvelopeRecipient, RealmDevice, RealmState};
+use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{awaited, contacts, exposures, held, suggestions, workers};
+use crate::store::{awaited, contacts, held, suggestions, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -190,18 +190,23 @@ fn stored_item_sender(
 }
 
 /// A message from an agent to an agent.
-pub(super) struct IncomingMail<'a> {
-    pub(super) envelope: &'a Envelope,
+pub(crate) struct IncomingMail<'a> {
+    pub(crate) envelope: &'a Envelope,
     /// The envelope as it arrived.
-    pub(super) wire: &'a Value,
+    pub(crate) wire: &'a Value,
     /// The decrypted payload.
-    pub(super) raw: &'a Value,
-    pub(super) payload: &'a MessagePayload,
-    pub(super) from: &'a SessionName,
-    pub(super) to: &'a SessionName,
+    pub(crate) raw: &'a Value,
+    pub(crate) payload: &'a MessagePayload,
+    pub(crate) from: &'a SessionName,
+    pub(crate) to: &'a SessionName,
 }
 
 impl IncomingMail<'_> {
+    /// Returns the sending device, which the access decision has found to be current.
+    pub(super) fn sender(&self, realm: &RealmState) -> Result<RealmDevice, StoreError> {
+        realm.device(&self.envelope.from.device).cloned().ok_or(StoreError::Other)
+    }
+
     /// Builds the approval request for this message to `session`.
     pub(super) fn approval_request(&self, session: &SessionRow) -> RequestToApprove<'_> {
         RequestToApprove {
@@ -215,27 +220,6 @@ impl IncomingMail<'_> {
             to: self.to,
         }
     }
-}
-
-/// The consent decision on a message to an agent that passed the policy.
-pub(super) enum MailConsentDecision {
-    /// Deliver it to the inbox.
-    In(AdmittedMail),
-    /// Hold it. With a `class`, it has passed consent and waits for the judge. Without one, it
-    /// waits for the person's approval.
-    Hold { sender: RealmDevice, session: SessionRow, class: Option<ConsentClass> },
-    /// Refuse it.
-    Refuse(Code),
-}
-
-/// A message that passed consent and policy, and is not stored yet.
-pub(super) struct AdmittedMail {
-    pub(super) sender: RealmDevice,
-    pub(super) session: SessionRow,
-    /// The message in its stored form.
-    pub(super) message: Value,
-    text: String,
-    class: ConsentClass,
 }
 
 fn receive_mail(
@@ -255,8 +239,8 @@ fn receive_mail(
         }
     }
 
-    match check_consent_and_policy(engine, cx, incoming, EarlierMessageLink::ByReply)? {
-        MailConsentDecision::In(admitted) => {
+    match admit_new(engine, cx, incoming)? {
+        Ok(admitted) => {
             let worker = is_prompt.then(|| admitted.session.clone());
             store_in_inbox(engine, cx, incoming, admitted, None)?;
             // The worker gets the text as its prompt, so its hooks must not show it again.
@@ -267,109 +251,73 @@ fn receive_mail(
             }
             Ok(Ok(()))
         }
-        MailConsentDecision::Hold { session, class, .. } => {
-            hold_mail(engine, cx, incoming, &session, class)
-        }
-        MailConsentDecision::Refuse(code) => Ok(Err(code)),
+        Err(denial) => hold_or_refuse(engine, cx, incoming, denial),
     }
 }
 
-/// Carries out [`MailConsentDecision::Hold`].
-pub(super) fn hold_mail(
+/// Asks for the permit of mail that has just arrived, and counts a reply that skips approval.
+pub(super) fn admit_new<'turn>(
     engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    incoming: &IncomingMail<'_>,
-    session: &SessionRow,
-    class: Option<ConsentClass>,
-) -> Result<StorePayloadResult, StoreError> {
-    match class {
-        Some(class) => judged::hold_for_verdict(engine, cx, incoming, session, class, None, None),
-        None => holds::hold_for_approval(engine, cx, &incoming.approval_request(session)),
-    }
-}
-
-/// The link from a message to this device's earlier traffic. Spec: §6.9
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EarlierMessageLink {
-    /// A follow-up to a task that this device executes for the sender.
-    FollowUp,
-    /// No link, unless the message is a [`FreeReply`].
-    ByReply,
-}
-
-/// Checks consent, then policy, in the order of §8.3. Stores no part of the message.
-pub(super) fn check_consent_and_policy(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    incoming: &IncomingMail<'_>,
-    tie: EarlierMessageLink,
-) -> Result<MailConsentDecision, StoreError> {
-    let envelope = incoming.envelope;
-    let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
-        return Ok(MailConsentDecision::Refuse(engine.realm.unknown_device_code()));
+    cx: &mut TurnContext<'turn, '_>,
+    mail: &IncomingMail<'_>,
+) -> AccessResult<Permit<'turn, AdmittedMail>, ArrivalDenial> {
+    let reply = match engine.own_device_and_person() {
+        Some((_, own)) => FreeReply::of(&engine.realm, cx.tx, &own, mail, cx.wall())?,
+        None => None,
     };
-    // Check consent first, so that no rejection can reveal which sessions exist.
-    let chain = chain_persons(incoming.payload);
-    let is_for_share = sessions::by_name(cx.tx, incoming.to)?.is_some_and(|row| row.is_share());
-    let reply = match (tie, engine.own_device_and_person()) {
-        (EarlierMessageLink::ByReply, Some((_, own))) if !is_for_share => {
-            FreeReply::of(&engine.realm, cx.tx, &own, incoming, cx.wall())?
-        }
-        _ => None,
-    };
-    let arrival_kind = if tie == EarlierMessageLink::FollowUp || reply.is_some() {
-        consent::Arrived::Answer { chain: &chain }
-    } else {
-        consent::Arrived::Ask { chain: &chain }
-    };
-    let class =
-        match decide_consent(engine, cx.tx, &envelope.from.person, &arrival_kind, cx.wall())? {
-            Decision::Refuse(code) => return Ok(MailConsentDecision::Refuse(code)),
-            Decision::Deliver { class: ConsentClass::Own, .. } => Some(ConsentClass::Own),
-            // The share's list takes the place of the approval, in `session_for`.
-            _ if is_for_share => Some(ConsentClass::Guarded),
-            _ if replies_to_share(cx.tx, incoming)? => None,
-            // Neither a standing permission nor a reply opens a conversation that may hold private text.
-            Decision::Deliver { class: ConsentClass::Guarded, .. }
-                if exposures::of_agent(cx.tx, incoming.to)?.is_some() =>
-            {
-                None
-            }
-            Decision::Deliver { class, .. } => Some(class),
-            Decision::Hold => None,
-        };
-    let is_judged =
-        judged::judge_for_mail(engine, cx, incoming)?.is_some_and(|judge| judge.enforces);
-    let decision =
-        match class {
-            Some(class) if !is_judged => apply_inbound_policy(engine, cx, incoming, sender, class)?
-                .map(MailConsentDecision::In),
-            // A held message is not yet counted by the loop guard.
-            _ => session_for(engine, cx, incoming, &sender)?
-                .map(|session| MailConsentDecision::Hold { sender, session, class }),
-        };
+    let decision = admit(engine, cx, mail, ArrivalBasis::New(reply.as_ref()))?;
 
-    if let (Ok(_), Some(reply)) = (&decision, reply) {
+    if let Some(reply) = reply
+        && !matches!(decision, Err(ArrivalDenial::Refused(_)))
+    {
         reply.record(cx.tx)?;
     }
-    Ok(decision.unwrap_or_else(MailConsentDecision::Refuse))
+    Ok(decision)
 }
 
-/// Applies the inbound policy of §8.3 to a message that passed consent. Changes nothing except the
-/// loop guard's count and the alerts.
-pub(super) fn apply_inbound_policy(
+/// Asks for a permit, and then checks the limits, in the order of §8.3. Stores no part of the mail.
+pub(super) fn admit<'turn>(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'turn, '_>,
+    mail: &IncomingMail<'_>,
+    basis: ArrivalBasis<'_>,
+) -> AccessResult<Permit<'turn, AdmittedMail>, ArrivalDenial> {
+    let decision = access::decide(engine, cx, ArrivingMail { mail, basis })?;
+    if let Ok(permit) = &decision
+        && let Err(code) = check_limits(engine, cx, mail, permit)?
+    {
+        return Ok(Err(ArrivalDenial::Refused(code)));
+    }
+    Ok(decision)
+}
+
+/// Holds or refuses new mail that got no permit.
+pub(super) fn hold_or_refuse(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    mail: &IncomingMail<'_>,
+    denial: ArrivalDenial,
+) -> Result<StorePayloadResult, StoreError> {
+    match denial {
+        ArrivalDenial::Refused(code) => Ok(Err(code)),
+        ArrivalDenial::NeedsApproval(session) => {
+            holds::hold_for_approval(engine, cx, &mail.approval_request(&session))
+        }
+        ArrivalDenial::NeedsJudge(session, class) => {
+            judged::hold_for_verdict(engine, cx, mail, &session, class, None, None)
+        }
+    }
+}
+
+/// Applies the sender's quota and the loop guard. Changes nothing except that guard's count and the alerts.
+fn check_limits(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
-    sender: RealmDevice,
-    class: ConsentClass,
-) -> Result<Result<AdmittedMail, Code>, StoreError> {
-    let session = match session_for(engine, cx, incoming, &sender)? {
-        Ok(session) => session,
-        Err(code) => return Ok(Err(code)),
-    };
-    let message = with_provenance(incoming.raw, &sender, incoming.from);
-    let text = message.to_string();
+    admitted: &AdmittedMail,
+) -> Result<StorePayloadResult, StoreError> {
+    let session = &admitted.session;
+    let sender = incoming.sender(&engine.realm)?;
 
     let quota = engine.config.quota;
     let is_local = engine.is_this_device(&sender.machine);
@@ -382,13 +330,13 @@ pub(super) fn apply_inbound_policy(
         (_, true) => inbox::unread_usage_from(cx.tx, session.id, &sender.machine, incoming.from)?,
         (_, false) => inbox::usage_by_device(cx.tx, &sender.machine)?,
     };
-    if quota.is_exceeded(quota_usage, text.len() as u64) {
+    if quota.is_exceeded(quota_usage, admitted.json.len() as u64) {
         notices::alert_quota_full(engine, cx, &sender, &session.name, quota_usage.0)?;
         return Ok(Err(Code::RateLimited));
     }
 
     let needs_loop_guard =
-        !session.is_cli() && !is_sender_terminal(engine, cx, &sender, incoming.from)?;
+        !session.is_cli() && !is_sender_terminal(engine, cx.tx, &sender, incoming.from)?;
     let mut is_loop = || match is_local {
         true => {
             let limit = engine.config.local.per_pair;
@@ -406,18 +354,18 @@ pub(super) fn apply_inbound_policy(
         notices::alert_loop_stopped(engine, cx, agent, from)?;
         return Ok(Err(Code::LoopGuard));
     }
-    Ok(Ok(AdmittedMail { sender, session, message, text, class }))
+    Ok(Ok(()))
 }
 
 /// Whether the sender's presence shows the session as a person's terminal.
-pub(super) fn is_sender_terminal(
+pub(crate) fn is_sender_terminal(
     engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
+    view: &StoreReader<'_>,
     sender: &RealmDevice,
     agent: &SessionName,
 ) -> Result<bool, StoreError> {
     let sender_endpoint = EnvelopeRecipient::of(sender, Some(agent.clone()));
-    let known = addresses::find_recipient_session(engine, cx.tx, &sender_endpoint)?;
+    let known = addresses::find_recipient_session(engine, view, &sender_endpoint)?;
     Ok(known.is_some_and(|known| known.is_terminal()))
 }
 
@@ -427,12 +375,14 @@ pub(super) fn store_in_inbox(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
-    admitted: AdmittedMail,
+    admitted: Permit<'_, AdmittedMail>,
     chain: Option<Value>,
 ) -> Result<(), StoreError> {
     let IncomingMail { envelope, payload, .. } = incoming;
-    let AdmittedMail { sender, session, text, class, .. } = admitted;
-    let is_person = is_sender_terminal(engine, cx, &sender, incoming.from)?;
+    let session = &admitted.session;
+    let class = admitted.class;
+    let sender = incoming.sender(&engine.realm)?;
+    let is_person = is_sender_terminal(engine, cx.tx, &sender, incoming.from)?;
     let message = &payload.message;
     let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
 
@@ -444,10 +394,9 @@ pub(super) fn store_in_inbox(
         .transpose()?
         .flatten();
     let is_from_guest = local_sender_session.as_ref().is_some_and(|from| from.is_guest);
-    // A guest belongs to this device's person, but its text comes from a stranger.
-    let class = if is_from_guest { ConsentClass::Guarded } else { class };
+
     let relation = local_sender_session
-        .map(|from| lineage::kinship(cx.tx, &from, &session))
+        .map(|from| lineage::kinship(cx.tx, &from, session))
         .transpose()?
         .flatten();
     let steered_worker = (relation == Some(Kinship::Parent))
@@ -485,7 +434,7 @@ pub(super) fn store_in_inbox(
         wake_hint: payload.wake,
         chain,
         stage: Stage::Delivered,
-        bytes: text.len() as u64,
+        bytes: admitted.json.len() as u64,
         ts: envelope.ts,
         arrived_at: cx.wall(),
         exp: envelope.exp,
@@ -495,14 +444,14 @@ pub(super) fn store_in_inbox(
     if is_from_guest {
         // Do not store the wake hint. It would start a peer turn, which can access everything that
         // belongs to the sender's person, and for a guest that is this device's own person.
-        inbox::insert(cx.tx, &InboxRow { wake_hint: false, ..row.clone() }, &text)?;
+        inbox::insert(cx.tx, &admitted, &InboxRow { wake_hint: false, ..row.clone() })?;
     } else {
-        inbox::insert(cx.tx, &row, &text)?;
+        inbox::insert(cx.tx, &admitted, &row)?;
     }
     if is_awaited(cx, &row, &incoming.raw["message"])? {
         awaited::mark_awaited(cx.tx, &row.id)?;
     }
-    if judged::judge_for_mail(engine, cx, incoming)?.is_some_and(|judge| !judge.enforces) {
+    if judge_for_mail(engine, cx.tx, incoming)?.is_some_and(|judge| !judge.enforces) {
         judged::queue_for_judge(engine, cx, incoming)?;
     }
 
@@ -523,7 +472,7 @@ pub(super) fn store_in_inbox(
         engine.shares.is_due = true;
         return Ok(());
     }
-    wake::on_item_arrived(engine, cx, &row, &session)
+    wake::on_item_arrived(engine, cx, &row, session)
 }
 
 /// Whether an item is the first answer to its agent's message, or to its question about a task.
@@ -541,19 +490,6 @@ fn is_awaited(
         }
         _ => Ok(false),
     }
-}
-
-/// Returns the message with its verified sender, replacing any provenance that the peer claimed.
-///
-/// Spec: §6.6
-fn with_provenance(payload: &Value, sender: &RealmDevice, agent: &SessionName) -> Value {
-    let mut message = payload.get("message").cloned().unwrap_or_default();
-    if let Some(metadata) = message.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove(approvers::EXTENSION);
-    }
-    let RealmDevice { machine, person, label, .. } = sender.clone();
-    Provenance::new(person, machine, label, Some(agent.clone())).stamp(&mut message);
-    message
 }
 
 fn item_kind(payload: &MessagePayload) -> ItemKind {

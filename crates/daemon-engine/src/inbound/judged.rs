@@ -9,52 +9,20 @@ use messaging_core::receipt::Receipt;
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
-use super::deliver::{IncomingMail, StorePayloadResult, is_sender_terminal};
+use super::deliver::{IncomingMail, StorePayloadResult};
 use super::release::{ApprovedRequest, release_held_request};
 use crate::access::permissions::is_blocked;
-use crate::config::MailJudgeConfig;
 use crate::engine::DaemonEngine;
 use crate::judging::{self, MailUnderReview};
-use crate::people::approvers;
 use crate::people::consent::holds;
 use crate::store::exposures;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::ItemKind;
 use crate::store::judging::{JudgedMailDirection, MailJudgeDecision};
-use crate::store::sessions::{self, SessionRow};
+use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::DaemonEffect;
-
-/// Returns the judge, if it reviews this mail. Of the person's own mail it reads only that between
-/// two agents.
-pub(super) fn judge_for_mail<'e>(
-    engine: &'e DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    incoming: &IncomingMail<'_>,
-) -> Result<Option<&'e MailJudgeConfig>, StoreError> {
-    let from = &incoming.envelope.from;
-    if let Some(judge) = judging::judge_for_person(engine, &from.person) {
-        return Ok(Some(judge));
-    }
-    let judge = engine.config.judge.as_ref().filter(|judge| judge.reviews_own);
-    let (Some(judge), Some(sender)) = (judge, engine.realm.device(&from.device)) else {
-        return Ok(None);
-    };
-
-    // A guest's mail must not wait: only its live session shows that a stranger wrote it.
-    let is_agent = |name| {
-        sessions::by_name(cx.tx, name)
-            .map(|row| row.is_some_and(|row| row.kind().is_persons_agent()))
-    };
-    let is_from_agent = if engine.is_this_device(&from.device) {
-        is_agent(incoming.from)?
-    } else {
-        !is_sender_terminal(engine, cx, sender, incoming.from)?
-            && !approvers::is_typed_on_approver(engine, cx.tx, incoming.envelope, incoming.payload)?
-    };
-    Ok((is_from_agent && is_agent(incoming.to)?).then_some(judge))
-}
 
 /// Stores a message that passed consent with `class`, until the judge's verdict. Sends no receipt
 /// or notification.

@@ -10,13 +10,11 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{IncomingMail, StorePayloadResult, apply_inbound_policy, store_in_inbox};
-use super::recipient::session_for;
+use super::deliver::{IncomingMail, StorePayloadResult, admit, store_in_inbox};
 use super::{judged, task};
+use crate::access::incoming::{ArrivalBasis, ArrivalDenial};
 use crate::agents::tasks::executor;
-use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::engine::DaemonEngine;
-use crate::judging;
 use crate::store::inbox;
 use crate::turn::ctx::TurnContext;
 
@@ -61,9 +59,6 @@ pub(crate) fn release_held_request(
         to,
     };
 
-    let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
-        return Ok(Err(engine.realm.unknown_device_code()));
-    };
     let task = match (message.kind, message.message.task_id) {
         (MessageKind::Task, Some(id)) => Some(id),
         _ => None,
@@ -73,23 +68,18 @@ pub(crate) fn release_held_request(
     {
         return Ok(Err(Code::InvalidRequest));
     }
-    if !was_judged
-        && judging::judge_for_person(engine, &sender.person).is_some_and(|judge| judge.enforces)
-    {
-        return match session_for(engine, cx, &incoming, &sender)? {
-            Ok(session) => {
-                judged::hold_for_verdict(engine, cx, &incoming, &session, class, approved, fresh)
+    let mut admitted_mail =
+        match admit(engine, cx, &incoming, ArrivalBasis::Released { class, was_judged })? {
+            Ok(permit) => permit,
+            Err(ArrivalDenial::NeedsJudge(session, class)) => {
+                return judged::hold_for_verdict(
+                    engine, cx, &incoming, &session, class, approved, fresh,
+                );
             }
-            Err(code) => Ok(Err(code)),
+            Err(denial) => return super::deliver::hold_or_refuse(engine, cx, &incoming, denial),
         };
-    }
-
-    let mut admitted_mail = match apply_inbound_policy(engine, cx, &incoming, sender, class)? {
-        Ok(admitted) => admitted,
-        Err(code) => return Ok(Err(code)),
-    };
     if let Some(settings) = fresh {
-        admitted_mail.session = add_for_fresh_answer(cx, &admitted_mail.session, settings)?;
+        admitted_mail.redirect_to_fresh_answer(cx, settings)?;
     }
 
     let store_result = match (task, &message.message.task_id) {

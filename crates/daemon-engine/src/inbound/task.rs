@@ -14,15 +14,17 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::deliver::{
-    AdmittedMail, EarlierMessageLink, IncomingMail, MailConsentDecision, StorePayloadResult,
-    check_consent_and_policy, hold_mail, store_in_inbox,
+    IncomingMail, StorePayloadResult, admit, admit_new, hold_or_refuse, store_in_inbox,
 };
 use super::judged;
+use crate::access::Permit;
+use crate::access::incoming::{ArrivalBasis, ArrivalDenial};
 use crate::agents::tasks::{self, executor, follow_ups, requester};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds;
 use crate::realm::RealmDevice;
 use crate::store::exposures;
+use crate::store::inbox::AdmittedMail;
 use crate::store::tasks::{TaskContents, TaskRow};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
@@ -37,17 +39,16 @@ pub(super) fn on_task_request(
     if executor::load_task(cx, id)?.is_some() {
         return Ok(Err(Code::InvalidRequest));
     }
-    match check_consent_and_policy(engine, cx, incoming, EarlierMessageLink::ByReply)? {
-        MailConsentDecision::In(admitted) => create_task(engine, cx, incoming, admitted, id),
-        MailConsentDecision::Hold { sender, session, class } => {
-            // Reject an invalid chain now, so that the person is not asked to approve a request
-            // that must fail.
-            match verified_chain(engine, cx, incoming, &sender, id) {
-                Ok(_) => hold_mail(engine, cx, incoming, &session, class),
+    match admit_new(engine, cx, incoming)? {
+        Ok(admitted) => create_task(engine, cx, incoming, admitted, id),
+        Err(ArrivalDenial::Refused(code)) => Ok(Err(code)),
+        // Reject an invalid chain now, so that the person is not asked to approve a request that must fail.
+        Err(denial) => {
+            match verified_chain(engine, cx, incoming, &incoming.sender(&engine.realm)?, id) {
+                Ok(_) => hold_or_refuse(engine, cx, incoming, denial),
                 Err(code) => Ok(Err(code)),
             }
         }
-        MailConsentDecision::Refuse(code) => Ok(Err(code)),
     }
 }
 
@@ -56,14 +57,15 @@ pub(super) fn create_task(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
-    admitted: AdmittedMail,
+    admitted: Permit<'_, AdmittedMail>,
     id: &Ulid,
 ) -> Result<StorePayloadResult, StoreError> {
-    let chain = match verified_chain(engine, cx, incoming, &admitted.sender, id) {
+    let sender = incoming.sender(&engine.realm)?;
+    let chain = match verified_chain(engine, cx, incoming, &sender, id) {
         Ok(chain) => chain,
         Err(code) => return Ok(Err(code)),
     };
-    let (row, contents) = build_task_record(cx, incoming, &admitted, *id, &chain);
+    let (row, contents) = build_task_record(cx, incoming, &admitted, &sender, *id, &chain);
     let grants = incoming.raw.get("delegation").cloned().unwrap_or_default();
     // The item comes first, so that a subscriber to the task can read it.
     store_in_inbox(engine, cx, incoming, admitted, Some(chain))?;
@@ -94,6 +96,7 @@ fn build_task_record(
     cx: &TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
     admitted: &AdmittedMail,
+    sender: &RealmDevice,
     id: Ulid,
     chain: &Value,
 ) -> (TaskRow, TaskContents) {
@@ -111,9 +114,9 @@ fn build_task_record(
         role: TaskRole::Executor,
         session: admitted.session.id,
         session_name: admitted.session.name.clone(),
-        peer_person: admitted.sender.person.clone(),
-        peer_device: admitted.sender.machine,
-        peer_label: admitted.sender.label.clone(),
+        peer_person: sender.person.clone(),
+        peer_device: sender.machine,
+        peer_label: sender.label.clone(),
         peer_agent: incoming.from.clone(),
         context_id: message.context().as_str().to_owned(),
         request_id: incoming.envelope.id,
@@ -148,18 +151,15 @@ pub(super) fn on_follow_up(
     {
         return Ok(Err(Code::NotFound));
     }
-    match check_consent_and_policy(engine, cx, incoming, EarlierMessageLink::FollowUp)? {
-        MailConsentDecision::In(admitted) => store_follow_up(engine, cx, incoming, admitted, id),
+    match admit(engine, cx, incoming, ArrivalBasis::FollowUp)? {
+        Ok(admitted) => store_follow_up(engine, cx, incoming, admitted, id),
         // A follow-up waits for approval only at an exposed conversation.
-        MailConsentDecision::Hold { class: None, session, .. }
+        Err(ArrivalDenial::NeedsApproval(session))
             if exposures::get(cx.tx, session.id)?.is_none() =>
         {
             Ok(Err(Code::Refused))
         }
-        MailConsentDecision::Hold { session, class, .. } => {
-            hold_mail(engine, cx, incoming, &session, class)
-        }
-        MailConsentDecision::Refuse(code) => Ok(Err(code)),
+        Err(denial) => hold_or_refuse(engine, cx, incoming, denial),
     }
 }
 
@@ -168,7 +168,7 @@ pub(super) fn store_follow_up(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
-    admitted: AdmittedMail,
+    admitted: Permit<'_, AdmittedMail>,
     id: &Ulid,
 ) -> Result<StorePayloadResult, StoreError> {
     let task_row = executor::load_task(cx, id)?;

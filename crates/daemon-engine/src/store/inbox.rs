@@ -16,6 +16,8 @@ use super::columns::{ColumnReader, ColumnResult, to_db_integer};
 use super::guard_rule::ItemAwaited::AnsweredCall;
 use super::guard_rule::{IS_GUARDED, ItemApproval, MAY_WAKE};
 use super::sessions::SessionId;
+use crate::access::Permit;
+use crate::store::sessions::SessionRow;
 
 /// The kind of an inbox item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,11 +131,21 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
     })
 }
 
-/// Stores an item and its message, which is JSON text with the provenance already set.
+/// A message, and the session that may have it.
+pub(crate) struct AdmittedMail {
+    pub(crate) session: SessionRow,
+    pub(crate) class: ConsentClass,
+    /// The message, with its verified sender.
+    pub(crate) message: Value,
+    /// The same as text.
+    pub(crate) json: String,
+}
+
+/// Stores the permit's message for the permit's session. `row` describes it.
 pub(crate) fn insert(
     tx: &mut StoreTx<'_>,
+    permit: &Permit<'_, AdmittedMail>,
     row: &InboxRow,
-    message: &str,
 ) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
@@ -147,8 +159,8 @@ pub(crate) fn insert(
             row.from_person.as_str(),
             row.from_label.as_str(),
             row.from_agent.as_ref().map(SessionName::as_str),
-            row.session.0,
-            row.session_name.as_str(),
+            permit.session.id.0,
+            permit.session.name.as_str(),
             row.kind.as_str(),
             row.message_id,
             row.context_id,
@@ -156,7 +168,7 @@ pub(crate) fn insert(
             row.reply_to.as_ref().map(Ulid::as_str),
             row.preview,
             to_db_integer(row.attachments),
-            row.consent.map(ConsentClass::as_str),
+            permit.class.as_str(),
             row.wake,
             row.chain.as_ref().map(Value::to_string),
             row.stage.as_str(),
@@ -164,7 +176,7 @@ pub(crate) fn insert(
             row.ts.as_i64(),
             row.arrived_at.as_i64(),
             row.exp.as_i64(),
-            message,
+            permit.json,
             row.wake_hint,
             row.relation.map(Kinship::as_str),
             row.steer_key,
@@ -526,4 +538,14 @@ pub(crate) fn unanswered(
     let rows =
         view.rows(&sql, params![session.0, now.as_i64(), own.map(MachineId::as_str)], read)?;
     Ok(rows.into_iter().filter(|row| row.task_ended.is_none()).take(20).collect())
+}
+
+/// Lists other people's items that wait for an agent or an offer to take them.
+pub(crate) fn waiting_from_others(view: &StoreReader<'_>) -> Result<Vec<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
+         WHERE session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL AND share IS NULL)
+           AND stage = 'delivered' AND consent IS NOT 'self' ORDER BY seq"
+    );
+    view.rows(&sql, (), read)
 }

@@ -8,7 +8,8 @@ use messaging_core::time::Ms;
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 
-use super::deliver::IncomingMail;
+use crate::inbound::IncomingMail;
+
 use crate::access::permissions::relation_and_policy;
 use crate::clients::lineage;
 use crate::realm::RealmState;
@@ -19,7 +20,7 @@ use crate::store::{awaited, sent};
 const FREE_REPLIES: u32 = 5;
 
 /// A reply from another person that skips approval.
-pub(super) struct FreeReply {
+pub(crate) struct FreeReply {
     answered: Ulid,
     /// How many of the message's free replies it uses up.
     cost: u32,
@@ -27,7 +28,7 @@ pub(super) struct FreeReply {
 
 impl FreeReply {
     /// Returns `None` for mail that counts as a new request.
-    pub(super) fn of(
+    pub(crate) fn of(
         realm: &RealmState,
         view: &StoreReader<'_>,
         own: &PersonId,
@@ -39,6 +40,9 @@ impl FreeReply {
             return Ok(None);
         }
         let Some(session) = sessions::by_name(view, mail.to)? else { return Ok(None) };
+        if session.is_share() {
+            return Ok(None);
+        }
         let Some(answered_mail) = answered_message(view, mail, &session)? else { return Ok(None) };
         let has_free_replies_left =
             sent::count_unapproved_replies(view, &answered_mail)? < FREE_REPLIES.into();
@@ -61,7 +65,7 @@ impl FreeReply {
     }
 
     /// Counts the reply, once it is accepted.
-    pub(super) fn record(&self, tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
+    pub(crate) fn record(&self, tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
         sent::add_unapproved_replies(tx, &self.answered, self.cost)
     }
 }

@@ -1,0 +1,57 @@
+//! Decides who may ask a share.
+//! Spec: §11 "Shares"
+
+use messaging_core::consent::{Arrived, Decision, Relation};
+use messaging_core::ids::PersonId;
+use messaging_core::time::Ms;
+use messaging_store::StoreError;
+
+use super::AccessRules;
+use crate::engine::DaemonEngine;
+use crate::people::consent::names::last_departure_times;
+use crate::realm::RealmState;
+use crate::store::sessions::SessionRow;
+use crate::store::shares::{self, ShareAskers};
+
+impl AccessRules<'_> {
+    /// Whether a share, or a fresh conversation, may answer a person now.
+    pub(super) fn share_serves(
+        &self,
+        share: &SessionRow,
+        asker: &PersonId,
+    ) -> Result<bool, StoreError> {
+        let Some(policy) = shares::policy(self.view, share.id)? else { return Ok(false) };
+        let is_shared = policy.askers.is_none_or(|askers| {
+            share.closed_at.is_none() && is_listed(self.engine, &askers, asker)
+        });
+        let is_refused =
+            matches!(self.consent(asker, &Arrived::Ask { chain: &[] })?, Decision::Refuse(_));
+        Ok(is_shared && !is_refused && self.lists_admit_mail(asker, &[], share, false)?)
+    }
+}
+
+/// Whether a share's list includes a person now. It always includes the owner.
+pub(crate) fn is_listed(engine: &DaemonEngine, askers: &ShareAskers, person: &PersonId) -> bool {
+    let is_same_holder = |left_at: &Option<Ms>| *left_at == last_departure(&engine.realm, person);
+    match relation(engine, person) {
+        Relation::Own => true,
+        Relation::Org => askers.team || askers.people.get(person).is_some_and(is_same_holder),
+        // An answer would reveal the owner's presence to another organisation.
+        Relation::Contact | Relation::Stranger => false,
+    }
+}
+
+/// Returns a person's relation to the owner. Somebody without a device is a stranger.
+pub(crate) fn relation(engine: &DaemonEngine, person: &PersonId) -> Relation {
+    match engine.own_device() {
+        Some(own) if engine.realm.has_current_device(person) => {
+            engine.realm.relation(&own.person, person, false)
+        }
+        _ => Relation::Stranger,
+    }
+}
+
+/// Returns when a name last left the team. An admin can give it to somebody else.
+pub(crate) fn last_departure(realm: &RealmState, person: &PersonId) -> Option<Ms> {
+    last_departure_times(realm.team_roster()?).remove(person)
+}

@@ -17,7 +17,9 @@
 mod agent_list;
 pub(crate) mod incoming;
 pub(crate) mod judge;
+pub(crate) mod offered;
 pub(crate) mod permissions;
+pub(crate) mod reading;
 pub(crate) mod reply;
 mod rules;
 pub(crate) mod share_list;

@@ -5,6 +5,7 @@
 pub(crate) mod addresses;
 pub(crate) mod agent_history;
 pub(crate) mod archive;
+pub(crate) mod excluded_mail;
 pub(crate) mod guard;
 pub(crate) mod news;
 pub(crate) mod offers;

@@ -17,6 +17,7 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde_json::Value;
 
+use crate::access::Permit;
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::people::chats::{self, ChannelNameCache};
@@ -176,7 +177,7 @@ fn load(
     match place.table {
         ArchiveTable::Inbox => {
             let Some(row) = inbox::by_id(view, &place.id)? else { return Ok(None) };
-            let message = inbox::message(view, row.seq)?;
+            let message = inbox::message(view, &Permit::for_person(&row))?;
             let peer = views::peer(
                 &row.from_person,
                 row.from_device,

@@ -14,6 +14,7 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::news;
 use super::tasks::view as task_view;
+use crate::access::Permit;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::realm::RealmState;
@@ -108,7 +109,7 @@ pub(crate) fn as_request(
     item: InboxRow,
 ) -> Result<Option<RequestView>, StoreError> {
     let denied_call = guard::denied_call(view, &item.id)?;
-    let chain = views::to_inbox_item(&item).chain;
+    let chain = views::to_inbox_item(&Permit::for_person(&item)).chain;
     let Some(agent) = item.from_agent else { return Ok(None) };
 
     let request = HeldAsk {

@@ -17,7 +17,7 @@ use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{TaskRole, WorkerScope};
+use messaging_ipc::shapes::{InboxItem, TaskRole, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
@@ -133,7 +133,7 @@ pub(crate) fn list(
     audience: UnseenItemFilter<'_>,
     limit: usize,
 ) -> Result<Vec<NewsEntry>, StoreError> {
-    let mut entries = unseen_inbox_entries(engine, cx.tx, session, audience, limit)?;
+    let mut entries = unseen_inbox_entries(engine, cx, session, audience, limit)?;
     for row in news::pending_entries(cx.tx, session)? {
         let entry = entry_from_row(engine, cx.tx, &row, cx.wall())?;
         entries.extend(entry.filter(|entry| matches_audience(audience, entry)));
@@ -151,26 +151,26 @@ pub(crate) fn list(
 
 fn unseen_inbox_entries(
     engine: &DaemonEngine,
-    view: &StoreReader<'_>,
+    cx: &TurnContext<'_, '_>,
     session: SessionId,
     audience: UnseenItemFilter<'_>,
     limit: usize,
 ) -> Result<Vec<NewsEntry>, StoreError> {
     // Most calls find nothing, so skip the terminal lookup.
-    if inbox::count_unseen(view, session, audience)? == 0 {
+    if inbox::count_unseen(cx.tx, session, audience)? == 0 {
         return Ok(Vec::new());
     }
-    let terminals = addresses::own_terminals(engine, view)?;
+    let terminals = addresses::own_terminals(engine, cx.tx)?;
     let terminal_keys: Value =
         terminals.iter().map(|(device, name)| format!("{device}/{name}")).collect();
-    let rows = inbox::unseen(view, session, audience, &terminal_keys.to_string(), limit as u64)?;
-    let to_news_entry = |row: &inbox::InboxRow| NewsEntry::Item {
+    let rows = inbox::unseen(cx.tx, session, audience, &terminal_keys.to_string(), limit as u64)?;
+    let to_news_entry = |item: InboxItem| NewsEntry::Item {
         from_terminal: terminals.iter().any(|(device, name)| {
-            *device == row.from_device && Some(name) == row.from_agent.as_ref()
+            *device == item.from.device && Some(name) == item.from.agent.as_ref()
         }),
-        item: views::to_inbox_item(row),
+        item,
     };
-    Ok(rows.iter().map(to_news_entry).collect())
+    Ok(views::readable_items(engine, cx, &rows)?.into_iter().map(to_news_entry).collect())
 }
 
 /// Returns the requester, if the entry is about a task that the session executes for a guarded

@@ -5,25 +5,21 @@
 //! workers. Requesters are authorized by device id, because a team admin can admit a device under
 //! any person's name.
 
-use messaging_core::consent::{Arrived, ConsentClass, Decision};
-use messaging_core::delegation::DelegationGrant;
 use messaging_core::ids::{MachineId, SessionName};
 use messaging_core::task::TaskState;
-use messaging_core::time::Ms;
 use messaging_ipc::results::offer::{OfferTask, OfferTasks};
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::addresses::{self, KnownSession};
 use super::tasks::executor;
-use crate::access::permissions::decide_consent;
+use crate::access;
+use crate::access::offered::{OfferTaskDenial, OfferedTask};
 use crate::clients::{self, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::notices::{self, NewAlert};
-use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{kv, workers};
@@ -35,13 +31,7 @@ const QUEUE: u64 = 20;
 /// budget does not limit them.
 const PER_HOUR: u64 = 30;
 const HOUR_MS: u64 = 3_600_000;
-/// How long a task waits for the presence that shows whether a terminal sent it. A new mailbox's
-/// first task can arrive before that presence.
-const PRESENCE_WAIT_MS: u64 = 30_000;
 
-const UNLISTED: &str = "this offer does not accept tasks from your device, or from a device that passed the task on; its owner lists devices with --from, and a paired browser counts as its computer";
-const UNTRUSTED: &str = "this offer accepts tasks only from people whom its owner trusts";
-const NO_AGENTS: &str = "this offer accepts tasks only from a person's terminal; to admit agents, its owner must run `messaging offer add` with --agents";
 const FULL: &str = "20 tasks are waiting for this offer; send the task again later";
 const DELISTED: &str = "your device may no longer use this offer";
 
@@ -60,7 +50,7 @@ impl OfferAccessPolicy {
         kv::set(tx, &Self::storage_key(name), &json!(self).to_string())
     }
 
-    fn load(view: &StoreReader<'_>, name: &SessionName) -> Result<Self, StoreError> {
+    pub(crate) fn load(view: &StoreReader<'_>, name: &SessionName) -> Result<Self, StoreError> {
         let text = kv::get(view, &Self::storage_key(name))?.ok_or(StoreError::Corrupt)?;
         serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)
     }
@@ -69,16 +59,9 @@ impl OfferAccessPolicy {
         format!("{}{name}", kv::OFFER)
     }
 
-    fn allows_device(&self, engine: &DaemonEngine, device: &MachineId) -> bool {
+    pub(crate) fn allows_device(&self, engine: &DaemonEngine, device: &MachineId) -> bool {
         self.devices.contains(device) && engine.realm.device(device).is_some()
     }
-}
-
-enum OfferTaskDecision {
-    Accept,
-    /// The sender's presence has not arrived yet.
-    Wait,
-    Reject(&'static str),
 }
 
 /// Ends the tasks that an offer does not accept, and lists the others.
@@ -110,9 +93,11 @@ pub(crate) fn triage_tasks(
             }
             continue;
         }
-        match decide_task(engine, cx.tx, &policy, &task, cx.wall())? {
-            OfferTaskDecision::Reject(why) => end_task(engine, cx, task, TaskState::Rejected, why)?,
-            OfferTaskDecision::Accept if free_slots > 0 && hourly_starts_left > 0 => {
+        match access::decide(engine, cx, OfferedTask { offer, task: &task })? {
+            Err(OfferTaskDenial::Reject(why)) => {
+                end_task(engine, cx, task, TaskState::Rejected, why)?
+            }
+            Ok(_) if free_slots > 0 && hourly_starts_left > 0 => {
                 free_slots -= 1;
                 hourly_starts_left -= 1;
                 offer_tasks.ready.push(offer_task);
@@ -120,11 +105,11 @@ pub(crate) fn triage_tasks(
             _ if offer_tasks.queued >= QUEUE => {
                 end_task(engine, cx, task, TaskState::Rejected, FULL)?
             }
-            OfferTaskDecision::Accept if free_slots > 0 => {
+            Ok(_) if free_slots > 0 => {
                 offer_tasks.queued += 1;
                 alert_hourly_limit(engine, cx, &offer.name)?;
             }
-            OfferTaskDecision::Accept | OfferTaskDecision::Wait => offer_tasks.queued += 1,
+            Ok(_) | Err(OfferTaskDenial::Wait) => offer_tasks.queued += 1,
         }
     }
     Ok(offer_tasks)
@@ -149,46 +134,6 @@ pub(crate) fn remove(
     engine.presence.mark_changed();
     cx.log(LogEvent::OfferSet { name: offer.name.clone(), action: "remove" });
     Ok(())
-}
-
-fn decide_task(
-    engine: &DaemonEngine,
-    view: &StoreReader<'_>,
-    policy: &OfferAccessPolicy,
-    task: &TaskRow,
-    now: Ms,
-) -> Result<OfferTaskDecision, StoreError> {
-    let grants = tasks::grants(view, task)?.ok_or(StoreError::Corrupt)?;
-    let grants = Vec::<DelegationGrant>::deserialize(&grants).map_err(|_| StoreError::Corrupt)?;
-    // Every signer must be listed, or a listed device could pass on a stranger's request.
-    if !grants.iter().all(|grant| policy.allows_device(engine, &grant.by)) {
-        return Ok(OfferTaskDecision::Reject(UNLISTED));
-    }
-    let Some(sender) = engine.realm.device(&task.peer_device) else {
-        return Ok(OfferTaskDecision::Reject(UNLISTED));
-    };
-    // A guarded task stays refused after the person approves it, because its text would become a
-    // prompt, outside any fence.
-    let chain: Vec<_> = grants.iter().map(|grant| grant.from.person()).collect();
-    let consent =
-        decide_consent(engine, view, &task.peer_person, &Arrived::Ask { chain: &chain }, now)?;
-    if !matches!(
-        consent,
-        Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. }
-    ) {
-        return Ok(OfferTaskDecision::Reject(UNTRUSTED));
-    }
-    let requester = EnvelopeRecipient::of(sender, Some(task.peer_agent.clone()));
-    // The mailbox must be older than the request, or an agent may have had its name then.
-    let is_from_terminal = |known: &KnownSession<'_>| {
-        known.is_terminal() && matches!(&grants[..], [only] if known.session.since <= only.ts)
-    };
-    Ok(match addresses::find_recipient_session(engine, view, &requester)? {
-        _ if policy.agents => OfferTaskDecision::Accept,
-        Some(known) if is_from_terminal(&known) => OfferTaskDecision::Accept,
-        None if now < task.created_at.plus(PRESENCE_WAIT_MS) => OfferTaskDecision::Wait,
-        _ => OfferTaskDecision::Reject(NO_AGENTS),
-    })
 }
 
 fn end_task(

@@ -8,6 +8,8 @@ use messaging_ipc::event::{Event, Origin, TaskChange};
 use messaging_ipc::scalars::SessionKey;
 use messaging_store::StoreError;
 
+use crate::access;
+use crate::access::reading::ReadingItem;
 use crate::agents::news;
 use crate::agents::tasks::view;
 use crate::clients::ipc::IpcConnections;
@@ -23,13 +25,17 @@ use crate::turn::input::DaemonEffect;
 
 /// Notifies subscribers of a new item in a session's inbox.
 pub(crate) fn emit_inbox_event(
-    ipc: &IpcConnections,
+    engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     row: &InboxRow,
 ) -> Result<(), StoreError> {
-    emit_agent_event(ipc, cx, &row.session_name);
-    let item = views::to_inbox_item(row);
-    emit_to_subscribers(ipc, cx, row.session, |key| Event::Inbox { key, item: item.clone() });
+    emit_agent_event(&engine.ipc, cx, &row.session_name);
+    let Ok(permit) = access::decide(engine, cx, ReadingItem(row))? else { return Ok(()) };
+    let item = views::to_inbox_item(&permit);
+    emit_to_subscribers(&engine.ipc, cx, row.session, |key| Event::Inbox {
+        key,
+        item: item.clone(),
+    });
     Ok(())
 }
 

@@ -9,11 +9,16 @@ use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt, TaskOrMessage,
 };
+use messaging_store::StoreError;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::access::reading::ReadingItem;
+use crate::access::{self, Permit};
+use crate::engine::DaemonEngine;
 use crate::store::inbox::{InboxRow, ItemKind};
 use crate::store::sent::SentRow;
+use crate::turn::ctx::TurnContext;
 
 /// Builds a fully qualified reference to a message's peer. It has no address if the peer is a
 /// person rather than an agent.
@@ -66,8 +71,21 @@ pub(crate) fn preview(message: &Value) -> String {
     utf16_cut(&message_text(message), PREVIEW_UNITS).to_owned()
 }
 
+/// Converts the rows that their sessions may read, and skips the others.
+pub(crate) fn readable_items(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    rows: &[InboxRow],
+) -> Result<Vec<InboxItem>, StoreError> {
+    let mut items = Vec::new();
+    for row in rows {
+        items.extend(access::decide(engine, cx, ReadingItem(row))?.as_ref().map(to_inbox_item));
+    }
+    Ok(items)
+}
+
 /// Converts an inbox row to an IPC item.
-pub(crate) fn to_inbox_item(row: &InboxRow) -> InboxItem {
+pub(crate) fn to_inbox_item(row: &Permit<'_, &InboxRow>) -> InboxItem {
     InboxItem {
         id: row.id,
         from: peer(&row.from_person, row.from_device, &row.from_label, row.from_agent.as_ref()),

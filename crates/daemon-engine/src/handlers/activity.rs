@@ -12,6 +12,7 @@ use messaging_store::StoreReader;
 
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, collision, not_found};
+use crate::access::Permit;
 use crate::agents::wake;
 use crate::agents::workers::{truncate_output, view};
 use crate::clients::activity::ToolCall;
@@ -140,12 +141,12 @@ pub(super) fn attention(
     response.overlaps = edits::overlapping_edits(cx.tx)?;
     response.questions = reminders::questions_for_person(cx.tx, cx.wall())?
         .iter()
-        .map(views::to_inbox_item)
+        .map(|row| views::to_inbox_item(&Permit::for_person(row)))
         .collect();
     for row in stalled::unseen_requests(cx.tx, cx.wall())? {
         let is_quiet = wake::is_muted(engine, cx, &row.from_person)?;
         if !is_quiet && !engine.waiters.is_waking(row.session) {
-            response.unseen.push(views::to_inbox_item(&row));
+            response.unseen.push(views::to_inbox_item(&Permit::for_person(&row)));
         }
     }
     response.stuck = stalled::stuck_mail(cx.tx, cx.wall())?;

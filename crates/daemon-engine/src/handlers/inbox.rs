@@ -11,6 +11,8 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::access::reading::ReadingItem;
+use crate::access::{self, Permit};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, InboxRow};
@@ -20,7 +22,7 @@ use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns one page of the inbox, newest first.
 pub(super) fn list(
-    _: &mut DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     params: ListItems,
@@ -33,7 +35,7 @@ pub(super) fn list(
     let has_more = rows.len() > limit;
     rows.truncate(limit);
     Ok(HandlerResponse::Now(InboxPage {
-        items: rows.iter().map(views::to_inbox_item).collect(),
+        items: views::readable_items(engine, cx, &rows)?,
         unread: inbox::count_unread(cx.tx, session)?,
         more: has_more,
     }))
@@ -41,13 +43,14 @@ pub(super) fn list(
 
 /// Returns an item without changing its stage or sending a receipt.
 pub(super) fn get(
-    _: &mut DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     params: GetItem,
 ) -> HandlerResult<InboxEntry> {
     let row =
         load_session_item(cx.tx, call.session()?, &params.id)?.ok_or_else(unknown_item_error)?;
+    let row = access::decide(engine, cx, ReadingItem(&row))??;
     let message = if params.message { Some(message(cx.tx, &row)?) } else { None };
     Ok(HandlerResponse::Now(InboxEntry { item: views::to_inbox_item(&row), message }))
 }
@@ -63,7 +66,9 @@ pub(super) fn ack(
     let session = call.session()?;
     let mut rows = Vec::new();
     for id in params.ids.iter() {
-        rows.push(load_session_item(cx.tx, session, id)?.ok_or_else(unknown_item_error)?);
+        let row = load_session_item(cx.tx, session, id)?.ok_or_else(unknown_item_error)?;
+        access::decide(engine, cx, ReadingItem(&row))??;
+        rows.push(row);
     }
     let stage = match params.stage {
         AckStage::HandedToAgent => ReceiptStage::HandedToAgent,
@@ -90,8 +95,11 @@ pub(super) fn load_session_item(
 }
 
 /// Loads an item's A2A message, with its provenance.
-pub(super) fn message(view: &StoreReader<'_>, row: &InboxRow) -> CallResult<A2aObject> {
-    match inbox::message(view, row.seq)? {
+pub(super) fn message(
+    view: &StoreReader<'_>,
+    row: &Permit<'_, &InboxRow>,
+) -> CallResult<A2aObject> {
+    match inbox::message(view, row)? {
         Some(Value::Object(members)) => Ok(A2aObject::new(members)),
         _ => Err(StoreError::Corrupt.into()),
     }

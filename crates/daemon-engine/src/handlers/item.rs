@@ -6,8 +6,11 @@ use messaging_core::ids::SessionAddress;
 use messaging_core::receipt::ReceiptStage;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::shapes::{InboxItem, InboxStage};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, inbox};
+use crate::access;
+use crate::access::reading::ReadingItem;
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
@@ -25,11 +28,12 @@ pub(super) fn read(
 ) -> HandlerResult<ItemRead> {
     let session = call.session()?;
     if let Some(row) = inbox::load_session_item(cx.tx, session, &params.id)? {
-        let message = inbox::message(cx.tx, &row)?;
+        let permit = access::decide(engine, cx, ReadingItem(&row))??;
+        let message = inbox::message(cx.tx, &permit)?;
         receipts::advance_item_stage(engine, cx, session, &row, ReceiptStage::Read)?;
-        let row = inbox::load_session_item(cx.tx, session, &params.id)?.unwrap_or(row);
+
         return Ok(HandlerResponse::Now(ItemRead::Received {
-            item: views::to_inbox_item(&row),
+            item: InboxItem { stage: InboxStage::Read, ..views::to_inbox_item(&permit) },
             message,
         }));
     }

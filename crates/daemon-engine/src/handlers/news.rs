@@ -39,7 +39,7 @@ pub(super) fn list(
         items: inbox::count_unseen(cx.tx, session, audience)?,
         mark: rows::max_seq(cx.tx)?,
         has_waiter: engine.waiters.has_waiter(session),
-        unanswered: unanswered_items.iter().map(views::to_inbox_item).collect(),
+        unanswered: views::readable_items(engine, cx, &unanswered_items)?,
     });
 
     if engine.config.enforces_guard {

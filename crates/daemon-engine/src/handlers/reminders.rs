@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 
 use super::msg::automatic;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::access;
+use crate::access::reading::ReadingItem;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::{addresses, stopped_calls};
 use crate::clients::views;
@@ -92,7 +94,11 @@ pub(super) fn end_turn(
             step => step,
         };
         match action {
-            ReminderAction::Remind => ended.remind.insert(0, views::to_inbox_item(row)),
+            ReminderAction::Remind => {
+                if let Ok(permit) = access::decide(engine, cx, ReadingItem(row))? {
+                    ended.remind.insert(0, views::to_inbox_item(&permit));
+                }
+            }
             ReminderAction::Reply => answered_senders.push(sender),
             ReminderAction::TellQuietly => notified_senders.push(sender),
             // What the agent asked its person came before the reminder.

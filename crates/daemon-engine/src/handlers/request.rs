@@ -13,6 +13,7 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::msg::automatic;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, exposure};
+use crate::access::Permit;
 use crate::access::permissions::is_blocked;
 use crate::agents::guard::as_request;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
@@ -80,7 +81,7 @@ pub(super) fn get(
     let contents = row.map(|row| held::contents(cx.tx, &row)).transpose()?.flatten();
     let message = match (contents, guard::actionable_by_id(cx.tx, &params.id, cx.wall())?) {
         (Some((_, mut payload)), _) => payload.get_mut("message").map(serde_json::Value::take),
-        (None, Some(item)) => inbox::message(cx.tx, item.seq)?,
+        (None, Some(item)) => inbox::message(cx.tx, &Permit::for_person(&item))?,
         (None, None) => None,
     };
     let message = message

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use messaging_core::code::Code;
-use messaging_core::consent::{Arrived, Decision};
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::receipt::ReceiptStage;
@@ -13,8 +12,8 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::msg::automatic;
-use crate::access::permissions::decide_consent;
-use crate::access::share_list::is_listed;
+use crate::access::reading::ReadingItem;
+use crate::access::{self, AccessResult, Permit};
 use crate::agents::shares::ShareRun;
 use crate::clients::causal_budget;
 use crate::clients::views::message_text;
@@ -83,7 +82,7 @@ pub(crate) fn on_run_ended(
     let Some(item) = inbox::by_id(cx.tx, &run.question)? else { return Ok(()) };
     let question = ShareQuestion::load(cx.tx, item)?;
 
-    match (question.access_refusal(engine, cx)?, result) {
+    match (question.permit(engine, cx)?.err(), result) {
         (Some(refusal), _) => question.refuse(engine, cx, refusal),
         (None, Ok(answer)) => question.send_answer(engine, cx, &answer),
         (None, Err(cause)) => question.fail(engine, cx, &cause.one_line(400)),
@@ -113,19 +112,22 @@ impl ShareQuestion {
     ) -> Result<bool, StoreError> {
         let running = engine.shares.running.get(&self.share.id).map(|run| run.question);
         let is_running = running == Some(self.item.id);
-        if let Some(refusal) = self.access_refusal(engine, cx)? {
-            if is_running {
-                engine.shares.stop(cx, self.share.id);
+        let permit = match self.permit(engine, cx)? {
+            Ok(permit) => permit,
+            Err(refusal) => {
+                if is_running {
+                    engine.shares.stop(cx, self.share.id);
+                }
+                return self.refuse(engine, cx, refusal).map(|()| false);
             }
-            return self.refuse(engine, cx, refusal).map(|()| false);
-        }
+        };
         if is_running {
             return Ok(true);
         }
 
         let run_count = match shares::run_count(cx.tx, &self.item)? {
             Some(count) => count,
-            None if self.enqueue(engine, cx, ahead)? => 0,
+            None if self.enqueue(engine, cx, &permit, ahead)? => 0,
             None => return Ok(false),
         };
         if run_count >= MAX_RUNS {
@@ -133,25 +135,23 @@ impl ShareQuestion {
         }
         if running.is_none() {
             shares::set_run_count(cx.tx, &self.item, run_count + 1)?;
-            self.start(engine, cx)?;
+            self.start(engine, cx, &permit)?;
         }
         Ok(true)
     }
 
-    /// Returns what to tell an asker who has lost access since the question arrived.
-    fn access_refusal(
+    /// Returns the question's permit, or what to tell an asker who has lost access since it arrived.
+    fn permit<'turn>(
         &self,
         engine: &DaemonEngine,
-        cx: &TurnContext<'_, '_>,
-    ) -> Result<Option<&'static str>, StoreError> {
-        let asker = &self.item.from_person;
-        let consent =
-            decide_consent(engine, cx.tx, asker, &Arrived::Ask { chain: &[] }, cx.wall())?;
-        Ok(match &self.policy.askers {
-            Some(_) if self.share.closed_at.is_some() => Some(REMOVED),
-            Some(askers) if !is_listed(engine, askers, asker) => Some(UNLISTED),
-            _ => matches!(consent, Decision::Refuse(_)).then_some(UNLISTED),
-        })
+        cx: &TurnContext<'turn, '_>,
+    ) -> AccessResult<Permit<'turn, &InboxRow>, &'static str> {
+        let is_removed = self.policy.askers.is_some() && self.share.closed_at.is_some();
+        Ok(access::decide(engine, cx, ReadingItem(&self.item))?.or(Err(if is_removed {
+            REMOVED
+        } else {
+            UNLISTED
+        })))
     }
 
     /// Applies the limits to a new question. Returns whether it was accepted.
@@ -159,9 +159,10 @@ impl ShareQuestion {
         &self,
         engine: &mut DaemonEngine,
         cx: &mut TurnContext<'_, '_>,
+        permit: &Permit<'_, &InboxRow>,
         ahead: u64,
     ) -> Result<bool, StoreError> {
-        let message = inbox::message(cx.tx, self.item.seq)?.unwrap_or_default();
+        let message = inbox::message(cx.tx, permit)?.unwrap_or_default();
         let mut limit_reached_at = None;
         if let Some(askers) = &self.policy.askers {
             // Answering an automatic reply could start a loop.
@@ -197,8 +198,9 @@ impl ShareQuestion {
         &self,
         engine: &mut DaemonEngine,
         cx: &mut TurnContext<'_, '_>,
+        permit: &Permit<'_, &InboxRow>,
     ) -> Result<(), StoreError> {
-        let asker = &self.item.from_person;
+        let asker = &permit.from_person;
         let job = ShareJob {
             settings: self.policy.settings,
             asker: engine
@@ -206,8 +208,8 @@ impl ShareQuestion {
                 .profile(asker)
                 .email
                 .map_or(asker.to_string(), |email| email.one_line(254)),
-            text: question_text(cx.tx, &self.item)?.into(),
-            earlier: earlier_exchanges(cx.tx, &self.item)?,
+            text: question_text(cx.tx, permit)?.into(),
+            earlier: earlier_exchanges(engine, cx, permit)?,
         };
         self.mark(engine, cx, ReceiptStage::HandedToAgent)?;
 
@@ -297,9 +299,11 @@ impl ShareQuestion {
 
 /// Returns the questions and answers that a follow-up continues, oldest first. It quotes only what the asker's device was sent.
 fn earlier_exchanges(
-    view: &StoreReader<'_>,
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
     follow_up: &InboxRow,
 ) -> Result<Vec<(PeerText, PeerText)>, StoreError> {
+    let view = &*cx.tx;
     let mut exchanges = Vec::new();
     let mut bytes = 0;
     let mut replied_to = follow_up.reply_to;
@@ -313,7 +317,8 @@ fn earlier_exchanges(
             break;
         };
 
-        let question = question_text(view, &item)?;
+        let Ok(permit) = access::decide(engine, cx, ReadingItem(&item))? else { break };
+        let question = question_text(view, &permit)?;
         let answer = message_text(&message);
         bytes += question.len() + answer.len();
         if bytes > TEXT_BYTES || !shares::is_answer(view, &id)? {
@@ -327,8 +332,11 @@ fn earlier_exchanges(
     Ok(exchanges)
 }
 
-fn question_text(view: &StoreReader<'_>, item: &InboxRow) -> Result<String, StoreError> {
-    Ok(message_text(&inbox::message(view, item.seq)?.unwrap_or_default()))
+fn question_text(
+    view: &StoreReader<'_>,
+    item: &Permit<'_, &InboxRow>,
+) -> Result<String, StoreError> {
+    Ok(message_text(&inbox::message(view, item)?.unwrap_or_default()))
 }
 
 fn is_automatic(message: &Value) -> bool {

@@ -463,7 +463,7 @@ pub(super) fn store_in_inbox(
         stages::mark_replied(engine, cx, &row.from_device, reply_to, task)?;
     }
 
-    subscriptions::emit_inbox_event(&engine.ipc, cx, &row)?;
+    subscriptions::emit_inbox_event(engine, cx, &row)?;
     if session.is_cli() {
         notices::record_mail_notice(engine, cx, &row)?;
     }

@@ -4,15 +4,14 @@
 use messaging_core::time::Mono;
 use messaging_store::{StoreError, StoreReader};
 
-use crate::agents::stages;
 use crate::agents::tasks::{endings, executor, resend_missed};
+use crate::agents::{excluded_mail, stages};
 use crate::clients::sessions::kept;
 use crate::config::ChatRetention;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{grants, holds, signers};
-use crate::people::history;
-use crate::people::{chats, notices};
+use crate::people::{chats, history, notices};
 use crate::store::{seen, suggestions, sweep};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
@@ -100,6 +99,8 @@ pub(crate) fn run_due(
         suggestions::forget_gone(cx.tx)?;
         grants::resend_future_dated(engine, cx)?;
         endings::fail_orphaned(engine, cx)?;
+        // This finds the mail that an older version left behind a list or a block.
+        excluded_mail::refuse_all(engine, cx)?;
         if may_expire {
             expire(engine, cx)?;
         }

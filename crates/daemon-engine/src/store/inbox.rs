@@ -207,8 +207,11 @@ pub(crate) fn is_awaiting_handover(
 }
 
 /// Returns an item's message.
-pub(crate) fn message(view: &StoreReader<'_>, seq: i64) -> Result<Option<Value>, StoreError> {
-    view.row("SELECT message FROM inbox WHERE seq = ?1", params![seq], |row| {
+pub(crate) fn message(
+    view: &StoreReader<'_>,
+    item: &Permit<'_, &InboxRow>,
+) -> Result<Option<Value>, StoreError> {
+    view.row("SELECT message FROM inbox WHERE seq = ?1", params![item.seq], |row| {
         ColumnReader::of(row).any_json()
     })
 }

@@ -450,3 +450,35 @@ fn state_list(states: Option<&[TaskState]>) -> Option<String> {
 fn json_text(value: &(impl Serialize + ?Sized)) -> Result<String, StoreError> {
     serde_json::to_string(value).map_err(|_| StoreError::Other)
 }
+
+/// Gives an executor's record to another session, with its items and without its news.
+pub(crate) fn move_to_session(
+    tx: &mut StoreTx<'_>,
+    task: &TaskRow,
+    session: SessionId,
+) -> Result<(), StoreError> {
+    tx.execute(
+        "DELETE FROM news WHERE session_id = ?2 AND id = ?1",
+        params![task.id.as_str(), task.session.0],
+    )?;
+    for sql in [
+        "UPDATE tasks SET session_id = ?3 WHERE session_id = ?2 AND id = ?1 AND role = 'executor'",
+        "UPDATE inbox SET session_id = ?3 WHERE session_id = ?2 AND task_id = ?1",
+    ] {
+        tx.execute(sql, params![task.id.as_str(), task.session.0, session.0])?;
+    }
+    Ok(())
+}
+
+/// Removes a follow-up from an executor's record.
+pub(crate) fn remove_follow_up(
+    tx: &mut StoreTx<'_>,
+    task: &TaskRow,
+    message_id: &str,
+) -> Result<(), StoreError> {
+    let sql =
+        "UPDATE tasks SET history = (SELECT json_group_array(json(value)) FROM json_each(history)
+                                           WHERE value ->> 'messageId' IS NOT ?2)
+               WHERE id = ?1 AND role = 'executor'";
+    tx.execute(sql, params![task.id.as_str(), message_id]).map(drop)
+}

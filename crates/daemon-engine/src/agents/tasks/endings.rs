@@ -10,10 +10,10 @@ use messaging_store::StoreError;
 use serde_json::json;
 
 use super::{executor, requester};
+use crate::agents::excluded_mail;
 use crate::engine::DaemonEngine;
-use crate::store::sessions;
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{news, outbox as queue};
+use crate::store::{news, outbox as queue, sessions};
 use crate::transport::outbox;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -100,6 +100,7 @@ pub(crate) fn on_person_blocked(
             split_refusal(executor::resend::resend_task_state(engine, cx, &row))?.ok();
         }
     }
+    excluded_mail::refuse_all(engine, cx)?;
     for row in tasks::open(cx.tx, TaskRole::Executor)? {
         if row.peer_person == *person {
             end_task(engine, cx, row, TaskState::Canceled, BY_PERSON)?;

@@ -30,18 +30,26 @@ pub(crate) fn find_or_add(
     Ok(sessions::insert(cx.tx, &row)?)
 }
 
-/// Adds an ended session at an agent's address, for one question. The person's log shows its mail, and the agent cannot read it.
+/// Adds the session in which a new conversation answers one question to an agent.
 pub(crate) fn add_for_fresh_answer(
     cx: &mut TurnContext<'_, '_>,
     agent: &SessionRow,
     settings: Ulid,
 ) -> Result<SessionRow, StoreError> {
+    let row = add_ended_beside(cx, agent)?;
+    shares::set_policy(cx.tx, row.id, &SharePolicy { settings, askers: None })?;
+    Ok(row)
+}
+
+/// Adds an ended session at an agent's address. The person's log shows its mail, and the agent cannot read it.
+pub(crate) fn add_ended_beside(
+    cx: &mut TurnContext<'_, '_>,
+    agent: &SessionRow,
+) -> Result<SessionRow, StoreError> {
     let mut row = build_row(cx, &agent.name)?;
     row.closed_at = Some(cx.wall());
     row.folder.clone_from(&agent.folder);
     row.id = sessions::insert(cx.tx, &row)?;
-
-    shares::set_policy(cx.tx, row.id, &SharePolicy { settings, askers: None })?;
     Ok(row)
 }
 

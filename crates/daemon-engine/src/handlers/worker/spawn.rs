@@ -16,6 +16,8 @@ use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, TurnRole, WorkerSco
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
+use crate::access::offered::OfferedTask;
+use crate::access::{self, Permit};
 use crate::agents::offers;
 use crate::agents::tasks::executor::{self, ExecutorReport};
 use crate::agents::workers::view;
@@ -158,7 +160,7 @@ pub(super) fn create(
     if let Some(offered) = offered {
         let report =
             ExecutorReport { state: Some((TaskState::Working, None)), ..ExecutorReport::default() };
-        executor::apply_report(engine, cx, offered, report, executor::DAEMON)?;
+        executor::apply_report(engine, cx, offered.clone(), report, executor::DAEMON)?;
     }
 
     row.keeper.into_iter().for_each(|keeper| engine.ipc.add_host(keeper));
@@ -171,18 +173,21 @@ pub(super) fn create(
 /// Returns the offer's task that the idempotency key names.
 ///
 /// Errors: `invalid_state` unless that task may start now.
-fn offered_task(
+fn offered_task<'turn>(
     engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
+    cx: &mut TurnContext<'turn, '_>,
     offer: &SessionRow,
     params: &Spawn,
-) -> CallResult<TaskRow> {
+) -> CallResult<Permit<'turn, TaskRow>> {
     let idempotency_key = params.idempotency_key.as_ref().map(|key| key.as_str());
     let ready_tasks = offers::triage_tasks(engine, cx, offer)?.ready;
     let matching_task =
         ready_tasks.iter().find(|task| Some(task.spawn_key().as_str()) == idempotency_key);
     let task = matching_task.map(|task| executor::load_task(cx, &task.id)).transpose()?.flatten();
-    task.ok_or_else(|| {
+    let decision = task
+        .map(|task| access::decide(engine, cx, OfferedTask { offer, task: &task }))
+        .transpose()?;
+    decision.and_then(Result::ok).ok_or_else(|| {
         CallError::refused(Code::InvalidState, "no task of this offer is ready under that key")
     })
 }

@@ -15,6 +15,7 @@
 //! compares all of this with the manual.
 
 mod agent_list;
+pub(crate) mod chats;
 pub(crate) mod incoming;
 pub(crate) mod judge;
 pub(crate) mod offered;

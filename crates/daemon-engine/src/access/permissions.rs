@@ -111,3 +111,14 @@ pub(crate) fn is_grant_effective(realm: &RealmState, own: &PersonId, grant: &Con
 pub(crate) fn is_device_of_person(realm: &RealmState, own: &PersonId, machine: &MachineId) -> bool {
     realm.device(machine).is_some_and(|device| device.person == *own)
 }
+
+/// Whether the person's chat is muted. Nothing that a muted person sends wakes an agent.
+pub(crate) fn is_muted(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    person: &PersonId,
+) -> Result<bool, StoreError> {
+    let Some((_, own)) = engine.own_device_and_person() else { return Ok(false) };
+    let (_, policy) = relation_and_policy(&engine.realm, cx.tx, &own, person, cx.wall())?;
+    Ok(policy.chat == EffectiveChat::Muted)
+}

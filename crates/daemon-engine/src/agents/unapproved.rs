@@ -7,7 +7,7 @@ use messaging_core::limits::{HELD_PER_SENDER, HELD_TOTAL};
 use messaging_store::StoreError;
 
 use super::wake;
-use crate::access::permissions::is_blocked;
+use crate::access::permissions::{is_blocked, is_muted};
 use crate::engine::DaemonEngine;
 use crate::people::notices::verified_name;
 use crate::store::inbox::InboxRow;
@@ -74,6 +74,6 @@ fn needs_person(
     });
 
     Ok(!starts_turn
-        && !wake::is_muted(engine, cx, &item.from_person)?
+        && !is_muted(engine, cx, &item.from_person)?
         && !is_blocked(engine, cx, &item.from_person)?)
 }

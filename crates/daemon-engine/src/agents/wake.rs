@@ -12,15 +12,14 @@ mod opencode;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use messaging_core::consent::EffectiveChat;
-use messaging_core::ids::{PersonId, Ulid};
+use messaging_core::ids::Ulid;
 use messaging_core::presence::Tier;
 use messaging_core::time::{Mono, Now};
 use messaging_ipc::params::session::Host;
 use messaging_store::{PendingEffects, StoreError, StoreReader};
 use serde::Deserialize as _;
 
-use crate::access::permissions::relation_and_policy;
+use crate::access::permissions::is_muted;
 use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -159,17 +158,6 @@ pub(crate) fn on_item_arrived(
         engine.wakes.fresh.push((session.id, row.id));
     }
     Ok(())
-}
-
-/// Whether the person's chat is muted. Nothing that a muted person sends wakes an agent.
-pub(crate) fn is_muted(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    person: &PersonId,
-) -> Result<bool, StoreError> {
-    let Some((_, own)) = engine.own_device_and_person() else { return Ok(false) };
-    let (_, policy) = relation_and_policy(&engine.realm, cx.tx, &own, person, cx.wall())?;
-    Ok(policy.chat == EffectiveChat::Muted)
 }
 
 /// Handles the end of a wake attempt, and schedules a retry after a transient failure.

@@ -13,7 +13,7 @@ use messaging_store::StoreReader;
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, collision, not_found};
 use crate::access::Permit;
-use crate::agents::wake;
+use crate::access::permissions::is_muted;
 use crate::agents::workers::{truncate_output, view};
 use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
@@ -144,7 +144,7 @@ pub(super) fn attention(
         .map(|row| views::to_inbox_item(&Permit::for_person(row)))
         .collect();
     for row in stalled::unseen_requests(cx.tx, cx.wall())? {
-        let is_quiet = wake::is_muted(engine, cx, &row.from_person)?;
+        let is_quiet = is_muted(engine, cx, &row.from_person)?;
         if !is_quiet && !engine.waiters.is_waking(row.session) {
             response.unseen.push(views::to_inbox_item(&Permit::for_person(&row)));
         }

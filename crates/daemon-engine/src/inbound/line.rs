@@ -18,10 +18,10 @@ use messaging_store::StoreError;
 use super::deliver::StorePayloadResult;
 use crate::access::permissions::decide_consent;
 use crate::engine::DaemonEngine;
-use crate::people::chats::{self, ChannelOpOutcome, MemberListHint, NewChatMessage};
+use crate::people::chats::{self, MemberListHint, NewChatMessage};
 use crate::realm::RealmDevice;
-use crate::store::lines;
 use crate::store::rooms::RoomKey;
+use crate::store::{channels, lines};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
@@ -33,7 +33,6 @@ pub(super) fn receive(
     payload: &MessagePayload,
     channel: Option<(&ChannelConv, MemberListHint)>,
 ) -> Result<StorePayloadResult, StoreError> {
-    let conv = channel.as_ref().map(|(conv, _)| *conv);
     let (Some((_, own)), Some(sender)) =
         (engine.own_device_and_person(), engine.realm.device(&envelope.from.device).cloned())
     else {
@@ -43,58 +42,71 @@ pub(super) fn receive(
         return Ok(Err(Code::InvalidRequest));
     };
 
-    let agent = envelope.from.agent.as_ref();
-    let sender_person = &envelope.from.person;
-    let is_channel_change = conv.is_some_and(|conv| conv.op != ChannelOp::Post);
-    let arrival_kind =
-        if is_channel_change { Arrived::Change } else { Arrived::Line { agent: agent.is_some() } };
-    let silent = match decide_consent(engine, cx.tx, sender_person, &arrival_kind, cx.wall())? {
-        Decision::Deliver { silent, .. } => silent,
-        Decision::Refuse(code) => return Ok(Err(code)),
-        // Only requests can be held for approval, not chat messages.
-        Decision::Hold => return Ok(Err(Code::Refused)),
-    };
-
-    let existing_line = lines::get(cx.tx, &id)?;
-    let id = match (&existing_line, conv) {
-        (Some(line), Some(conv)) if is_channel_change => {
-            if line.notice
-                && line.person == *sender_person
-                && line.room == RoomKey::Channel(conv.id)
-            {
-                return send_delivered_receipt(engine, cx, envelope);
-            }
-            // A different chat message already has this id. Use a new id, so that it cannot block
-            // the channel change.
-            cx.ulid()
-        }
-        _ => id,
-    };
     let room = match &channel {
-        None => RoomKey::Dm(sender_person.clone()),
-        Some((conv, hint)) => {
-            match chats::apply_remote_op(engine, cx, envelope, &sender, conv, hint, id)? {
-                Ok(ChannelOpOutcome::Post(room)) => room,
-                Ok(ChannelOpOutcome::Done) => return send_delivered_receipt(engine, cx, envelope),
-                Err(code) => return Ok(Err(code)),
-            }
-        }
+        None => RoomKey::Dm(sender.person.clone()),
+        Some((conv, _)) if conv.op == ChannelOp::Post => RoomKey::Channel(conv.id),
+        Some((conv, hint)) => return receive_change(engine, cx, envelope, &sender, conv, hint, id),
     };
 
-    if existing_line.is_some() {
-        // A duplicate changes nothing.
-        return send_delivered_receipt(engine, cx, envelope);
-    }
-    if agent.is_some()
-        && *sender_person != own
-        && !engine.pace.take_agents(sender_person, cx.mono())
+    let permit = match build_chat_message(cx, &own, envelope, &sender, payload, (id, room))
+        .permit(engine, cx)?
     {
-        return Ok(Err(Code::RateLimited));
+        Ok(permit) => permit,
+        Err(code) => return Ok(Err(code)),
+    };
+    if let Some((conv, hint)) = &channel {
+        let Some(held) =
+            channels::get(cx.tx, &conv.id)?.filter(|held| held.record.name == conv.name)
+        else {
+            return Ok(Err(Code::NotFound));
+        };
+        hint.compare(cx.tx, &held.record, &sender.person)?;
     }
 
-    let line = build_chat_message(cx, &own, envelope, &sender, payload, (id, room, silent));
-    chats::append_message(engine, cx, line)?;
+    // A duplicate changes nothing.
+    if lines::get(cx.tx, &id)?.is_none() {
+        if permit.agent.is_some()
+            && sender.person != own
+            && !engine.pace.take_agents(&sender.person, cx.mono())
+        {
+            return Ok(Err(Code::RateLimited));
+        }
+        chats::append_message(engine, cx, permit)?;
+    }
     send_delivered_receipt(engine, cx, envelope)
+}
+
+fn receive_change(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    envelope: &Envelope,
+    sender: &RealmDevice,
+    conv: &ChannelConv,
+    hint: &MemberListHint,
+    id: Ulid,
+) -> Result<StorePayloadResult, StoreError> {
+    if let Decision::Refuse(code) =
+        decide_consent(engine, cx.tx, &sender.person, &Arrived::Change, cx.wall())?
+    {
+        return Ok(Err(code));
+    }
+
+    let id = match lines::get(cx.tx, &id)? {
+        None => id,
+        Some(line)
+            if line.notice
+                && line.person == sender.person
+                && line.room == RoomKey::Channel(conv.id) =>
+        {
+            return send_delivered_receipt(engine, cx, envelope);
+        }
+        // A different chat message already has this id, and must not block the change.
+        Some(_) => cx.ulid(),
+    };
+    match chats::apply_remote_op(engine, cx, envelope, sender, conv, hint, id)? {
+        Ok(()) => send_delivered_receipt(engine, cx, envelope),
+        Err(code) => Ok(Err(code)),
+    }
 }
 
 fn build_chat_message(
@@ -103,7 +115,7 @@ fn build_chat_message(
     envelope: &Envelope,
     sender: &RealmDevice,
     payload: &MessagePayload,
-    (id, room, silent): (Ulid, RoomKey, bool),
+    (id, room): (Ulid, RoomKey),
 ) -> NewChatMessage {
     let text = payload.message.texts().collect::<Vec<_>>().join("\n");
     let truncated_text = utf16_cut(&text, CHAT_CHARS);
@@ -128,7 +140,6 @@ fn build_chat_message(
         notice: false,
         state: None,
         at: envelope.ts.min(cx.wall()),
-        silent,
     }
 }
 

@@ -16,6 +16,7 @@ mod repair;
 mod retention;
 mod view;
 
+use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
@@ -23,6 +24,9 @@ use messaging_ipc::event::{ConvChange, Event};
 use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::StoreError;
 
+use crate::access::chats::StoringChatMessage;
+use crate::access::permissions::is_muted;
+use crate::access::{self, AccessResult, Permit};
 use crate::agents::news;
 use crate::clients::ipc::IpcConnections;
 use crate::clients::subscriptions;
@@ -34,8 +38,8 @@ use crate::turn::ctx::TurnContext;
 
 pub(crate) use changes::resend_changes;
 pub(crate) use channels::{
-    ChannelOpOutcome, apply_remote_op, create, invite, leave, purge_deleted_messages, remove,
-    remove_departed_person, send_channels_to_device,
+    apply_remote_op, create, invite, leave, purge_deleted_messages, remove, remove_departed_person,
+    send_channels_to_device,
 };
 pub(crate) use delivery::{
     advance_copy_stage, apply_receipt, expire, on_copy_deferred, on_device_removed,
@@ -70,64 +74,81 @@ pub(crate) struct NewChatMessage {
     pub(crate) truncated: bool,
     pub(crate) state: Option<LineState>,
     pub(crate) at: Ms,
-    /// Whether to skip the notification.
-    pub(crate) silent: bool,
+}
+
+impl NewChatMessage {
+    /// Asks whether the message may be stored.
+    pub(crate) fn permit<'turn>(
+        self,
+        engine: &DaemonEngine,
+        cx: &TurnContext<'turn, '_>,
+    ) -> AccessResult<Permit<'turn, ChatMessageRow>, Code> {
+        let row = ChatMessageRow {
+            id: self.id,
+            room: self.room,
+            person: self.person,
+            device: self.device,
+            label: self.label,
+            agent: self.agent,
+            direction: self.direction,
+            text: self.text,
+            files: self.files,
+            thread: self.thread,
+            notice: self.notice,
+            truncated: self.truncated,
+            state: self.state,
+            at: self.at,
+            filed_at: cx.wall(),
+            seq: 0,
+            change_seq: 0,
+            read_seq: None,
+            refused: Vec::new(),
+            copied_from: None,
+            code: None,
+        };
+        access::decide(engine, cx, StoringChatMessage(row))
+    }
+}
+
+/// Appends a message or a note that was written on this device, which no rule refuses.
+fn append_local(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    new: NewChatMessage,
+) -> Result<ChatMessageRow, StoreError> {
+    let permit = new.permit(engine, cx)?.or(Err(StoreError::Other))?;
+    append_message(engine, cx, permit)
 }
 
 /// Appends a chat message to its conversation, and notifies subscribers.
 pub(crate) fn append_message(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    new: NewChatMessage,
+    mut row: Permit<'_, ChatMessageRow>,
 ) -> Result<ChatMessageRow, StoreError> {
-    let seq = lines::next_seq(cx.tx)?;
     // A linked device's copy may have come first, and have been read.
-    let copies = lines::with_id(cx.tx, &[ChatTable::Copies], &new.id)?;
+    let copies = lines::with_id(cx.tx, &[ChatTable::Copies], &row.id)?;
     let is_read = copies.iter().any(|copy| {
-        copy.person == new.person
-            && copy.room == new.room
-            && copy.text == new.text
+        copy.person == row.person
+            && copy.room == row.room
+            && copy.text == row.text
             && copy.read_seq.is_some()
     });
-    // A muted sender's message is stored without a notification. Spec: §6.9
-    let should_notify = new.direction == Direction::In && !new.notice && !new.silent && !is_read;
-    let row = ChatMessageRow {
-        id: new.id,
-        seq,
-        change_seq: seq,
-        room: new.room,
-        person: new.person,
-        device: new.device,
-        label: new.label,
-        agent: new.agent,
-        direction: new.direction,
-        text: new.text,
-        files: new.files,
-        thread: new.thread,
-        notice: new.notice,
-        truncated: new.truncated,
-        state: new.state,
-        refused: Vec::new(),
-        at: new.at,
-        filed_at: cx.wall(),
-        read_seq: is_read.then_some(seq),
-        copied_from: None,
-        code: None,
-    };
-
+    row.set_seq(lines::next_seq(cx.tx)?, is_read);
     lines::insert(cx.tx, &row, &fold_message(&row))?;
     if row.seq.is_multiple_of(BOUND_EVERY) {
         enforce_limit(engine, cx, &row)?;
     }
-
     emit_message_change(&engine.ipc, cx, &row)?;
-    if !new.notice && !new.silent {
+
+    // A muted sender's message is stored without a notification. Spec: §6.9
+    if !row.notice && !is_muted(engine, cx, &row.person)? {
         news::on_chat_message_stored(engine, cx, &row)?;
+        if row.direction == Direction::In && !is_read {
+            notices::record_chat_notice(engine, cx, &row.id, row.room.clone(), &row.person)?;
+        }
     }
-    if should_notify {
-        notices::record_chat_notice(engine, cx, &row.id, row.room.clone(), &row.person)?;
-    }
-    Ok(row)
+    Ok(row.clone())
 }
 
 /// Sends a chat message's latest change to the subscribers.

@@ -21,6 +21,7 @@ use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
 use super::kv;
 use super::rooms::RoomKey;
+use crate::access::Permit;
 
 pub(crate) use deletion::{
     ChatUsage, deleted_from, dms_with_deletions, forget_left, forget_old, forget_room, oldest_time,
@@ -180,7 +181,7 @@ pub(crate) fn next_seq(tx: &mut StoreTx<'_>) -> Result<u64, StoreError> {
 /// Inserts a chat message, and indexes it under the folded text `fold`.
 pub(crate) fn insert(
     tx: &mut StoreTx<'_>,
-    row: &ChatMessageRow,
+    row: &Permit<'_, ChatMessageRow>,
     fold: &str,
 ) -> Result<(), StoreError> {
     let indexed_text = search::to_index_form(fold);

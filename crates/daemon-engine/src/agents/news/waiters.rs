@@ -15,8 +15,8 @@ use messaging_core::window::Windows;
 use messaging_ipc::results::news::{NewsEntry, Waited};
 use messaging_store::StoreError;
 
+use crate::access::permissions::is_muted;
 use crate::agents::unapproved;
-use crate::agents::wake;
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::store::news::{self, NewsRowKind};
@@ -295,7 +295,7 @@ fn first_unmuted(
     persons: Vec<PersonId>,
 ) -> Result<Option<PersonId>, StoreError> {
     for person in persons {
-        if !wake::is_muted(engine, cx, &person)? {
+        if !is_muted(engine, cx, &person)? {
             return Ok(Some(person));
         }
     }

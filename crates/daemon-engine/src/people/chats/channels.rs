@@ -20,7 +20,7 @@ use messaging_store::StoreError;
 use serde_json::json;
 
 use super::post::{self, SealedChatCopy};
-use super::{MemberListHint, NewChatMessage, append_message, changes};
+use super::{MemberListHint, NewChatMessage, append_local, changes};
 use crate::clients::ipc::IpcConnections;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
@@ -353,20 +353,11 @@ pub(super) fn store_change_notice(
         truncated: false,
         state: None,
         at,
-        silent: true,
     };
-    append_message(engine, cx, line).map(drop)
+    append_local(engine, cx, line).map(drop)
 }
 
-/// The outcome of an incoming operation.
-pub(crate) enum ChannelOpOutcome {
-    /// The operation is complete.
-    Done,
-    /// The caller must store the chat message in this room.
-    Post(RoomKey),
-}
-
-/// Checks and applies an operation from `sender`. A rejection writes nothing.
+/// Checks and applies a change from `sender`. A rejection writes nothing.
 pub(crate) fn apply_remote_op(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -375,7 +366,7 @@ pub(crate) fn apply_remote_op(
     conv: &ChannelConv,
     hint: &MemberListHint,
     change: Ulid,
-) -> Result<Result<ChannelOpOutcome, Code>, StoreError> {
+) -> Result<Result<(), Code>, StoreError> {
     let Some((_, own)) = engine.own_device_and_person() else {
         return Ok(Err(engine.realm.unknown_device_code()));
     };
@@ -404,15 +395,12 @@ pub(crate) fn apply_remote_op(
     let room = RoomKey::Channel(conv.id);
     let author_name = engine.realm.display_name(&author);
     let text = match verdict {
-        Verdict::Post => {
-            held.iter().try_for_each(|held| hint.compare(cx.tx, &held.record, &author))?;
-            return Ok(Ok(ChannelOpOutcome::Post(room)));
-        }
+        Verdict::Post => return Ok(Err(Code::InvalidRequest)),
         Verdict::Deleted => {
             if let Some(held) = &held {
                 delete_left_channel(&engine.ipc, cx, held, &author)?;
             }
-            return Ok(Ok(ChannelOpOutcome::Done));
+            return Ok(Ok(()));
         }
         Verdict::Created { record, local } => {
             // If the sender did not create the channel, then sending its record to this person
@@ -433,7 +421,7 @@ pub(crate) fn apply_remote_op(
             channels::set_persons(cx.tx, &record)?;
             hint.compare(cx.tx, &record, &author)?;
             match &conv.op {
-                _ if added.is_empty() && hint.repeated => return Ok(Ok(ChannelOpOutcome::Done)),
+                _ if added.is_empty() && hint.repeated => return Ok(Ok(())),
                 ChannelOp::Invite { persons } if added.is_empty() => {
                     format!("{author_name} added {}", format_person_list(&engine.realm, persons))
                 }
@@ -452,7 +440,7 @@ pub(crate) fn apply_remote_op(
 
     let changed_at = envelope.ts.min(cx.wall());
     store_change_notice(engine, cx, (change, changed_at), room, sender, text)?;
-    Ok(Ok(ChannelOpOutcome::Done))
+    Ok(Ok(()))
 }
 
 /// Deletes a channel that this person has left, with its messages, and records the departure. A

@@ -10,7 +10,7 @@ use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 use messaging_store::StoreError;
 
-use super::{NewChatMessage, append_message, changes, emit_message_change};
+use super::{NewChatMessage, append_local, changes, emit_message_change};
 use crate::agents::news;
 use crate::clients::ipc::IpcConnections;
 use crate::engine::DaemonEngine;
@@ -329,9 +329,8 @@ fn note_undelivered_change(
         truncated: false,
         state: None,
         at: cx.wall(),
-        silent: true,
     };
-    append_message(engine, cx, line).map(drop)
+    append_local(engine, cx, line).map(drop)
 }
 
 /// The maximum number of copies that expire in one turn.

@@ -17,7 +17,7 @@ use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
-use super::{MemberListHint, NewChatMessage, append_message, delivery};
+use super::{MemberListHint, NewChatMessage, append_local, delivery};
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::channels;
@@ -129,7 +129,7 @@ pub(crate) fn write(
 
     let to_oneself = matches!(draft.room, RoomKey::Dm(person) if *person == own_person);
     let at = cx.wall();
-    let row = append_message(
+    let row = append_local(
         engine,
         cx,
         NewChatMessage {
@@ -152,7 +152,6 @@ pub(crate) fn write(
             truncated: false,
             state: (!other_persons.is_empty()).then_some(LineState::Sent),
             at,
-            silent: false,
         },
     )?;
     send(engine, cx, &id, copies)?;

@@ -63,7 +63,7 @@ impl MemberListHint {
     }
 
     /// Records how the sender's list differs from `record`.
-    pub(super) fn compare(
+    pub(crate) fn compare(
         &self,
         tx: &mut StoreTx<'_>,
         record: &ChannelRecord,

@@ -130,9 +130,9 @@ fn accept(
             truncated: false,
             state: None,
             at: at.min(cx.wall()),
-            silent: false,
         };
-        chats::append_message(engine, cx, line)?;
+        let Ok(permit) = line.permit(engine, cx)? else { return decline(engine, cx, row) };
+        chats::append_message(engine, cx, permit)?;
     }
     let receipt = Receipt::of(row.id, ReceiptStage::Delivered);
     receipts::send(engine, cx, &row.device, &receipt)

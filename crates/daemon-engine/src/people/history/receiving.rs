@@ -9,8 +9,7 @@ use messaging_core::conv::{ChannelConv, ChannelOp, Conv};
 use messaging_core::file::FILES_PER_LINE;
 use messaging_core::history::signal_data;
 use messaging_core::ids::{MachineId, PersonId};
-use messaging_core::json;
-use messaging_core::json::utf16_cut;
+use messaging_core::json::{self, utf16_cut};
 use messaging_core::limits::{CHANNEL_PERSONS, CHANNELS, CHAT_CHARS};
 use messaging_core::time::Ms;
 use messaging_ipc::latest::CopySource;
@@ -21,6 +20,8 @@ use serde_json::Value;
 
 use super::sending::rewind;
 use super::signal::{HistoryLine, HistorySignal};
+use crate::access;
+use crate::access::chats::StoringChatMessage;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
@@ -130,7 +131,7 @@ fn store_page(
 
     for entry in page {
         let is_read = entry.read;
-        let Some(mut copy) = to_row(entry, sender, now) else { continue };
+        let Some(copy) = to_row(entry, sender, now) else { continue };
         if names.resolve_room(cx.tx, &copy.room)?.is_none() {
             continue;
         }
@@ -154,9 +155,10 @@ fn store_page(
             }
             None if expired_until.is_some_and(|until| copy.at <= until) => {}
             None => {
-                copy.seq = lines::next_seq(cx.tx)?;
-                copy.change_seq = copy.seq;
-                copy.read_seq = is_read.then_some(copy.seq);
+                let Ok(mut copy) = access::decide(engine, cx, StoringChatMessage(copy))? else {
+                    continue;
+                };
+                copy.set_seq(lines::next_seq(cx.tx)?, is_read);
                 lines::insert(cx.tx, &copy, &chats::fold_message(&copy))?;
                 last_copies.insert(copy.room.clone(), copy);
             }

@@ -1,0 +1,54 @@
+//! Decides whether a chat message is stored on this device.
+//! Spec: §6.8 "Receiver rules", §6.9 "Evaluation"
+
+use messaging_core::code::Code;
+use messaging_core::consent::{Arrived, Decision};
+
+use super::{AccessResult, AccessRules, Flow, Permit};
+use crate::store::channels;
+use crate::store::lines::ChatMessageRow;
+use crate::store::rooms::RoomKey;
+
+/// A message on its way into one of the person's chats.
+pub(crate) struct StoringChatMessage(pub(crate) ChatMessageRow);
+
+impl Flow for StoringChatMessage {
+    type Allowed = ChatMessageRow;
+    type Denied = Code;
+
+    fn check(self, rules: &AccessRules<'_>) -> AccessResult<ChatMessageRow, Code> {
+        let row = self.0;
+        if let Some(source) = &row.copied_from {
+            return Ok(if rules.is_linked(&source.device)? {
+                Ok(row)
+            } else {
+                Err(Code::Forbidden)
+            });
+        }
+        // This daemon writes each note itself.
+        if row.notice || rules.engine.is_this_device(&row.device) {
+            return Ok(Ok(row));
+        }
+
+        match rules.consent(&row.person, &Arrived::Line { agent: row.agent.is_some() })? {
+            Decision::Deliver { .. } => {}
+            Decision::Refuse(code) => return Ok(Err(code)),
+            Decision::Hold => return Ok(Err(Code::Refused)),
+        }
+        let RoomKey::Channel(id) = &row.room else { return Ok(Ok(row)) };
+        Ok(match channels::get(rules.view, id)? {
+            None => Err(Code::NotFound),
+            Some(channel) if channel.record.has(&row.person) => Ok(row),
+            Some(_) => Err(Code::Forbidden),
+        })
+    }
+}
+
+impl Permit<'_, ChatMessageRow> {
+    /// Gives the message its place in the order of arrival.
+    pub(crate) fn set_seq(&mut self, seq: u64, is_read: bool) {
+        self.allowed.seq = seq;
+        self.allowed.change_seq = seq;
+        self.allowed.read_seq = is_read.then_some(seq);
+    }
+}

@@ -19,6 +19,7 @@ pub(crate) mod chats;
 pub(crate) mod incoming;
 pub(crate) mod judge;
 pub(crate) mod offered;
+pub(crate) mod outgoing;
 pub(crate) mod permissions;
 pub(crate) mod reading;
 pub(crate) mod reply;

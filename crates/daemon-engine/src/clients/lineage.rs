@@ -4,15 +4,13 @@
 //! Scopes restrain cooperative agents. They are not a sandbox.
 
 use messaging_core::code::Code;
-use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
-use messaging_ipc::agent_list::ExchangeDirection;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Kinship, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
 
+use crate::store::allowed;
 use crate::store::sessions::{self, SessionId, SessionRow};
-use crate::store::{agent_lists, allowed};
 use crate::turn::ctx::CallError;
 
 /// The other end of a message.
@@ -142,21 +140,4 @@ pub(crate) fn check_end(
         scope.as_str()
     );
     Err(Refusal::new(Code::Forbidden, error_message).because(Reason::OutOfScope).into())
-}
-
-/// Checks that the person lets a session write to another person.
-///
-/// Errors: `forbidden`.
-pub(crate) fn check_agent_list(
-    view: &StoreReader<'_>,
-    from: &SessionRow,
-    to: &PersonId,
-    is_answer: bool,
-) -> Result<(), CallError> {
-    if from.is_cli()
-        || agent_lists::get(view, to)?.admits(&from.name, ExchangeDirection::Out, is_answer)
-    {
-        return Ok(());
-    }
-    Err(CallError::with_reason(Code::Forbidden, Reason::NotOnAgentList))
 }

@@ -28,11 +28,11 @@ use serde_json::{Map, Value, json};
 use super::idempotency::IdempotentCall;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::access::judge::judge_for_person;
+use crate::access::outgoing::{GUEST_STAYS_LOCAL, MailPurpose, OutgoingContent};
 use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
 use crate::agents::offers;
 use crate::agents::tasks::{executor, follow_ups, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
-use crate::clients::lineage::{self, MessageCounterpart};
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::judging::{self, MailUnderReview};
@@ -146,10 +146,8 @@ pub(super) fn send(
     )?;
     check_offer(engine, cx, session, &to, &relation)?;
     check_share(engine, cx, &to, &params)?;
-    if session.is_guest && !engine.is_this_device(&to.device) {
-        return Err(CallError::refused(Code::UnknownSession, LOCAL_ONLY));
-    }
-    check_scope(engine, cx, session, &to, answered.as_ref(), &relation)?;
+    OutgoingContent::Mail { from: session, purpose: relation.purpose(), reply_to: params.reply_to }
+        .precheck(engine, cx, &to)?;
     let reply_context = answered.map(|answered| answered.context);
     let links = causal_links(&params, &relation);
     let place = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
@@ -260,13 +258,11 @@ fn prepare_own(
     Ok(())
 }
 
-const LOCAL_ONLY: &str = "a guest can write only to sessions of this device";
-
 /// Refuses a guest's chat message, task, or mail to another person, before any lookup at the relay.
 fn check_guest(engine: &DaemonEngine, params: &Send) -> CallResult<()> {
     match &params.to {
         Target::Agent(address) if address.person != engine.active_member()?.me.person => {
-            Err(CallError::refused(Code::UnknownSession, LOCAL_ONLY))
+            Err(CallError::refused(Code::UnknownSession, GUEST_STAYS_LOCAL))
         }
         Target::Agent(_) if params.kind != Some(TaskOrMessage::Task) => Ok(()),
         _ => Err(CallError::refused(
@@ -298,51 +294,6 @@ fn ask_judge(
         cx,
         MailUnderReview { side: JudgedMailDirection::Out, id, device, from, to, message },
     )?)
-}
-
-/// Errors: `forbidden` if the scope of the sender, or of a local recipient, excludes the other. A
-/// reply passes, unless one of the two names has a new holder. The person's list of agents applies too.
-fn check_scope(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    from: &SessionRow,
-    to: &EnvelopeRecipient,
-    answered: Option<&RepliedToMessage>,
-    relation: &MessageTaskRelation,
-) -> CallResult<()> {
-    let received_at = answered.and_then(|answered| answered.received_time_if_from(to));
-    let is_answer = match relation {
-        MessageTaskRelation::Nothing => received_at.is_some(),
-        MessageTaskRelation::Task(_) => true,
-        MessageTaskRelation::NewTask { .. } => false,
-    };
-    lineage::check_agent_list(cx.tx, from, &to.person, is_answer)?;
-
-    let name = if engine.is_this_device(&to.device) { to.agent.as_ref() } else { None };
-    let recipient = name.map(|name| sessions::by_name(cx.tx, name)).transpose()?;
-    if let Some(at) = received_at {
-        let is_same_recipient = match &recipient {
-            Some(Some(local)) => lineage::held_name_at(cx.tx, local, at)?,
-            _ => true,
-        };
-        // A worker's inbox has only its own mail, also that of its earlier runs.
-        if is_same_recipient && (from.tree.is_worker || lineage::held_name_at(cx.tx, from, at)?) {
-            return Ok(());
-        }
-    }
-
-    match recipient {
-        Some(Some(local)) if !local.is_cli() => {
-            lineage::check_send(cx.tx, from, MessageCounterpart::Local(&local))
-        }
-        // The recipient is the person's own terminal, or a session that has ended. In the second
-        // case, delivery rejects the message later.
-        Some(_) => Ok(()),
-        None if from.tree.scope.is_none() => Ok(()),
-        None => {
-            lineage::check_send(cx.tx, from, addresses::classify_remote_session(engine, cx.tx, to)?)
-        }
-    }
 }
 
 /// Refuses plain mail to an offer, and a task that could make two offers feed each other.
@@ -401,6 +352,14 @@ enum MessageTaskRelation {
 }
 
 impl MessageTaskRelation {
+    fn purpose(&self) -> MailPurpose {
+        match self {
+            Self::Nothing => MailPurpose::Message,
+            Self::Task(_) => MailPurpose::FollowUp,
+            Self::NewTask { .. } => MailPurpose::TaskRequest,
+        }
+    }
+
     /// Errors: `invalid_state` if the followed-up task or the parent task has ended.
     fn check_open(&self) -> CallResult<()> {
         let (task, words) = match self {

@@ -175,3 +175,9 @@ pub(crate) fn set_task_reported(
 pub(crate) fn set_asks(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE sent SET asks = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
 }
+
+/// Whether the daemon wrote a sent message for its agent.
+pub(crate) fn is_automatic(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM sent WHERE id = ?1 AND automatic";
+    Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
+}

@@ -169,6 +169,17 @@ pub(crate) fn by_name(
     )
 }
 
+/// Returns the session that has this name, or that last had it.
+pub(crate) fn latest_named(
+    view: &StoreReader<'_>,
+    name: &SessionName,
+) -> Result<Option<SessionRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM sessions WHERE name = ?1 ORDER BY closed_at DESC NULLS FIRST LIMIT 1"
+    );
+    view.row(&sql, params![name.as_str()], read)
+}
+
 /// Returns the session with this name, or else the last window that had it, and every window of that name in the same folder.
 pub(crate) fn at_address(
     view: &StoreReader<'_>,

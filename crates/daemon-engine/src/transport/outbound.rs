@@ -7,7 +7,7 @@
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::{Class, End, SealedType};
-use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::random;
 use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded, seal_xwing};
@@ -18,9 +18,10 @@ use messaging_ipc::error::{Reason, Refusal};
 use messaging_store::StoreError;
 use serde_json::Value;
 
+use crate::access::Permit;
+use crate::access::outgoing::{MailPurpose, OutgoingContent, Sealing};
 use crate::clients::causal_budget::CausalPosition;
 use crate::engine::DaemonEngine;
-use crate::inbound;
 use crate::membership::key_directory;
 use crate::realm::{self, EnvelopeRecipient};
 use crate::store::outbox::{NewOutboxRow, SealKeys};
@@ -30,6 +31,7 @@ use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
 use crate::transport::outbox;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::{access, inbound};
 
 /// An envelope before it is sealed.
 pub(crate) struct UnsealedEnvelope<'a> {
@@ -52,6 +54,7 @@ pub(crate) struct OutgoingMail<'a> {
     pub(crate) context_id: &'a str,
     pub(crate) task_id: Option<Ulid>,
     pub(crate) reply_to: Option<Ulid>,
+    pub(crate) purpose: MailPurpose,
     /// The mail's position in a message chain.
     pub(crate) place: &'a CausalPosition,
     /// The complete payload of the message.
@@ -63,6 +66,8 @@ pub(crate) struct SealedOutboxEnvelope {
     pub(crate) id: Ulid,
     pub(crate) ts: Ms,
     pub(crate) exp: Ms,
+    to: End,
+    kind: SealedType,
     class: Class,
     pub(crate) envelope: SealedEnvelope,
     pub(crate) keys: SealKeys,
@@ -100,18 +105,21 @@ pub(crate) fn prepare(
     } else {
         outbox::check_open(&engine.link, cx.tx)?;
     }
-    let sealed = seal_envelope(
-        engine,
-        cx,
-        &UnsealedEnvelope {
-            kind: SealedType::Message,
-            from_agent: Some(&mail.session.name),
-            to: mail.to,
-            reply_to: mail.reply_to,
-            payload: mail.payload,
-            at: cx.wall(),
-        },
-    )?;
+    let content = OutgoingContent::Mail {
+        from: mail.session,
+        purpose: mail.purpose,
+        reply_to: mail.reply_to,
+    };
+    let envelope = UnsealedEnvelope {
+        kind: SealedType::Message,
+        from_agent: Some(&mail.session.name),
+        to: mail.to,
+        reply_to: mail.reply_to,
+        payload: mail.payload,
+        at: cx.wall(),
+    };
+    let permit = access::decide(engine, cx, Sealing { content, envelope })??;
+    let sealed = seal_envelope(engine, cx, &permit)?;
     // The mail was sealed to an outdated record of its recipient, and waits for a new lookup.
     let required_freshness =
         key_directory::pending_freshness(&engine.key_directory, &mail.to.person);
@@ -155,8 +163,8 @@ pub(crate) fn send(
     if !engine.is_this_device(&row.to_device) {
         place.write(cx, &row.id, &row.context_id)?;
         record_sent(cx, &row, copy.as_deref())?;
-        let recipient = (&row.to_device, &row.to_person);
-        queue(engine, cx, recipient, SealedType::Message, &sealed)?;
+
+        queue(engine, cx, &sealed)?;
         return Ok(row);
     }
     let checked_envelope = sealed.envelope.into_checked()?;
@@ -213,17 +221,17 @@ pub(crate) fn queue_task_update(
         exp: sealed.exp,
     };
     sent::insert(cx.tx, &row)?;
-    queue(engine, cx, (&to.device, &to.person), kind, &sealed)
+    queue(engine, cx, &sealed)
 }
 
 /// Seals an envelope and queues it. Errors: as [`prepare`], except for a session's sending limits.
 pub(crate) fn seal_and_queue(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    unsealed: &UnsealedEnvelope<'_>,
+    unsealed: &Permit<'_, UnsealedEnvelope<'_>>,
 ) -> CallResult<Ulid> {
     let sealed = seal_envelope(engine, cx, unsealed)?;
-    queue(engine, cx, (&unsealed.to.device, &unsealed.to.person), unsealed.kind, &sealed)?;
+    queue(engine, cx, &sealed)?;
     Ok(sealed.id)
 }
 
@@ -262,7 +270,7 @@ fn build_sent_row(
 pub(crate) fn seal_envelope(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    unsealed: &UnsealedEnvelope<'_>,
+    unsealed: &Permit<'_, UnsealedEnvelope<'_>>,
 ) -> Result<SealedOutboxEnvelope, Failure> {
     seal_until(engine, cx, unsealed, None, unsealed.at.plus(TTL_MS))
 }
@@ -271,7 +279,7 @@ pub(crate) fn seal_envelope(
 pub(crate) fn seal_until(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    unsealed: &UnsealedEnvelope<'_>,
+    unsealed: &Permit<'_, UnsealedEnvelope<'_>>,
     id: Option<Ulid>,
     exp: Ms,
 ) -> Result<SealedOutboxEnvelope, Failure> {
@@ -330,17 +338,18 @@ pub(crate) fn seal_until(
     } else {
         Class::Contact
     };
-    Ok(SealedOutboxEnvelope { id, ts, exp, class, envelope, keys })
+    Ok(SealedOutboxEnvelope { id, ts, exp, to, kind: unsealed.kind, class, envelope, keys })
 }
 
 /// Adds a sealed envelope to the outbox.
 pub(crate) fn queue(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    (device, person): (&MachineId, &PersonId),
-    kind: SealedType,
+
     sealed: &SealedOutboxEnvelope,
 ) -> Result<(), StoreError> {
+    let End { device, person, .. } = &sealed.to;
+    let kind = sealed.kind;
     crate::store::outbox::insert(
         cx.tx,
         &NewOutboxRow {

@@ -21,6 +21,8 @@ use messaging_ipc::shapes::Waiting;
 use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, text};
 
+use crate::access;
+use crate::access::outgoing::LeavingOutbox;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -28,8 +30,7 @@ use crate::membership::key_directory;
 use crate::people::chats;
 use crate::store::judging;
 use crate::store::outbox::{self, OutboxFilter, OutboxRow};
-use crate::transport::link;
-use crate::transport::link::RelayLink;
+use crate::transport::link::{self, RelayLink};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 pub(crate) use reseal::{open_queued, rewrite_payload, seal_again};
@@ -190,17 +191,15 @@ pub(crate) fn flush(
             outbox::defer(cx.tx, row.seq, Code::DirectoryUnavailable, cx.wall().plus(60_000))?;
             continue;
         }
-        if engine.realm.has_lost(&row.to_device) {
-            // An honest relay would reject the envelope.
-            finalize_row(
-                engine,
-                cx,
-                &row,
-                Stage::Rejected,
-                Some(engine.realm.unknown_device_code()),
-            )?;
-            continue;
-        }
+        let row = match access::decide(engine, cx, LeavingOutbox(&row))? {
+            Ok(permit) => permit,
+            Err(refusal) => {
+                finalize_row(engine, cx, &row, Stage::Rejected, Some(refusal.as_code()))?;
+                // No ack will follow to start the rows behind it.
+                engine.outbox.wake = Some(now.plus(1));
+                continue;
+            }
+        };
         let Some(envelope) = outbox::envelope(cx.tx, row.seq)? else { continue };
         let Some(envelope) = reseal::seal_for_statement(engine, cx, &row, envelope)? else {
             finalize_row(engine, cx, &row, Stage::Rejected, Some(Code::DirectoryUnavailable))?;
@@ -209,7 +208,9 @@ pub(crate) fn flush(
         engine.link.send(cx, text::send(&envelope));
         engine.outbox.in_flight.insert(row.id, now);
     }
-    if let Some(at) = outbox::next_retry(cx.tx, cx.wall())? {
+    if engine.outbox.wake.is_none()
+        && let Some(at) = outbox::next_retry(cx.tx, cx.wall())?
+    {
         engine.outbox.wake = Some(now.plus(at.since(cx.wall())));
     }
     Ok(())

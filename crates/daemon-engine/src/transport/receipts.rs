@@ -10,6 +10,7 @@ use messaging_core::stage::{Stage, Track};
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
+use crate::access::Permit;
 use crate::agents::news::pending_delivery;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
@@ -88,7 +89,8 @@ pub(crate) fn send(
     };
     // Ignore a refusal, such as for an unusable key or a removed device: it only leaves the sender
     // without a receipt.
-    split_refusal(outbound::seal_and_queue(engine, cx, &unsealed)).map(drop)
+    split_refusal(outbound::seal_and_queue(engine, cx, &Permit::for_protocol(cx, unsealed)))
+        .map(drop)
 }
 
 /// Whether a rejection says that the recipient lacks the envelope's key. Spec: §4 "Encryption-key rotation"

@@ -16,6 +16,8 @@ use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
 use super::{EXECUTOR_BYTES, MOST_ARTIFACTS, artifacts, view};
+use crate::access::outgoing::{OutgoingContent, Sealing};
+use crate::access::{self, Permit};
 use crate::agents::tasks::requester;
 use crate::agents::workers;
 use crate::clients::subscriptions;
@@ -208,7 +210,7 @@ pub(crate) fn report_canceled_unstarted(
         payload: &payload,
         at,
     };
-    split_refusal(outbound::seal_and_queue(engine, cx, &unsealed))?.ok();
+    split_refusal(outbound::seal_and_queue(engine, cx, &Permit::for_protocol(cx, unsealed)))?.ok();
     Ok(())
 }
 
@@ -358,7 +360,16 @@ fn seal_updates(
                 payload: &change.payload,
                 at,
             };
-            TaskUpdateRoute::Sealed(outbound::seal_envelope(engine, cx, &unsealed)?)
+            let permit = if by.agent.is_some() || change.kind == SealedType::TaskArtifact {
+                access::decide(
+                    engine,
+                    cx,
+                    Sealing { content: OutgoingContent::TaskResult, envelope: unsealed },
+                )??
+            } else {
+                Permit::for_protocol(cx, unsealed)
+            };
+            TaskUpdateRoute::Sealed(outbound::seal_envelope(engine, cx, &permit)?)
         });
     }
     Ok(update_routes)

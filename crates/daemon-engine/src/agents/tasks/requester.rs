@@ -14,6 +14,7 @@ use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
 use super::{MOST_ARTIFACTS, REQUESTER_BYTES, artifacts, executor, view};
+use crate::access::Permit;
 use crate::agents::stages;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
@@ -404,7 +405,7 @@ fn send_cancel(
         payload: &payload,
         at: cx.wall(),
     };
-    let sealed = outbound::seal_envelope(engine, cx, &unsealed)?;
+    let sealed = outbound::seal_envelope(engine, cx, &Permit::for_protocol(cx, unsealed))?;
     Ok(outbound::queue_task_update(engine, cx, &recipient, SealedType::TaskCancel, row, sealed)?)
 }
 

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::draft::MailDraft;
 use super::{MessageTaskRelation, causal_links};
+use crate::access::outgoing::MailPurpose;
 use crate::clients::{causal_budget, subscriptions};
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
@@ -102,7 +103,7 @@ fn send_reply(
         &causal_links(&params, &MessageTaskRelation::Nothing),
     )?;
     let context_id = Some(item.context_id.clone());
-    let draft = MailDraft::new(
+    let mut draft = MailDraft::new(
         cx,
         session,
         &recipient,
@@ -111,6 +112,9 @@ fn send_reply(
         context_id,
         position,
     );
+    if kind != ReplyKind::Answer {
+        draft.purpose = MailPurpose::Automatic;
+    }
     let prepared_mail = outbound::prepare(engine, cx, &draft.to_outgoing_mail(&draft.payload()))?;
     let sent_row = outbound::send(engine, cx, prepared_mail)?;
     // The agent did not write this reply, so it is not notified of a rejection.

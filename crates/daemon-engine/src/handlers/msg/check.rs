@@ -9,7 +9,8 @@ use messaging_ipc::params::msg::Check;
 use messaging_ipc::results::Done;
 
 use super::reply_target::RepliedToMessage;
-use super::{MessageTaskRelation, check_scope, prepare_own, resolve_recipient};
+use super::{MessageTaskRelation, prepare_own, resolve_recipient};
+use crate::access::outgoing::{MailPurpose, OutgoingContent};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::engine::DaemonEngine;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext};
@@ -25,7 +26,7 @@ pub(in crate::handlers) fn check(
     params: Check,
 ) -> HandlerResult<Done> {
     let session = call.session()?;
-    let reply_target = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
+    RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     let links = CausalLinks { reply_to: params.reply_to.as_ref(), ..CausalLinks::default() };
 
     let mut local_recipient_count = 0;
@@ -35,14 +36,12 @@ pub(in crate::handlers) fn check(
         prepare_own(engine, cx, &address, false)?;
         let (to, _) =
             resolve_recipient(engine, cx, (&address, None), &MessageTaskRelation::Nothing, false)?;
-        check_scope(
-            engine,
-            cx,
-            session,
-            &to,
-            reply_target.as_ref(),
-            &MessageTaskRelation::Nothing,
-        )?;
+        OutgoingContent::Mail {
+            from: session,
+            purpose: MailPurpose::Message,
+            reply_to: params.reply_to,
+        }
+        .precheck(engine, cx, &to)?;
 
         let chain_position =
             causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;

@@ -7,6 +7,7 @@ use messaging_ipc::params::msg::Send;
 use serde_json::{Map, Value, json};
 
 use super::MessageTaskRelation;
+use crate::access::outgoing::MailPurpose;
 use crate::clients::causal_budget::CausalPosition;
 use crate::people::approvers;
 use crate::realm::EnvelopeRecipient;
@@ -26,6 +27,7 @@ pub(super) struct MailDraft<'a> {
     pub(super) reply_to: Option<Ulid>,
     /// Whether to tell the recipient, another of the person's devices, that the person typed this.
     pub(super) marks_typed: bool,
+    pub(super) purpose: MailPurpose,
     place: CausalPosition,
 }
 
@@ -66,6 +68,7 @@ impl<'a> MailDraft<'a> {
             task_id,
             reply_to,
             marks_typed: false,
+            purpose: about.purpose(),
             place,
         }
     }
@@ -121,6 +124,7 @@ impl<'a> MailDraft<'a> {
             task_id: self.task_id,
             reply_to: self.reply_to,
             place: &self.place,
+            purpose: self.purpose,
             payload,
         }
     }

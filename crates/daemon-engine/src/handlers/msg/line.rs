@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::super::idempotency::IdempotentCall;
 use super::super::{HandlerResponse, HandlerResult, IpcCallContext, conv, invalid_field_error};
-use crate::clients::lineage::{self, MessageCounterpart};
+use crate::access::outgoing::precheck_chat_author;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::{self, ChatMessageDraft};
@@ -68,12 +68,11 @@ pub(super) fn send(
         }
     };
 
-    if *room != Room::Dm(own_person.clone()) {
-        lineage::check_send(cx.tx, session, MessageCounterpart::Other)?;
-    }
-    if let Room::Dm(person) = room {
-        lineage::check_agent_list(cx.tx, session, person, false)?;
-    }
+    let direct_to = match room {
+        Room::Dm(person) => Some(person),
+        Room::Channel(_) => None,
+    };
+    precheck_chat_author(engine, cx, session, direct_to)?;
     key_directory::check_records_fresh(engine, cx, &chats::addressees(cx.tx, room)?)?;
     let room_key = chats::resolve_for_writing(&engine.realm, cx.tx, room)?;
     let thread =

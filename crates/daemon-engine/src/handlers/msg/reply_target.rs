@@ -3,7 +3,6 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
-use messaging_core::time::Ms;
 
 use crate::engine::DaemonEngine;
 use crate::handlers::invalid_field_error;
@@ -17,8 +16,6 @@ pub(super) struct RepliedToMessage {
     pub(super) context: String,
     /// The message's peer agent.
     peer: EnvelopeRecipient,
-    /// When the session received the message. `None` if it sent it.
-    received_at: Option<Ms>,
 }
 
 impl RepliedToMessage {
@@ -34,8 +31,8 @@ impl RepliedToMessage {
             let device = item.from_device;
             let label = item.from_label;
             let peer = EnvelopeRecipient { person, device, label, agent: item.from_agent };
-            let received_at = Some(item.arrived_at);
-            return Ok(Some(Self { context: item.context_id, peer, received_at }));
+
+            return Ok(Some(Self { context: item.context_id, peer }));
         }
         let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
             return Err(CallError::refused(
@@ -47,13 +44,7 @@ impl RepliedToMessage {
         let device = row.to_device;
         let label = row.to_label;
         let peer = EnvelopeRecipient { person, device, label, agent: row.to_agent };
-        Ok(Some(Self { context: row.context_id, peer, received_at: None }))
-    }
-
-    /// Returns when the session received the message, if it came from this agent.
-    pub(super) fn received_time_if_from(&self, agent: &EnvelopeRecipient) -> Option<Ms> {
-        let is_sender = (self.peer.device, &self.peer.agent) == (agent.device, &agent.agent);
-        if is_sender { self.received_at } else { None }
+        Ok(Some(Self { context: row.context_id, peer }))
     }
 
     /// Pins a reply to the original peer's device, so that it never reaches an agent of the same

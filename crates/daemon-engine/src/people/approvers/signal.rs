@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::EXTENSION;
+use crate::access::Permit;
 use crate::engine::DaemonEngine;
 use crate::realm::{EnvelopeRecipient, RealmDevice};
 use crate::transport::outbound::{self, UnsealedEnvelope};
@@ -92,7 +93,8 @@ impl ApproverMessage {
             at: cx.wall(),
         };
         let exp = deadline.max(cx.wall().plus(MIN_LIFETIME_MS));
-        let sealed = outbound::seal_until(engine, cx, &unsealed, None, exp)?;
-        Ok(outbound::queue(engine, cx, (&device.machine, &device.person), unsealed.kind, &sealed)?)
+        let sealed =
+            outbound::seal_until(engine, cx, &Permit::for_protocol(cx, unsealed), None, exp)?;
+        Ok(outbound::queue(engine, cx, &sealed)?)
     }
 }

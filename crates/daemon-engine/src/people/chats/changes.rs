@@ -2,8 +2,6 @@
 //! a removal would keep writing to the removed person.
 //! Spec: §6.8 "Delivery"
 
-use std::rc::Rc;
-
 use messaging_core::channel::ChannelRecord;
 use messaging_core::conv::{ChannelConv, ChannelOp, Conv, Persons};
 use messaging_core::ids::{MachineId, PersonId, Ulid};
@@ -33,9 +31,8 @@ pub(super) fn seal(
 ) -> CallResult<Vec<SealedChatCopy>> {
     let op_name = change.op.as_str();
     let conv = Conv::Channel(change);
-    let payload = Rc::new(post::payload(id, op_name, None, Some(hint.add_to(&conv)?)));
-    let payloads = targets.into_iter().map(|to| (to, Rc::clone(&payload))).collect();
-    let copies = post::seal(engine, cx, None, payloads);
+    let payload = post::payload(id, op_name, None, Some(hint.add_to(&conv)?));
+    let copies = post::seal(engine, cx, None, None, &payload, targets)?;
 
     for SealedChatCopy { to, sealed } in &copies {
         let (Ok(sealed), Some(device)) = (sealed, engine.realm.device(&to.device)) else {

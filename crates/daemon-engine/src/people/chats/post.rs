@@ -2,7 +2,6 @@
 //! Spec: §6.8 "Wire"
 
 use std::collections::BTreeSet;
-use std::rc::Rc;
 
 use messaging_core::channel::ChannelRecord;
 use messaging_core::code::{Code, Failure};
@@ -18,6 +17,8 @@ use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
 use super::{MemberListHint, NewChatMessage, append_local, delivery};
+use crate::access::outgoing::{OutgoingContent, Sealing};
+use crate::access::{self, Permit};
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::channels;
@@ -118,9 +119,7 @@ pub(crate) fn write(
     if let Some(parts) = payload.pointer_mut("/message/parts") {
         *parts = file::with_chat_note(draft.parts());
     }
-    let payload = Rc::new(payload);
-    let payloads = targets.into_iter().map(|to| (to, Rc::clone(&payload))).collect();
-    let copies = seal(engine, cx, draft.agent, payloads);
+    let copies = seal(engine, cx, Some(draft.room), draft.agent, &payload, targets)?;
     if draft.agent.is_some() {
         for person in &other_persons {
             engine.pace.count_agents(person, cx.mono());
@@ -220,29 +219,39 @@ pub(super) struct SealedChatCopy {
     pub(super) sealed: Result<SealedOutboxEnvelope, Code>,
 }
 
-/// Seals each copy and writes nothing. A device with an unusable key fails only its own copy.
+/// Seals a payload for each device, and writes nothing. A device with an unusable key fails only its own copy.
+///
+/// `room` is that of a chat message, and `None` for a change of a channel.
 pub(super) fn seal(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
+    room: Option<&RoomKey>,
     agent: Option<&SessionName>,
-    payloads: Vec<(EnvelopeRecipient, Rc<Value>)>,
-) -> Vec<SealedChatCopy> {
-    let at = cx.wall();
-    payloads
-        .into_iter()
-        .map(|(to, payload)| {
-            let unsealed = UnsealedEnvelope {
-                kind: SealedType::Message,
-                from_agent: agent,
-                to: &to,
-                reply_to: None,
-                payload: &payload,
-                at,
-            };
-            let sealed = outbound::seal_envelope(engine, cx, &unsealed);
-            SealedChatCopy { sealed: sealed.map_err(|failure| failure.code), to }
-        })
-        .collect()
+    payload: &Value,
+    targets: Vec<EnvelopeRecipient>,
+) -> CallResult<Vec<SealedChatCopy>> {
+    let mut copies = Vec::new();
+    for to in targets {
+        let envelope = UnsealedEnvelope {
+            kind: SealedType::Message,
+            from_agent: agent,
+            to: &to,
+            reply_to: None,
+            payload,
+            at: cx.wall(),
+        };
+        let permit = match room {
+            Some(room) => access::decide(
+                engine,
+                cx,
+                Sealing { content: OutgoingContent::Chat { room, agent }, envelope },
+            )??,
+            None => Permit::for_protocol(cx, envelope),
+        };
+        let sealed = outbound::seal_envelope(engine, cx, &permit).map_err(|failure| failure.code);
+        copies.push(SealedChatCopy { sealed, to });
+    }
+    Ok(copies)
 }
 
 /// Queues the copies of a chat message or channel change, and records them for delivery tracking.
@@ -296,10 +305,7 @@ fn queue(
 ) -> Result<(), StoreError> {
     engine.pace.count(to.device, cx.mono());
     match sealed {
-        Ok(sealed) => {
-            let recipient = (&to.device, &to.person);
-            outbound::queue(engine, cx, recipient, SealedType::Message, &sealed)
-        }
+        Ok(sealed) => outbound::queue(engine, cx, &sealed),
         Err(_) => Ok(()),
     }
 }

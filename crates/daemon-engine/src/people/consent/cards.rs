@@ -15,6 +15,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
+use crate::access::Permit;
 use crate::access::permissions::{is_device_of_person, is_grant_effective, relation_and_policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -115,7 +116,8 @@ fn send(
             at: cx.wall(),
         };
         // A device with an unusable key is skipped.
-        split_refusal(outbound::seal_and_queue(engine, cx, &unsealed))?.ok();
+        split_refusal(outbound::seal_and_queue(engine, cx, &Permit::for_protocol(cx, unsealed)))?
+            .ok();
     }
     Ok(())
 }

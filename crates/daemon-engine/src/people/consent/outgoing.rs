@@ -3,7 +3,7 @@
 //! Spec: §11 "Pre-filter and judge"
 
 use messaging_core::code::Code;
-use messaging_core::envelope::{Checked, SealedType};
+use messaging_core::envelope::Checked;
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::json;
 use messaging_core::payload::{MessageKind, MessagePayload};
@@ -11,11 +11,11 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::holds::{self, RequestToApprove};
-use crate::clients::lineage;
+use crate::access::outgoing::precheck_sent;
 use crate::engine::DaemonEngine;
 use crate::store::held::HeldRequestSummary;
 use crate::store::inbox::ItemKind;
-use crate::store::{sent, sessions};
+use crate::store::sent;
 use crate::transport::{outbound, outbox};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -56,7 +56,7 @@ pub(crate) fn hold(
 
 /// Seals an approved message for its recipient's current key, and queues it.
 ///
-/// Errors: `no_recipients` if that device was removed; `forbidden` if the sender has left the recipient's list of agents.
+/// Errors: `no_recipients` if that device was removed; `forbidden` if a rule now excludes it.
 pub(super) fn release(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -69,13 +69,10 @@ pub(super) fn release(
     if engine.realm.device(&to.device).is_none() {
         return Err(CallError::refused(Code::NoRecipients, "the recipient's device was removed"));
     }
-    if let Some(sent) = sent::get(cx.tx, &envelope.id)?
-        && let Some(session) = sent.session
-        && let Some(sender) = sessions::get(cx.tx, session)?
-    {
-        lineage::check_agent_list(cx.tx, &sender, &to.person, sent.reply_to.is_some())?;
+    if let Some(sent) = sent::get(cx.tx, &envelope.id)? {
+        precheck_sent(engine, cx, &sent)?;
     }
 
     let sealed = outbox::seal_again(engine, cx, envelope, payload, (envelope.ts, envelope.exp))?;
-    Ok(outbound::queue(engine, cx, (&to.device, &to.person), SealedType::Message, &sealed)?)
+    Ok(outbound::queue(engine, cx, &sealed)?)
 }

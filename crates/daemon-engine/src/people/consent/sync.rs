@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use std::cmp::Ordering;
 
 use super::requests;
+use crate::access::Permit;
 use crate::access::permissions::{is_device_of_person, is_grant_effective};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -71,7 +72,8 @@ pub(super) fn send(
             at: cx.wall(),
         };
         // A device with an unusable key is skipped. It gets a full snapshot later.
-        split_refusal(outbound::seal_and_queue(engine, cx, &unsealed))?.ok();
+        split_refusal(outbound::seal_and_queue(engine, cx, &Permit::for_protocol(cx, unsealed)))?
+            .ok();
     }
     Ok(())
 }

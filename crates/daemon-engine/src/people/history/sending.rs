@@ -13,6 +13,8 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::json;
 
 use super::signal::{HistoryLine, HistorySignal};
+use crate::access;
+use crate::access::outgoing::{OutgoingContent, Sealing};
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, ChannelNameCache};
 use crate::realm::{EnvelopeRecipient, RealmDevice};
@@ -240,5 +242,10 @@ fn queue(
         payload: &payload,
         at: cx.wall(),
     };
-    outbound::seal_and_queue(engine, cx, &unsealed)
+    let permit = access::decide(
+        engine,
+        cx,
+        Sealing { content: OutgoingContent::History, envelope: unsealed },
+    )??;
+    outbound::seal_and_queue(engine, cx, &permit)
 }

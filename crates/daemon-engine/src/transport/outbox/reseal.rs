@@ -17,6 +17,7 @@ use messaging_store::{StoreError, StoreReader};
 use messaging_wire::directory::xwing;
 use serde_json::Value;
 
+use crate::access::Permit;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::outbox::{self, OutboxRow, SealKeys};
@@ -125,7 +126,7 @@ pub(crate) fn open_queued(
 pub(super) fn seal_for_statement(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    row: &OutboxRow,
+    row: &Permit<'_, &OutboxRow>,
     text: String,
 ) -> Result<Option<String>, StoreError> {
     let is_hybrid = |text: &str| !xwing::read(text.as_bytes()).is_null();
@@ -180,7 +181,7 @@ pub(crate) fn seal_again(
         payload,
         at,
     };
-    outbound::seal_until(engine, cx, &unsealed, Some(envelope.id), exp)
+    outbound::seal_until(engine, cx, &Permit::for_resealing(cx, unsealed), Some(envelope.id), exp)
 }
 
 /// Re-signs the last grant of a delegation chain, because this device dated that grant with the

@@ -13,7 +13,7 @@ use super::{
     DAEMON, PendingTaskChange, ReportedArtifact, TaskUpdateRoute, artifact_change, load_task,
     requester_recipient, seal_updates, status_change,
 };
-use crate::access::permissions::is_blocked;
+use crate::access::outgoing::OutgoingContent;
 use crate::agents::tasks::{build_status, next_change_time};
 use crate::engine::DaemonEngine;
 use crate::store::sent;
@@ -51,7 +51,7 @@ pub(crate) fn resend_task_state(
     row: &TaskRow,
 ) -> CallResult<()> {
     let mut row = row.clone();
-    if is_blocked(engine, cx, &row.peer_person)? {
+    if !may_have_results(engine, cx, &row)? {
         row.status = build_status(row.state, None, row.updated_at);
     }
     let row = &row;
@@ -111,7 +111,7 @@ fn seal_artifacts(
     at: &mut Ms,
 ) -> CallResult<Vec<SealedTaskUpdate>> {
     let mut updates = Vec::new();
-    if is_blocked(engine, cx, &row.peer_person)? {
+    if !may_have_results(engine, cx, row)? {
         return Ok(updates);
     }
 
@@ -140,4 +140,13 @@ fn seal_change(
         Some(TaskUpdateRoute::Sealed(sealed)) => Some((kind, sealed)),
         _ => None,
     })
+}
+
+fn may_have_results(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    row: &TaskRow,
+) -> Result<bool, StoreError> {
+    Ok(split_refusal(OutgoingContent::TaskResult.precheck(engine, cx, &requester_recipient(row)))?
+        .is_ok())
 }

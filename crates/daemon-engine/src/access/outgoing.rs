@@ -1,0 +1,328 @@
+//! Decides whether an envelope is sealed for a device, and again whether it may leave the outbox.
+//! Spec: §6.9 "Enforcement", §11 "Workers", "Shares"
+
+use messaging_core::code::Code;
+use messaging_core::history::signal_data;
+use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::time::Ms;
+use messaging_ipc::agent_list::ExchangeDirection;
+use messaging_ipc::error::{Reason, Refusal};
+use messaging_ipc::shapes::TaskRole;
+
+use super::{AccessResult, AccessRules, Flow, Permit};
+use crate::agents::addresses;
+use crate::clients::lineage::{self, MessageCounterpart};
+use crate::engine::DaemonEngine;
+use crate::realm::EnvelopeRecipient;
+use crate::store::outbox::OutboxRow;
+use crate::store::rooms::RoomKey;
+use crate::store::sent::SentRow;
+use crate::store::session_kind::SessionKind;
+use crate::store::sessions::SessionRow;
+use crate::store::{
+    agent_lists, channels, copies, history_links, inbox, lines, reminders, sent, sessions, tasks,
+};
+use crate::transport::outbound::UnsealedEnvelope;
+use crate::transport::outbox::open_queued;
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
+
+pub(crate) const GUEST_STAYS_LOCAL: &str = "a guest can write only to sessions of this device";
+
+/// What an envelope carries, and who wrote it.
+#[derive(Clone, Copy)]
+pub(crate) enum OutgoingContent<'a> {
+    Mail {
+        from: &'a SessionRow,
+        purpose: MailPurpose,
+        reply_to: Option<Ulid>,
+    },
+    /// A chat message, by the person or by one of their agents.
+    Chat {
+        room: &'a RoomKey,
+        agent: Option<&'a SessionName>,
+    },
+    /// An artifact, or a status that an agent wrote.
+    TaskResult,
+    /// A page of the person's chats.
+    History,
+}
+
+/// Why a session sends mail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MailPurpose {
+    Message,
+    TaskRequest,
+    FollowUp,
+    /// The daemon says that no answer will come. Another person gets only fixed words.
+    Automatic,
+}
+
+/// An envelope on its way to be sealed.
+pub(crate) struct Sealing<'a> {
+    pub(crate) content: OutgoingContent<'a>,
+    pub(crate) envelope: UnsealedEnvelope<'a>,
+}
+
+impl<'a> Flow for Sealing<'a> {
+    type Allowed = UnsealedEnvelope<'a>;
+    type Denied = Refusal;
+
+    fn check(self, rules: &AccessRules<'_>) -> AccessResult<UnsealedEnvelope<'a>, Refusal> {
+        split_refusal(self.content.check(rules, self.envelope.to).map(|()| self.envelope))
+    }
+}
+
+impl<'turn, 'a> Permit<'turn, UnsealedEnvelope<'a>> {
+    /// Permits what any current device may get: a receipt, a card, a change of a channel or of a
+    /// task's state, or a signal between the person's own devices.
+    pub(crate) fn for_protocol(
+        cx: &TurnContext<'turn, '_>,
+        envelope: UnsealedEnvelope<'a>,
+    ) -> Self {
+        Self::new(cx, envelope)
+    }
+
+    /// Permits sealing a waiting envelope again for the same reader. [`LeavingOutbox`] still decides whether it is sent.
+    pub(crate) fn for_resealing(
+        cx: &TurnContext<'turn, '_>,
+        envelope: UnsealedEnvelope<'a>,
+    ) -> Self {
+        Self::new(cx, envelope)
+    }
+}
+
+/// A sealed envelope on its way to the relay.
+pub(crate) struct LeavingOutbox<'a>(pub(crate) &'a OutboxRow);
+
+impl<'a> Flow for LeavingOutbox<'a> {
+    type Allowed = &'a OutboxRow;
+    type Denied = Refusal;
+
+    fn check(self, rules: &AccessRules<'_>) -> AccessResult<&'a OutboxRow, Refusal> {
+        split_refusal(check_queued(rules, self.0).map(|()| self.0))
+    }
+}
+
+fn check_queued(rules: &AccessRules<'_>, row: &OutboxRow) -> CallResult<()> {
+    let realm = &rules.engine.realm;
+    if realm.has_lost(&row.to_device) {
+        return Err(Refusal::code(realm.unknown_device_code()).into());
+    }
+    if let Some(sent) = sent::get(rules.view, &row.id)? {
+        return check_sent(rules, &sent);
+    }
+
+    if let Some(copy) = copies::get(rules.view, &row.id)? {
+        return match lines::get(rules.view, &copy.line)?.filter(|line| !line.notice) {
+            Some(line) => check_chat(rules, &line.room, line.agent.as_ref(), &row.to_person),
+            None => Ok(()),
+        };
+    }
+
+    // No table tracks a page of history, so only its payload shows what it is.
+    let is_unlinked = history_links::is_decided(rules.view, &row.to_device)?
+        && !rules.is_linked(&row.to_device)?;
+    require(
+        !is_unlinked
+            || open_queued(rules.view, &row.id)?
+                .is_none_or(|(_, payload)| signal_data(&payload).is_none()),
+    )
+}
+
+/// Checks that mail which was written earlier may still be sent.
+pub(crate) fn precheck_sent(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    sent: &SentRow,
+) -> CallResult<()> {
+    check_sent(&AccessRules::of(engine, cx), sent)
+}
+
+fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<()> {
+    // A task's updates have no session. A block withdraws those itself, and sends the bare state instead.
+    let Some(from) = sent.session.map(|id| sessions::get(rules.view, id)).transpose()?.flatten()
+    else {
+        return Ok(());
+    };
+    let task = sent
+        .task_id
+        .map(|id| tasks::get(rules.view, &id, TaskRole::Requester))
+        .transpose()?
+        .flatten();
+    let purpose = match task {
+        Some(task) if task.request_id == sent.id => MailPurpose::TaskRequest,
+        // It would reveal text about a request that never left.
+        Some(task)
+            if task.delivery.is_some_and(|delivery| delivery.code == Some(Code::Forbidden)) =>
+        {
+            return require(false);
+        }
+        Some(_) => MailPurpose::FollowUp,
+        None if reminders::is_automatic(rules.view, &sent.id)? => MailPurpose::Automatic,
+        None => MailPurpose::Message,
+    };
+
+    let to = EnvelopeRecipient {
+        person: sent.to_person.clone(),
+        device: sent.to_device,
+        label: sent.to_label.clone(),
+        agent: sent.to_agent.clone(),
+    };
+    check_mail(rules, &from, &to, purpose, sent.reply_to)
+}
+
+impl OutgoingContent<'_> {
+    /// Applies the rules without giving a permit, so that a call can be refused before it has done anything.
+    pub(crate) fn precheck(
+        self,
+        engine: &DaemonEngine,
+        cx: &TurnContext<'_, '_>,
+        to: &EnvelopeRecipient,
+    ) -> CallResult<()> {
+        self.check(&AccessRules::of(engine, cx), to)
+    }
+
+    fn check(self, rules: &AccessRules<'_>, to: &EnvelopeRecipient) -> CallResult<()> {
+        match self {
+            Self::Mail { from, purpose, reply_to } => {
+                check_mail(rules, from, to, purpose, reply_to)
+            }
+            Self::Chat { room, agent } => check_chat(rules, room, agent, &to.person),
+            Self::TaskResult => require(!rules.is_blocked(&to.person)?),
+            Self::History => require(rules.is_linked(&to.device)?),
+        }
+    }
+}
+
+fn check_mail(
+    rules: &AccessRules<'_>,
+    from: &SessionRow,
+    to: &EnvelopeRecipient,
+    purpose: MailPurpose,
+    reply_to: Option<Ulid>,
+) -> CallResult<()> {
+    match from.kind() {
+        _ if purpose == MailPurpose::Automatic => return Ok(()),
+        SessionKind::Share => return require(rules.share_serves(from, &to.person)?),
+        SessionKind::Guest if !rules.engine.is_this_device(&to.device) => {
+            return Err(CallError::refused(Code::UnknownSession, GUEST_STAYS_LOCAL));
+        }
+        SessionKind::Terminal
+        | SessionKind::Agent
+        | SessionKind::Worker
+        | SessionKind::Offer
+        | SessionKind::Guest => {}
+    }
+
+    // Names are compared, because a window that took over has the reply but not always the question.
+    let answered = reply_to.map(|id| inbox::by_id(rules.view, &id)).transpose()?.flatten();
+    let answered = answered.filter(|item| {
+        item.session_name == from.name
+            && item.from_device == to.device
+            && item.from_agent == to.agent
+    });
+    let is_answer =
+        purpose == MailPurpose::FollowUp || (purpose == MailPurpose::Message && answered.is_some());
+    if !rules.list_admits(&to.person, from, ExchangeDirection::Out, is_answer)? {
+        return Err(CallError::with_reason(Code::Forbidden, Reason::NotOnAgentList));
+    }
+    check_scopes(rules, from, to, answered.map(|item| item.arrived_at))
+}
+
+/// Checks the scope of the sender, and of a local recipient. A reply to mail that was `received_at`
+/// passes, unless one of the two names has a new holder.
+fn check_scopes(
+    rules: &AccessRules<'_>,
+    from: &SessionRow,
+    to: &EnvelopeRecipient,
+    received_at: Option<Ms>,
+) -> CallResult<()> {
+    let view = rules.view;
+    let name = to.agent.as_ref().filter(|_| rules.engine.is_this_device(&to.device));
+    let recipient = name.map(|name| sessions::by_name(view, name)).transpose()?;
+    if let Some(at) = received_at {
+        let is_same_recipient = match &recipient {
+            Some(Some(local)) => lineage::held_name_at(view, local, at)?,
+            _ => true,
+        };
+        // A worker's inbox has only its own mail, also that of its earlier runs.
+        if is_same_recipient && (from.tree.is_worker || lineage::held_name_at(view, from, at)?) {
+            return Ok(());
+        }
+    }
+
+    match recipient {
+        Some(Some(local)) if !local.is_cli() => {
+            lineage::check_send(view, from, MessageCounterpart::Local(&local))
+        }
+        // The recipient is the person's own terminal, or an ended session whose delivery will fail.
+        Some(_) => Ok(()),
+        None if from.tree.scope.is_none() => Ok(()),
+        None => lineage::check_send(
+            view,
+            from,
+            addresses::classify_remote_session(rules.engine, view, to)?,
+        ),
+    }
+}
+
+fn check_chat(
+    rules: &AccessRules<'_>,
+    room: &RoomKey,
+    agent: Option<&SessionName>,
+    to: &PersonId,
+) -> CallResult<()> {
+    let direct_to = match room {
+        RoomKey::Dm(person) => Some(person),
+        RoomKey::Channel(id) => {
+            // The last posts of somebody who has left the channel still go out.
+            require(channels::get(rules.view, id)?.is_none_or(|channel| channel.record.has(to)))?;
+            None
+        }
+    };
+
+    let Some(agent) = agent else { return Ok(()) };
+    match sessions::latest_named(rules.view, agent)? {
+        Some(session) => check_chat_author(rules, &session, direct_to),
+        None => require(
+            direct_to.is_none()
+                || agent_lists::get(rules.view, to)?.admits(agent, ExchangeDirection::Out, false),
+        ),
+    }
+}
+
+/// Checks that a session may write to a person, or with `None` to a channel.
+pub(crate) fn precheck_chat_author(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    from: &SessionRow,
+    to: Option<&PersonId>,
+) -> CallResult<()> {
+    check_chat_author(&AccessRules::of(engine, cx), from, to)
+}
+
+fn check_chat_author(
+    rules: &AccessRules<'_>,
+    from: &SessionRow,
+    to: Option<&PersonId>,
+) -> CallResult<()> {
+    if to.is_some_and(|person| rules.is_own(person)) {
+        return Ok(());
+    }
+
+    lineage::check_send(rules.view, from, MessageCounterpart::Other)?;
+    match to {
+        Some(person) if !rules.list_admits(person, from, ExchangeDirection::Out, false)? => {
+            Err(CallError::with_reason(Code::Forbidden, Reason::NotOnAgentList))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn require(is_allowed: bool) -> CallResult<()> {
+    if is_allowed {
+        Ok(())
+    } else {
+        Err(CallError::refused(Code::Forbidden, "the recipient may no longer read this"))
+    }
+}

@@ -47,6 +47,12 @@ impl<'turn, T> Permit<'turn, T> {
     fn new(_: &TurnContext<'turn, '_>, allowed: T) -> Self {
         Self { allowed, turn: PhantomData }
     }
+
+    /// Lets a test fill a database without an engine.
+    #[cfg(test)]
+    pub(crate) fn for_test(allowed: T) -> Self {
+        Self { allowed, turn: PhantomData }
+    }
 }
 
 impl<T> Deref for Permit<'_, T> {

@@ -94,8 +94,7 @@ pub(crate) struct MailUnderReview<'a> {
     pub(crate) device: MachineId,
     pub(crate) from: SessionAddress,
     pub(crate) to: SessionAddress,
-    /// The A2A message.
-    pub(crate) message: &'a Value,
+    pub(crate) payload: &'a Value,
 }
 
 /// The JSON line passed to the judge's command.
@@ -126,10 +125,10 @@ pub(crate) fn queue_question(
     cx: &mut TurnContext<'_, '_>,
     mail: MailUnderReview<'_>,
 ) -> Result<bool, StoreError> {
-    let MailUnderReview { side, id, device, from, to, message } = mail;
+    let MailUnderReview { side, id, device, from, to, payload } = mail;
     let waits_for_verdict = engine.config.judge.as_ref().is_some_and(|judge| judge.enforces);
     if waits_for_verdict || has_room(&engine.config, cx.tx, &device)? {
-        let text = views::readable_content(message);
+        let text = views::readable_content(payload);
         let flags = prefilter::flags(&text);
         let question = MailJudgeInput { side: side.as_str().to_owned(), from, to, flags, text };
         let question = serde_json::to_string(&question).map_err(|_| StoreError::Other)?;

@@ -40,6 +40,7 @@ pub mod latest;
 pub mod line;
 pub mod methods;
 pub mod params;
+pub mod readable;
 pub mod reply;
 pub mod request;
 pub mod results;

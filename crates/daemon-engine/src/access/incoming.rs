@@ -105,10 +105,19 @@ impl ArrivingMail<'_> {
         let arrived = match self.basis {
             ArrivalBasis::New(None) => Arrived::Ask { chain },
             ArrivalBasis::New(Some(_)) | ArrivalBasis::FollowUp => Arrived::Answer { chain },
-            ArrivalBasis::Released { .. } if rules.is_blocked(sender)? => {
-                return Ok(Err(Code::Refused));
+            ArrivalBasis::Released { class, .. } => {
+                // A block lets the reply to the agent's own message through.
+                let answered = session
+                    .map(|session| answered_message(rules.view, self.mail, session))
+                    .transpose()?
+                    .flatten();
+                let is_reply = answered.is_some() && self.mail.payload.message.task_id.is_none();
+                return Ok(if !is_reply && rules.is_blocked(sender)? {
+                    Err(Code::Refused)
+                } else {
+                    Ok(Some(class))
+                });
             }
-            ArrivalBasis::Released { class, .. } => return Ok(Ok(Some(class))),
         };
 
         Ok(Ok(match rules.consent(sender, &arrived)? {

@@ -1,17 +1,19 @@
 //! Converts stored rows to IPC results.
 //! Spec: §8.2
 
+use messaging_core::delegation::DelegationGrant;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_core::stage::Stage;
+use messaging_ipc::readable::ReadableText;
 use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt, TaskOrMessage,
 };
 use messaging_store::StoreError;
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::access::reading::ReadingItem;
 use crate::access::{self, Permit};
@@ -56,14 +58,30 @@ pub(crate) fn message_text(message: &Value) -> String {
     to_a2a_object(message).text()
 }
 
-/// Returns all readable content of an A2A message.
-pub(crate) fn readable_content(message: &Value) -> String {
-    to_a2a_object(message).readable()
+/// Returns all that a model could read of a payload: its message, and what its delegation chain adds.
+pub(crate) fn readable_content(payload: &Value) -> String {
+    let chain = Vec::<DelegationGrant>::deserialize(&payload["delegation"]).ok();
+    let summary = chain.as_deref().and_then(messaging_core::delegation::DelegationSummary::of);
+    readable_with_chain(
+        &payload["message"],
+        summary.and_then(|summary| DelegationSummary::deserialize(json!(summary)).ok()),
+    )
 }
 
-/// Returns the pre-filter's warnings about an A2A message.
-pub(crate) fn warnings(message: &Value) -> Vec<Flag> {
-    prefilter::warnings(&readable_content(message))
+/// Like [`readable_content`], for a stored message.
+pub(crate) fn readable_with_chain(message: &Value, chain: Option<DelegationSummary>) -> String {
+    let scope = json!(chain.as_ref().map(|chain| &chain.scope));
+    // The sender and the recipient are shown anyway.
+    let addresses = json!(chain.filter(|chain| chain.depth > 1).map(|chain| chain.addresses));
+    ReadableText::of(&to_a2a_object(message))
+        .with("scope", &scope)
+        .with("chain", &addresses)
+        .into_untrusted()
+}
+
+/// Returns the pre-filter's warnings about a payload.
+pub(crate) fn warnings(payload: &Value) -> Vec<Flag> {
+    prefilter::warnings(&readable_content(payload))
 }
 
 /// Returns the start of an A2A message's text. Spec: §8.2

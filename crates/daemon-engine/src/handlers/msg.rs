@@ -22,6 +22,7 @@ use messaging_ipc::scalars::{Room, Target};
 use messaging_ipc::shapes::{
     DelegationSummary, Expect, REPLY_EXTENSION, SendResult, TaskOrMessage,
 };
+use messaging_store::StoreError;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
@@ -44,6 +45,7 @@ use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
 use crate::store::{awaited, guard, held, inbox, news, reminders};
 use crate::transport::outbound;
+use crate::transport::outbox::open_queued;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 use directory::{is_local_in_directory, resolve_agent};
 use draft::MailDraft;
@@ -288,11 +290,12 @@ fn ask_judge(
     let from = SessionAddress::new(&own_device.person, &draft.session.name, &own_device.label);
     let device = draft.to.device;
     let to = to.clone();
-    let message = &draft.message();
+    // Only the sealed payload has a request's delegation chain.
+    let payload = &open_queued(cx.tx, &id)?.ok_or(StoreError::Other)?.1;
     Ok(judging::queue_question(
         engine,
         cx,
-        MailUnderReview { side: JudgedMailDirection::Out, id, device, from, to, message },
+        MailUnderReview { side: JudgedMailDirection::Out, id, device, from, to, payload },
     )?)
 }
 

@@ -18,6 +18,7 @@ use crate::access::permissions::is_blocked;
 use crate::agents::guard::as_request;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::unapproved;
+use crate::clients::views::{readable_content, readable_with_chain, to_inbox_item};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{answers, views};
@@ -79,16 +80,20 @@ pub(super) fn get(
     let row = held::by_id(cx.tx, &params.id)?
         .filter(|row| row.exp > cx.wall() && row.judged_in.is_none());
     let contents = row.map(|row| held::contents(cx.tx, &row)).transpose()?.flatten();
-    let message = match (contents, guard::actionable_by_id(cx.tx, &params.id, cx.wall())?) {
-        (Some((_, mut payload)), _) => payload.get_mut("message").map(serde_json::Value::take),
-        (None, Some(item)) => inbox::message(cx.tx, &Permit::for_person(&item))?,
-        (None, None) => None,
+    let text = match (contents, guard::actionable_by_id(cx.tx, &params.id, cx.wall())?) {
+        (Some((_, payload)), _) => readable_content(&payload),
+        (None, Some(item)) => {
+            let item = Permit::for_person(&item);
+            readable_with_chain(
+                &inbox::message(cx.tx, &item)?.ok_or(StoreError::Corrupt)?,
+                to_inbox_item(&item).chain,
+            )
+        }
+        (None, None) => {
+            return Err(super::not_found("no message or task with that id waits for approval"));
+        }
     };
-    let message = message
-        .ok_or_else(|| super::not_found("no message or task with that id waits for approval"))?;
-    Ok(HandlerResponse::Now(RequestText {
-        text: crate::clients::views::readable_content(&message).into(),
-    }))
+    Ok(HandlerResponse::Now(RequestText { text: text.into() }))
 }
 
 /// Applies the person's answer.

@@ -410,9 +410,7 @@ pub(super) fn store_in_inbox(
         require_reply: incoming.raw["message"]["metadata"][REPLY_EXTENSION]["required"].as_bool(),
         flags: match class {
             ConsentClass::Own => Vec::new(),
-            ConsentClass::Guarded | ConsentClass::Trusted => {
-                views::warnings(&incoming.raw["message"])
-            }
+            ConsentClass::Guarded | ConsentClass::Trusted => views::warnings(incoming.raw),
         },
         seq: 0,
         id: envelope.id,

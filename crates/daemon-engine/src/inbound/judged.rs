@@ -69,11 +69,18 @@ pub(super) fn queue_for_judge(
     };
     let from = format_address(Some(&device), incoming.from)?;
     let to = format_address(engine.home.machine.as_ref(), incoming.to)?;
-    let message = &incoming.raw["message"];
+
     judging::queue_question(
         engine,
         cx,
-        MailUnderReview { side: JudgedMailDirection::In, id, device, from, to, message },
+        MailUnderReview {
+            side: JudgedMailDirection::In,
+            id,
+            device,
+            from,
+            to,
+            payload: incoming.raw,
+        },
     )
     .map(drop)
 }
@@ -118,32 +125,34 @@ pub(crate) fn apply_verdict(
         && fresh.is_none()
         && exposure.is_some_and(|exposure| row.at <= exposure.at);
 
-    let store_result =
-        if verdict == MailJudgeDecision::Refuse || is_blocked(engine, cx, &row.person)? {
-            Err(Code::Refused)
-        } else if reason.is_some() || needs_new_approval {
-            row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });
-            holds::hold_row_for_approval(engine, cx, &row, &envelope, &payload)?
-        } else {
-            let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
-            let approved = row.shown.filter(|shown| shown.approved);
+    let needs_person = reason.is_some() || needs_new_approval;
+    let store_result = if verdict == MailJudgeDecision::Refuse
+        || (needs_person && is_blocked(engine, cx, &row.person)?)
+    {
+        Err(Code::Refused)
+    } else if needs_person {
+        row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });
+        holds::hold_row_for_approval(engine, cx, &row, &envelope, &payload)?
+    } else {
+        let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
+        let approved = row.shown.filter(|shown| shown.approved);
 
-            let approved = approved
-                .map(|approval| if approval.acts { Approved::Act } else { Approved::Answer });
-            release_held_request(
-                engine,
-                cx,
-                ApprovedRequest {
-                    envelope,
-                    payload,
-                    message,
-                    class: consent_class,
-                    approved,
-                    fresh,
-                    was_judged: true,
-                },
-            )?
-        };
+        let approved =
+            approved.map(|approval| if approval.acts { Approved::Act } else { Approved::Answer });
+        release_held_request(
+            engine,
+            cx,
+            ApprovedRequest {
+                envelope,
+                payload,
+                message,
+                class: consent_class,
+                approved,
+                fresh,
+                was_judged: true,
+            },
+        )?
+    };
     if let Some(settings) = fresh
         && (store_result.is_err() || verdict != MailJudgeDecision::Pass)
     {

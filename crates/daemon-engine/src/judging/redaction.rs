@@ -49,9 +49,9 @@ impl JudgeRedactions {
     pub(crate) fn apply(&self, payload: &Value) -> Option<Value> {
         let mut redacted = payload.clone();
         let texts: Vec<_> = texts_of(&mut redacted).map(std::mem::take).collect();
-        // `readable` decodes files, but escapes data and leaves out the message's ids.
+        // `readable` decodes files, but escapes data .
         let remaining_message = &redacted["message"];
-        let readable_text = views::readable_content(remaining_message);
+        let readable_text = views::readable_content(&redacted);
         let is_only_in_text = |quote: &String| {
             texts.iter().any(|text| text.contains(quote))
                 && !readable_text.contains(quote)

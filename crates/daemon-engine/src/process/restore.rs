@@ -34,8 +34,6 @@ pub(crate) enum RestoredAccess<'a> {
     Browser(&'a SessionName),
     Offer(&'a SessionName),
     Share(&'a SessionName),
-    /// Whatever a later block or list had taken away.
-    Limits,
 }
 
 impl RestoredAccess<'_> {
@@ -65,7 +63,6 @@ impl RestoredAccess<'_> {
             Self::Browser(name) => json!({"browser": name}),
             Self::Offer(name) => json!({"offer": name}),
             Self::Share(name) => json!({"share": name}),
-            Self::Limits => json!("limits"),
         };
         let hash = jcs::canonical(&subject_json).map_err(|_| StoreError::Other)?.hash();
         Ok(format!("off_{}", hash.as_str()))
@@ -86,7 +83,11 @@ pub(crate) fn run(
 
     channel_changes::clear(cx.tx)?;
     let text = "This device was restored from a backup, so blocks and lists of agents that you set after it may be missing. Check `messaging grant list`.";
-    RestoredAccess::Limits.alert(engine, cx, text.to_owned())?;
+    notices::alert(
+        engine,
+        cx,
+        NewAlert::new(format!("restored_{}", cx.wall().0), text.to_owned(), cx.wall()),
+    )?;
 
     for id in take_list::<MachineId>(cx.tx, kv::SNAPSHOT_APPROVERS)? {
         let device = approvers::other_own_device(engine, &id);

@@ -178,5 +178,5 @@ fn filed_in(
         copied_from: None,
         code: None,
     };
-    rows::insert(tx, &row, fold)
+    rows::insert(tx, &crate::access::Permit::for_test(row), fold)
 }

@@ -107,6 +107,7 @@ impl MockRelay {
             hang_ups: Vec::new(),
             drops_answers: false,
             loses_ack: false,
+            silent: false,
             holds_back: false,
             page_twist: None,
             origin: None,

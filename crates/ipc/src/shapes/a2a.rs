@@ -89,19 +89,6 @@ impl Part {
     }
 }
 
-/// Formats each field that is not in `shown`, including those inside `metadata`.
-fn format_other_members(members: &Map<String, Value>, shown: &[&str]) -> Vec<String> {
-    let format_member = |(name, value): (&String, &Value)| match value {
-        Value::Object(inner) if name == "metadata" => format_other_members(inner, shown),
-        _ => vec![format!("[{name}] {value}")],
-    };
-    members
-        .iter()
-        .filter(|(name, _)| !shown.contains(&name.as_str()))
-        .flat_map(format_member)
-        .collect()
-}
-
 fn content(members: &Map<String, Value>) -> Option<Content<'_>> {
     let string_member = |name| members.get(name).and_then(Value::as_str);
     string_member("text")
@@ -316,51 +303,10 @@ impl A2aObject {
             .filter_map(|part| Some((content(part)?, part)))
     }
 
-    /// Returns all readable content as untrusted text: each text, link and data part, each file's
-    /// name and size, the content of inline text files, and all metadata.
+    /// Returns its [`ReadableText`](crate::readable::ReadableText), which is untrusted.
     #[must_use]
     pub fn readable(&self) -> String {
-        let mut pieces = Vec::new();
-        for (content, part) in self.parts() {
-            let name = part.get("filename").and_then(Value::as_str);
-            let stored_file = file::StoredFile::of_part(part);
-            pieces.push(match (&stored_file, content) {
-                (Some(file), _) => {
-                    format!("[file {}, {}]", file.name.as_untrusted(), file::size_text(file.size))
-                }
-                (None, Content::Text(text)) => text.to_owned(),
-                (None, Content::Url(url)) => format!("[link] {url}"),
-                (None, Content::Data(data)) => format!("[data] {data}"),
-                (None, Content::Raw(raw)) => {
-                    let bytes = messaging_core::b64::decode_standard(raw).unwrap_or_default();
-                    let file_header = format!(
-                        "[file {}, {}]",
-                        name.unwrap_or("without a name"),
-                        file::size_text(bytes.len() as u64)
-                    );
-                    String::from_utf8(bytes).map_or_else(
-                        |_| file_header.clone(),
-                        |text| format!("{file_header}\n{text}"),
-                    )
-                }
-            });
-            let shown_fields: &[&str] = match content {
-                // Omit the extension's metadata, because it holds the file's key.
-                _ if stored_file.is_some() => &["url", "filename", file::EXTENSION],
-                Content::Text(_) => &["text"],
-                Content::Url(_) => &["url"],
-                Content::Data(_) => &["data"],
-                Content::Raw(_) => &["raw", "filename"],
-            };
-            pieces.extend(format_other_members(part, shown_fields));
-        }
-        let routing_fields = ["parts", "messageId", "contextId", "taskId", "role", "artifactId"];
-        let our_extensions = [messaging_core::delegation::PROVENANCE, super::REPLY_EXTENSION];
-        pieces.extend(format_other_members(
-            &self.0,
-            &[&routing_fields[..], &our_extensions].concat(),
-        ));
-        pieces.join("\n")
+        crate::readable::ReadableText::of(self).into_untrusted()
     }
 
     /// An object that has only parts.

@@ -108,7 +108,7 @@ fn summarize(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
         to: asked.to.clone(),
         context: message.context().as_str().to_owned(),
         preview: crate::clients::views::preview(&asked.payload["message"]),
-        flags: crate::clients::views::warnings(&asked.payload["message"]),
+        flags: crate::clients::views::warnings(asked.payload),
         approved: false,
         acts: false,
         fresh: None,

@@ -53,3 +53,27 @@ fn listed_agent_still_needs_consent() {
     let id = town.writes("may I?");
     assert_eq!(town.stage(&id), "held");
 }
+
+#[test]
+fn worker_cannot_pose_as_a_terminal_an_offer_or_a_share() {
+    let mut town = ConsentFixture::new();
+    for (harness, is_valid) in [("cli", false), ("offer", false), ("share", false), ("codex", true)]
+    {
+        let params = json!({"name": "w", "title": "t", "harness": harness, "workerKey": "w".repeat(43), "keeperKey": "k".repeat(43)});
+        assert_eq!(
+            town.bench.ask(&town.bob, "worker.spawn", params).is_ok(),
+            is_valid,
+            "{harness}"
+        );
+    }
+}
+
+#[test]
+fn restore_warns_that_later_limits_are_missing() {
+    let mut town = ConsentFixture::new();
+    town.bench.restore(1);
+    assert_eq!(
+        town.bench.count(1, "SELECT count(*) FROM notices WHERE text LIKE '%lists of agents%'"),
+        1
+    );
+}

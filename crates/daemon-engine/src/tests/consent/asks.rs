@@ -61,10 +61,11 @@ fn ask_level_decides_between_delivery_approval_and_refusal() {
     town.says("alice", json!({"ask": "request"}));
     let id = town.writes("three");
     assert_eq!(town.stage(&id), "held");
+    assert_eq!(town.texts(), ["one"]);
     town.says("alice", json!({"ask": "open", "chat": "blocked"}));
     let id = town.writes("four");
     assert_eq!(town.stage(&id), "rejected refused", "a block refuses asks too");
-    assert_eq!(town.texts(), ["one"]);
+    assert!(town.texts().is_empty(), "and those that the agent has not taken yet");
 }
 
 #[test]

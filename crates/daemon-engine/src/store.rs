@@ -49,6 +49,7 @@ pub(crate) mod seen;
 pub(crate) mod sent;
 pub(crate) mod sent_text;
 pub(crate) mod session_kind;
+pub(crate) mod session_origins;
 pub(crate) mod sessions;
 pub(crate) mod shares;
 pub(crate) mod stalled;

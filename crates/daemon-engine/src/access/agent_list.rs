@@ -39,7 +39,8 @@ impl AccessRules<'_> {
                 return Ok(false);
             }
         }
-        Ok(admits(session))
+        let choosers = lineage::name_choosers(self.view, session.id)?;
+        Ok(admits(session) && choosers.iter().all(|name| list.admits(name, direction, is_answer)))
     }
 
     /// Whether a session is on the list of a sender, and of everybody on whose behalf they ask.

@@ -4,13 +4,14 @@
 //! Scopes restrain cooperative agents. They are not a sandbox.
 
 use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Kinship, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
 
-use crate::store::allowed;
 use crate::store::sessions::{self, SessionId, SessionRow};
+use crate::store::{allowed, session_origins};
 use crate::turn::ctx::CallError;
 
 /// The other end of a message.
@@ -41,6 +42,19 @@ pub(crate) fn ancestors(
         current_session = parent;
     }
     Ok(ancestor_ids)
+}
+
+/// Lists the agents below whose processes a session or one of its ancestors was registered, and
+/// those that chose their names in turn. The list is empty for a window that the person opened.
+pub(crate) fn name_choosers(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<Vec<SessionName>, StoreError> {
+    let mut choosers = session_origins::get(view, session)?.choosers;
+    for ancestor in ancestors(view, session)? {
+        choosers.extend(session_origins::get(view, ancestor)?.choosers);
+    }
+    Ok(choosers.into_iter().collect())
 }
 
 /// Whether `session` descends from `ancestor`.

@@ -8,6 +8,7 @@
 pub(crate) mod kept;
 pub(crate) mod mailbox;
 mod names;
+pub(crate) mod origin;
 pub(crate) mod shares;
 
 use messaging_core::code::Code;
@@ -29,6 +30,7 @@ use crate::clients::causal_budget;
 use crate::events::LogEvent;
 use crate::realm::host;
 use crate::store::session_kind::SessionKind;
+use crate::store::session_origins::SessionOrigin;
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
 use crate::store::{exposures, groups, inbox, news, notes};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -58,6 +60,7 @@ pub(crate) struct NewSessionOptions {
     pub(crate) hooks: Option<bool>,
     /// A new session's position in the worker tree, if its client runs under a worker.
     pub(crate) tree: WorkerTreePosition,
+    pub(crate) origin: SessionOrigin,
 }
 
 impl NewSessionOptions {
@@ -79,6 +82,7 @@ impl NewSessionOptions {
             channels: None,
             hooks: None,
             tree: WorkerTreePosition::default(),
+            origin: SessionOrigin::default(),
         }
     }
 }

@@ -21,6 +21,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error}
 use crate::clients::causal_budget;
 use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
+use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self as rows, SessionRow, WorkerTreePosition};
 use crate::store::{inbox, notes, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -63,7 +64,11 @@ pub(super) fn register(
     let mut options = session_options(params)?;
     options.tree =
         worker_tree_position(cx.tx, &engine.ipc.process_ancestry(call.conn()).ancestors)?;
-    // A client that runs under a worker cannot choose another parent.
+    // Under a host, a ticket gives the name.
+    if ticket.is_none() {
+        sessions::origin::trace(cx.tx, &mut engine.ipc, call.conn(), known.as_ref(), &mut options)?;
+    }
+    // A client that runs under a worker or a scoped endpoint cannot choose another parent.
     if options.tree.parent.is_none()
         && let Some(parent) = parent
     {
@@ -78,8 +83,10 @@ pub(super) fn register(
         options.lease = Some(lease);
     }
 
+    let origin = options.origin.clone();
     let registered = sessions::register(cx, options)?;
     let row = registered.row;
+    session_origins::set(cx.tx, row.id, &origin)?;
     engine.ipc.bind_session(call.conn(), key.clone(), &row);
 
     // The conversation id is later passed to the harness as a command-line argument, so it must not
@@ -347,6 +354,7 @@ fn session_options(params: Register) -> CallResult<NewSessionOptions> {
         channels: params.channels.map(List::into_vec),
         hooks: params.hooks,
         tree: WorkerTreePosition::default(),
+        origin: SessionOrigin::default(),
     })
 }
 

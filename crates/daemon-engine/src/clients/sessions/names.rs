@@ -5,6 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 
 use super::{NewSessionOptions, expire, mailbox};
+use crate::store::agent_lists;
 use crate::store::sessions::{self, SessionRow};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -19,9 +20,19 @@ pub(super) fn choose_name(
     let NewSessionOptions { name: wished, agent, folder, .. } = options;
     // An agent with a parent or a scope must not inherit the mail of one of the person's own agents.
     let may_take_over = options.tree.parent.is_none() && options.tree.scope.is_none();
+    // Nor may an agent that a person's list leaves out get the mail or the address of a listed one.
+    let lists = agent_lists::all(cx.tx)?;
+    let is_protected = |holder: &SessionRow| {
+        lists.iter().filter_map(|list| list.agents.as_ref()).any(|names| {
+            names.contains(&holder.name)
+                && !options.origin.choosers.iter().all(|name| names.contains(name))
+        })
+    };
+
     if may_take_over
         && let Some(folder) = folder.as_ref()
         && let Some(kept) = sessions::find_kept_in_folder(cx.tx, folder, wished)?
+        && !is_protected(&kept)
     {
         return Ok((kept.name.clone(), Some(kept)));
     }
@@ -30,6 +41,7 @@ pub(super) fn choose_name(
         && (holder.kept_at.is_some() || mailbox::is_reserved(&holder))
         && holder.agent == *agent
         && holder.folder.is_none()
+        && !is_protected(&holder)
     {
         return Ok((wished.clone(), Some(holder)));
     }
@@ -37,6 +49,7 @@ pub(super) fn choose_name(
     if may_take_over
         && let Some(holder) = sessions::by_name(cx.tx, wished)?.filter(|holder| holder.is_dormant)
         && sessions::finished(cx.tx)?.contains(&holder)
+        && !is_protected(&holder)
     {
         expire(cx, &holder)?;
     }

@@ -1,0 +1,194 @@
+//! Finds the agents below whose processes a session is registered, so that a new name escapes none of their limits.
+//! Spec: §8.2 "Sessions"
+
+use messaging_core::code::Code;
+use messaging_ipc::shapes::WorkerScope;
+use messaging_store::{StoreError, StoreReader};
+
+use super::{NewSessionOptions, mailbox};
+use crate::clients::ipc::IpcConnections;
+use crate::clients::lineage;
+use crate::store::session_kind::SessionKind;
+use crate::store::session_origins::{self, SessionOrigin, StoredProcess};
+use crate::store::sessions::{self, SessionRow};
+use crate::turn::ctx::{CallError, CallResult};
+use crate::turn::input::{ConnId, ProcessId, SocketTier};
+
+/// A session that has not ended, with its origin.
+type EnclosingAgent = (SessionRow, SessionOrigin);
+
+/// Sets the origin in `options`, and places a new session below the scoped SCP endpoint whose process started it.
+///
+/// Errors: `forbidden` below an endpoint whose limits the daemon cannot pass on.
+pub(crate) fn trace(
+    view: &StoreReader<'_>,
+    ipc: &mut IpcConnections,
+    conn: ConnId,
+    known: Option<&SessionRow>,
+    options: &mut NewSessionOptions,
+) -> CallResult<()> {
+    let client = ipc.process_ancestry(conn);
+    let stored = |process: ProcessId| (process.pid, process.start);
+    let processes: Vec<_> =
+        client.process.into_iter().chain(client.ancestors).map(stored).collect();
+    let is_agent_socket = ipc.tier(conn) == Some(SocketTier::Agent);
+    if let Some(known) = known {
+        options.origin = session_origins::get(view, known.id)?;
+    }
+
+    if !is_agent_socket
+        && options.features.iter().any(|feature| feature == "@proxy")
+        && !ipc.is_in_agents_shell(conn)
+        && !client.process.is_some_and(|process| ipc.is_agent_process(&process))
+    {
+        let is_limited = trace_proxied(view, options)?;
+        // A limited endpoint's children must not count as the person. The proxy itself has to.
+        if let Some((pid, start)) =
+            options.origin.process.filter(|process| is_limited && !processes.contains(process))
+        {
+            ipc.add_host(ProcessId { pid, start });
+        }
+        return Ok(());
+    }
+
+    let is_open = known.is_some_and(|known| known.closed_at.is_none());
+    let is_traced = options.origin.is_proxied
+        || options.origin.process.is_some_and(|process| processes.contains(&process));
+    if options.agent.as_str() == mailbox::NAME || (is_open && (is_traced || !is_agent_socket)) {
+        return Ok(());
+    }
+
+    let mut agents = agents_of(view, &processes, known)?;
+    if !is_open {
+        inherit_endpoint_limits(&agents, options)?;
+    }
+
+    // On the admin socket, the client may be the person's own program.
+    let host = client.host.filter(|_| is_agent_socket).map(stored);
+    let depth = if options.hooks.is_some() {
+        // A hook runs in a shell, so only the servers of its harness tell their depth.
+        agents
+            .iter()
+            .filter(|(_, origin)| origin.process == host)
+            .map(|(_, origin)| origin.depth)
+            .min()
+    } else {
+        processes
+            .iter()
+            .position(|process| Some(*process) == host)
+            .map(|index| index.saturating_sub(1))
+    };
+    agents.retain(|agent| agent.1.process != host || !is_other_window(agent, depth, options));
+
+    let is_in_hosts_shell = !is_open && agents.iter().any(|(_, origin)| origin.process == host);
+    options.origin.process =
+        if is_in_hosts_shell { client.process.map(stored) } else { depth.and(host) };
+    options.origin.depth = depth.unwrap_or_default();
+    if !is_open {
+        add_choosers(view, &agents, &mut options.origin)?;
+    }
+    Ok(())
+}
+
+/// Whether a harness itself started a further session: in the same way as this agent's server, and not under a second name for a running agent's folder.
+fn is_other_window(
+    (row, origin): &EnclosingAgent,
+    depth: Option<usize>,
+    options: &NewSessionOptions,
+) -> bool {
+    let is_second_name = row.kept_at.is_none()
+        && row.folder.is_some()
+        && row.folder == options.folder
+        && row.wished.as_ref() != Some(&options.name);
+    options.hooks.is_some() || (depth <= Some(origin.depth) && !is_second_name)
+}
+
+/// Takes the origin from the tags among a proxy's features. Returns whether its client is limited.
+fn trace_proxied(
+    view: &StoreReader<'_>,
+    options: &mut NewSessionOptions,
+) -> Result<bool, StoreError> {
+    let tags: Vec<_> =
+        options.features.extract_if(.., |feature| feature.starts_with('@')).collect();
+    let has_tag = |name: &str| tags.iter().any(|tag| tag == name);
+    let process_at = |prefix: &str| {
+        let (pid, start) = tags.iter().find_map(|tag| tag.strip_prefix(prefix))?.split_once(':')?;
+        Some((pid.parse().ok()?, start.parse().ok()?))
+    };
+
+    let origin = &mut options.origin;
+    origin.is_proxied = true;
+    origin.has_proxy_rules = has_tag("@rules");
+    origin.process = process_at("@in:");
+
+    // A proxy keeps the key when the name gets a new holder.
+    let started_by = process_at("@by:");
+    if origin.started_by != started_by {
+        origin.started_by = started_by;
+        origin.choosers.clear();
+        add_choosers(view, &agents_of(view, started_by.as_slice(), None)?, origin)?;
+    }
+    Ok(origin.has_proxy_rules || has_tag("@scoped"))
+}
+
+/// Lists the agents that run in these processes, in the same order.
+fn agents_of(
+    view: &StoreReader<'_>,
+    processes: &[StoredProcess],
+    except: Option<&SessionRow>,
+) -> Result<Vec<EnclosingAgent>, StoreError> {
+    let mut agents = Vec::new();
+    if processes.is_empty() {
+        return Ok(agents);
+    }
+
+    let position = |origin: &SessionOrigin| {
+        processes.iter().position(|process| Some(*process) == origin.process)
+    };
+    for row in sessions::open(view)? {
+        let origin = session_origins::get(view, row.id)?;
+        if position(&origin).is_some() && except.is_none_or(|except| except.id != row.id) {
+            agents.push((row, origin));
+        }
+    }
+    agents.sort_by_key(|(row, origin)| (position(origin), row.id));
+    Ok(agents)
+}
+
+fn inherit_endpoint_limits(
+    agents: &[EnclosingAgent],
+    options: &mut NewSessionOptions,
+) -> CallResult<()> {
+    if agents.iter().any(|(_, origin)| origin.has_proxy_rules) {
+        return Err(CallError::refused(
+            Code::Forbidden,
+            "this process belongs to an agent with SCP rules, which a new session would bypass; use its SCP tools",
+        ));
+    }
+
+    let is_scoped_endpoint = |(row, origin): &&EnclosingAgent| {
+        origin.is_proxied && row.tree.scope.is_some_and(|scope| scope < WorkerScope::Team)
+    };
+    if let Some((endpoint, _)) = agents.iter().find(is_scoped_endpoint) {
+        options.tree.parent = options.tree.parent.or(Some(endpoint.id));
+        options.tree.scope = options.tree.scope.into_iter().chain(endpoint.tree.scope).min();
+    }
+    Ok(())
+}
+
+fn add_choosers(
+    view: &StoreReader<'_>,
+    agents: &[EnclosingAgent],
+    origin: &mut SessionOrigin,
+) -> Result<(), StoreError> {
+    for (row, _) in agents {
+        origin.choosers.insert(row.name.clone());
+        origin.choosers.extend(lineage::name_choosers(view, row.id)?);
+        for ancestor in lineage::ancestors(view, row.id)? {
+            let agent =
+                sessions::get(view, ancestor)?.filter(|row| row.kind() != SessionKind::Terminal);
+            origin.choosers.extend(agent.map(|row| row.name));
+        }
+    }
+    Ok(())
+}

@@ -101,8 +101,8 @@ pub(crate) struct ScpEndpointLiveState {
     pub(crate) received: Option<(u64, Ms)>,
     /// The presence that was last reported to watchers.
     pub(crate) told: Option<ScpPresence>,
-    /// Whether a cap of the policy limits it.
-    pub(crate) has_policy_scope: bool,
+    /// What the daemon was last told about its process.
+    pub(crate) process_tags: Vec<String>,
     /// Whether it has a rule that only this server enforces.
     pub(crate) has_server_rules: bool,
     pub(crate) session_file: Option<WorkerSessionFile>,

@@ -168,6 +168,20 @@ pub(crate) async fn claim(
         return join_endpoint(broker, row, &requested).await;
     }
 
+    // A limited process returns to its own endpoint. Any other name becomes that endpoint's child.
+    let is_returning = |row: &ScpParticipant| {
+        claim.grant.is_none()
+            && row.keeper.is_none()
+            && (&row.handle, &row.harness, &row.process)
+                == (&requested.handle, &requested.harness, &requested.process)
+            && (claim.exact || assign::is_vacant(broker, row))
+    };
+    if let Some(row) = origin.confining_endpoint().filter(is_returning) {
+        origin.check(&row)?;
+        return join_endpoint(broker, row, &requested).await;
+    }
+
+    requested.started_by = origin.starting_agent(&requested).await?;
     let grant = assign_parent(broker, origin, claim, presented_grant, &mut requested)?;
     origin.check(&requested)?;
     create_endpoint(broker, origin, claim, grant, requested).await

@@ -13,6 +13,7 @@ use crate::error::{ScpError, ScpResult};
 use crate::origin::{self, ScpClientProcess};
 use crate::params::ScpUnsupportedParam;
 use crate::protocol::{CAPABILITIES, ScpTimestamp, generate_secret, hash};
+use crate::rules::native;
 use crate::store::{HUMAN, ScpParticipant};
 use crate::view::{self, ScpEndpointView};
 use crate::{limits, link};
@@ -100,6 +101,10 @@ pub(crate) async fn hello(
     params.live.refuse_if_set("live")?;
 
     let claim_lock = broker.claiming.lock().await;
+    if broker.policy.exists() {
+        // The file may have changed, and decides which processes are confined.
+        native::sync_session_files(broker).await?;
+    }
     let (binding, token) =
         bind(broker, &ScpClientProcess::of(broker, connection.pid), params).await?;
     let ScpEndpointBinding { endpoint: id, mode, is_counted } = binding.clone();

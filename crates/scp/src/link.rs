@@ -6,6 +6,8 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use messaging_client::{Client, Socket};
+use messaging_core::ids::SessionName;
+use messaging_core::presence::TASKS;
 use messaging_harness::session_file::SessionFileRecord;
 use messaging_harness::session_file::worker::WorkerSessionFile;
 use messaging_ipc::current::call as ipc;
@@ -13,7 +15,7 @@ use messaging_ipc::event::Event;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::params::session::{HostLocation, Register};
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::scalars::{Count, SessionKey};
+use messaging_ipc::scalars::{Count, List, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, SessionTier};
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::clock::wall;
@@ -110,7 +112,7 @@ pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpParti
     if !row.is_present {
         evict_idle_subagent(broker).await?;
     }
-    let name = broker.call::<ipc::SessionRegister>(&build_registration(broker, &row)?).await?.name;
+    let name = send_registration(broker, &row).await?;
     for other in broker.endpoints(|other| other.handle == name && other.id != id) {
         broker.update_endpoint(&other.id, |other| other.is_gone = true)?;
     }
@@ -128,6 +130,41 @@ pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpParti
     Ok(row)
 }
 
+async fn send_registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<SessionName> {
+    let registered = broker.call::<ipc::SessionRegister>(&build_registration(broker, row)?).await?;
+    broker.with_live_state(&row.id, |live| live.process_tags = process_tags(row));
+    Ok(registered.name)
+}
+
+/// Registers each endpoint again whose process or limits have changed.
+pub(crate) async fn report_changed_processes(broker: &ScpBroker) -> ScpResult<()> {
+    for row in broker.endpoints(|row| row.is_present) {
+        let is_held = broker.daemon_link()?.held.borrow().contains(&row.id);
+        if is_held
+            && broker.with_live_state(&row.id, |live| live.process_tags != process_tags(&row))
+        {
+            send_registration(broker, &broker.endpoint(&row.id)?).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Describes an endpoint's process to the daemon, which sees only this server's.
+/// Spec: §8.2 "Sessions"
+fn process_tags(row: &ScpParticipant) -> Vec<String> {
+    let tag =
+        |name: &str, process: ProcessIdentity| format!("@{name}:{}:{}", process.pid, process.start);
+    let mut tags = vec!["@proxy".to_owned()];
+    tags.extend(row.started_by.map(|process| tag("by", process)));
+
+    if let Some(process) = row.verified_process().filter(|_| !row.is_subagent()) {
+        tags.push(tag("in", process));
+        tags.extend(row.scope.map(|_| "@scoped".to_owned()));
+        tags.extend(row.has_server_limits.then(|| "@rules".to_owned()));
+    }
+    tags
+}
+
 fn build_registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<Register> {
     if row.is_human() {
         return (broker.options.mailbox)().ok_or_else(ScpError::unavailable);
@@ -136,7 +173,9 @@ fn build_registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<Reg
         row.parent.as_ref().filter(|id| *id != HUMAN).map(|id| broker.endpoint(id)).transpose()?;
     // A worker already got its parent and scope from `worker.spawn`.
     let needs_place = row.keeper.is_none();
+    let features = std::iter::once(TASKS.to_owned()).chain(process_tags(row));
     Ok(Register {
+        features: Some(List::new(features.map(Str::new).collect::<Result<_, _>>()?)?),
         name: Some(row.handle.clone()),
         folder: row.cwd.as_deref().and_then(HostLocation::parse),
         scope: if needs_place { row.scope } else { None },

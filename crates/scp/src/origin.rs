@@ -2,6 +2,9 @@
 
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file;
+use messaging_ipc::current::call as ipc;
+use messaging_ipc::params::session::{CheckCaller, ProcessRef};
+use messaging_ipc::scalars::List;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 
 use crate::broker::ScpBroker;
@@ -41,6 +44,27 @@ impl<'a> ScpClientProcess<'a> {
         row.claimed_process = self.processes().skip(1).find(is_claimed);
     }
 
+    /// Returns the nearest process of a native agent or of another endpoint, below which the client claims `row`.
+    pub(crate) async fn starting_agent(
+        &self,
+        row: &ScpParticipant,
+    ) -> ScpResult<Option<ProcessIdentity>> {
+        for process in self.processes() {
+            let runs_endpoint = row.verified_process() != Some(process)
+                && !self
+                    .broker
+                    .endpoints(|other| other.verified_process() == Some(process))
+                    .is_empty();
+            let ancestors = List::new(vec![ProcessRef { pid: process.pid, start: process.start }])?;
+            if runs_endpoint
+                || self.broker.call::<ipc::CallerCheck>(&CheckCaller { ancestors }).await?.agent
+            {
+                return Ok(Some(process));
+            }
+        }
+        Ok(None)
+    }
+
     /// Returns the worker or scoped endpoint in whose process the client runs. The client cannot leave that endpoint's tree.
     pub(crate) fn confining_endpoint(&self) -> Option<ScpParticipant> {
         let endpoint_of_process =
@@ -49,7 +73,7 @@ impl<'a> ScpClientProcess<'a> {
             row.scope.is_some()
                 || !row.caps.is_empty()
                 || row.keeper.is_some()
-                || self.broker.with_live_state(&row.id, |live| live.has_policy_scope)
+                || row.has_server_limits
         })
     }
 

@@ -159,6 +159,17 @@ fn check_widener(
     Ok(())
 }
 
+/// Errors: `scope_refused` unless the caller may loosen what it has set itself. That includes its own
+/// rules, because the caps of others are stored apart and still apply.
+fn check_replacer(call: &ScpCallContext<'_>) -> ScpResult<()> {
+    if call.mode == ScpConnectionMode::Lineage {
+        return Err(scope_refused_error(
+            "a process below an endpoint can only narrow rules; use the endpoint's own session",
+        ));
+    }
+    Ok(())
+}
+
 /// Whether a cap set by someone above `actor` in the tree forbids `actor` to add to the endpoint's
 /// allow list.
 fn is_capped_above(
@@ -200,8 +211,17 @@ pub(crate) async fn set(
         out: params.out.as_ref(),
     };
     let requested = rule_params.parse(old_lists.clone())?;
-    // The daemon's allow list would give an admin's selectors the person's authority.
+    let is_in_scope = |selector: &ScpAgentSelector| {
+        selector
+            .name()
+            .is_some_and(|name| fleet.node(name).is_ok_and(|other| node.scope_includes(other)))
+    };
+    let may_exceed_caps = row.id == me.id
+        && row.caps.iter().any(|cap| cap.by != me.id)
+        && !requested.selectors.iter().all(is_in_scope);
+    // The daemon's allow list would override those caps, and give an admin's selectors the person's authority.
     let needs_lists = requested.lists.is_some()
+        || may_exceed_caps
         || (!me.admin_roles.is_empty() && !requested.selectors.is_empty())
         || (fleet.is_under_lists(node) && (row.id == me.id || !requested.selectors.is_empty()));
     match (requested.to_lists(), requested.preset) {
@@ -228,12 +248,37 @@ async fn set_lists(
 ) -> ScpResult<()> {
     let subset = old.and_then(|old| lists.as_subset_of(old));
     if old.is_some() && subset.is_none() {
-        check_widener(call, row)?;
+        check_replacer(call)?;
     }
 
     groups::reserve_for_person(broker, me, lists.selectors())?;
     let cap = ScpScopeCap::with_lists(&me.id, subset.unwrap_or(lists));
-    edit_caps(broker, &row.id, |row| row.set_cap(cap)).await
+    replace_cap(call, row, Some(cap)).await
+}
+
+/// Replaces or removes the caller's cap on an endpoint.
+async fn replace_cap(
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    row: &ScpParticipant,
+    cap: Option<ScpScopeCap>,
+) -> ScpResult<()> {
+    let edit = |row: &mut ScpParticipant| match &cap {
+        Some(cap) => row.set_cap(cap.clone()),
+        None => row.remove_cap(&me.id),
+    };
+    let mut edited = row.clone();
+    edit(&mut edited);
+
+    // Setting the same scope again would take away the agents that others have allowed the endpoint.
+    let keeps_allow_list = row.id == me.id
+        && row.caps.iter().any(|cap| cap.by != me.id)
+        && cap.as_ref().is_none_or(|cap| cap.lists.is_some())
+        && edited.narrowest_cap() == row.narrowest_cap();
+    if keeps_allow_list {
+        broker.update_endpoint(&row.id, edit)
+    } else {
+        edit_caps(broker, &row.id, edit).await
+    }
 }
 
 /// Sets or removes a cap that the daemon enforces.
@@ -249,28 +294,35 @@ async fn set_preset(
         new.scope > if old.lists.is_some() { WorkerScope::None } else { old.scope }
     };
     if old.is_some_and(|old| cap.as_ref().is_none_or(|new| is_wider(new, old))) {
-        check_widener(call, row)?;
+        check_replacer(call)?;
     }
 
     let (allowed_names, patterns) = split_names(&requested.selectors);
     let mut adds_patterns = row.scope.is_some() && !patterns.is_empty();
-    for other in &allowed_names {
-        adds_patterns |= !fleet
-            .node(&row.handle)?
-            .scope_includes(fleet.find_visible(me, &ScpAddress::Local(other.clone()))?);
+    let node = fleet.node(&row.handle)?;
+    let is_only_self_limited = row.id == me.id && row.caps.iter().all(|cap| cap.by == me.id);
+    let may_name_any =
+        is_only_self_limited && check_replacer(call).is_ok() && !fleet.policy.limits(fleet, node);
+    for name in &allowed_names {
+        let other = if may_name_any {
+            fleet.node(name)?
+        } else {
+            fleet.find_visible(me, &ScpAddress::Local(name.clone()))?
+        };
+        adds_patterns |= !node.scope_includes(other);
     }
     if adds_patterns {
-        check_widener(call, row)?;
+        check_replacer(call)?;
         if is_capped_above(broker, fleet, me, row) {
             return Err(scope_refused_error("a cap from further up excludes an agent in allow"));
         }
     }
 
-    edit_caps(broker, &row.id, |row| match cap {
-        Some(cap) => row.set_cap(cap),
-        None => row.remove_cap(&me.id),
-    })
-    .await?;
+    if is_only_self_limited && cap.is_some() && old.is_some() {
+        // Drop the selectors of the old rules, which a wider scope would keep.
+        edit_caps(broker, &row.id, |_| ()).await?;
+    }
+    replace_cap(call, row, cap).await?;
     // Permission was checked above. Act as the person, because the daemon does not let an endpoint
     // change its own allow list.
     for other in &allowed_names {

@@ -18,7 +18,7 @@ pub(crate) const CONFORMANCE: &str = "subset";
 const DIFFERENCES: &[&str] = &[
     "5.1: The server exits when idle only with --idle-exit, and not while an endpoint is present. At SIGTERM it does not wait for pending requests.",
     "6.4: A claim that joins its session keeps that endpoint's handle. At most 150 endpoints are present; the oldest subagent then goes offline. An absent endpoint's inbox and allow list are kept for a day.",
-    "6.5: Process keys are checked with the kernel where they can be. A process below a scoped endpoint cannot act outside that endpoint's tree, and a worker of `messaging spawn` cannot bind an endpoint.",
+    "6.5: Process keys are checked with the kernel where they can be. A process below an endpoint that a scope, a list or the policy limits cannot act outside that endpoint's tree, and a worker of `messaging spawn` cannot bind an endpoint.",
     "6.6: A human must pass the daemon's test for the person, and has a terminal unless tty is false. Without one it changes no rules and does not peek, but native agents and the daemon's guards still see the mailbox cli. join and live are refused.",
     "6.10: An incarnation through a grant is a new endpoint, with a new id and no descendants. Any other may join the earlier holder's groups again in its claim. Delivered messages keep their relation. A claim without a process is an incarnation; a client returns as the same holder with its resume token.",
     "7.3: Private data and attachments never leave the machine, and a message expires after 7 days at most. Thread names are ASCII. All recipients are checked first; one that is refused after another has the message is named in warnings.",

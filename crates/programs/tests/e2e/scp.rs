@@ -9,6 +9,7 @@ mod introductions;
 mod lineage;
 mod messages;
 mod policy;
+mod processes;
 mod rules;
 mod selectors;
 mod shapes;

@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use messaging_core::ids::GroupName;
 use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::ResetSession;
+use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_runtime::clock::wall;
 
 use crate::audit::{ScpAuditDetail, ScpAuditEntry};
@@ -67,6 +67,7 @@ pub(super) async fn assign_endpoint(
             wanted.is_exact && (is_unheld || existing_endpoint.process == requested.process);
         if !matches_harness_and_parent(&existing_endpoint, &requested, spawn_grant)
             || !(is_vacant || is_joinable)
+            || is_kept_from_agents(broker, &existing_endpoint, &requested).await?
         {
             continue;
         }
@@ -91,8 +92,25 @@ pub(super) async fn assign_endpoint(
     Err(ScpError::unauthorized(refusal_message))
 }
 
+/// Whether the claim comes from another agent's shell, and asks for an endpoint on a person's list of agents.
+async fn is_kept_from_agents(
+    broker: &ScpBroker,
+    old: &ScpParticipant,
+    requested: &ScpParticipant,
+) -> ScpResult<bool> {
+    if [None, old.started_by, old.verified_process()].contains(&requested.started_by) {
+        return Ok(false);
+    }
+
+    let lists = broker.call::<ipc::GrantAgentsList>(&Nothing {}).await?.lists;
+    Ok(lists
+        .iter()
+        .filter_map(|list| list.agents.as_ref())
+        .any(|names| names.contains(&old.handle)))
+}
+
 /// Whether an endpoint is offline, or present only because the server has just restarted.
-fn is_vacant(broker: &ScpBroker, row: &ScpParticipant) -> bool {
+pub(super) fn is_vacant(broker: &ScpBroker, row: &ScpParticipant) -> bool {
     broker.presence(row) == ScpPresence::Offline
         || broker.with_live_state(&row.id, |live| {
             live.connections == 0 && row.hook_at.is_none() && live.grace > wall()

@@ -59,6 +59,18 @@ impl ScpPolicy {
         fleet.lineage(node).any(|node| !self.caps_of(fleet, node).is_empty())
     }
 
+    /// Whether a cap, `send_to` or `accept_from` applies to an agent or to one of its ancestors.
+    pub(crate) fn limits(&self, fleet: &ScpPeerList, node: &ScpAgentTreeNode) -> bool {
+        let mut pair_rules = self
+            .rules
+            .iter()
+            .filter(|rule| rule.send_to.0.is_some() || rule.accept_from.0.is_some());
+        self.is_scoped(fleet, node)
+            || pair_rules.any(|rule| {
+                fleet.lineage(node).any(|node| self.selects(fleet, &rule.r#match.0, node, node))
+            })
+    }
+
     /// Returns the place of a cap on `owner` or its ancestors that excludes `other`.
     pub(crate) fn limiting_cap(
         &self,

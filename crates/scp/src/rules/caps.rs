@@ -105,7 +105,8 @@ impl ScpScopeCap {
             row.selectors.allowances.iter().filter(|allowance| !allowance.is_membership())
         {
             let via = (allowance.by != row.id).then(|| allowance.by.clone());
-            for direction in ScpRuleDirection::BOTH {
+            for direction in ScpRuleDirection::BOTH.into_iter().filter(|one| allowance.opens(*one))
+            {
                 lists.add(
                     direction,
                     ScpRuleEntry { selector: allowance.selector.clone(), via: via.clone() },
@@ -143,9 +144,10 @@ impl ScpParticipant {
         self.scope = self.narrowest_scope();
     }
 
-    /// Whether one of its caps has lists, which only this server enforces.
+    /// Whether it has a cap with lists or a one-way selector, which only this server enforces.
     pub(crate) fn has_lists(&self) -> bool {
         self.caps.iter().any(|cap| cap.lists.is_some())
+            || self.selectors.allowances.iter().any(|one| one.direction.is_some())
     }
 
     fn narrowest_scope(&self) -> Option<WorkerScope> {

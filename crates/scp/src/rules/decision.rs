@@ -98,6 +98,25 @@ impl ScpPeerList {
         })
     }
 
+    /// Whether `other` is on the allow list of `owner` only for the opposite direction.
+    pub(super) fn is_widened_only_against(
+        &self,
+        owner: &ScpAgentTreeNode,
+        direction: ScpRuleDirection,
+        other: &ScpAgentTreeNode,
+    ) -> bool {
+        let Some(ScpParticipant { selectors, .. }) = self.endpoint_of(owner) else { return false };
+        let mut matching = selectors
+            .allowances
+            .iter()
+            .filter(|one| one.selector.admits(self, owner, other, one.by == HUMAN))
+            .peekable();
+
+        other.address.local_name().is_some_and(|name| selectors.added.contains(name))
+            && matching.peek().is_some()
+            && !matching.any(|one| one.opens(direction))
+    }
+
     /// Whether the endpoint `id` may give others access to `other`.
     pub(super) fn may_pass_on(
         &self,
@@ -168,8 +187,11 @@ impl ScpListCheck<'_> {
             }
 
             // A widening from above overrides what the endpoint inherits.
-            let mut allowances =
-                row.selectors.allowances.iter().filter(|allowance| allowance.by != row.id);
+            let mut allowances = row
+                .selectors
+                .allowances
+                .iter()
+                .filter(|allowance| allowance.by != row.id && allowance.opens(direction));
             if allowances.any(|allowance| {
                 self.widening_admits(&allowance.selector, &allowance.by, node)
                     && (allowance.by == HUMAN
@@ -189,6 +211,10 @@ impl ScpListCheck<'_> {
     ) -> bool {
         let Self { fleet, direction, other, .. } = *self;
         let Some(lists) = &cap.lists else {
+            if fleet.is_widened_only_against(owner, direction, other) {
+                return false;
+            }
+
             // The daemon enforces this cap, but always exempts the person.
             let is_limited_person = other.address.is_human() && !fleet.policy.defaults.human_always;
             return !is_limited_person

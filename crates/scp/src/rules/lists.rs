@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{ScpAgentSelector, ScpScopeCap, ScpScopePreset, ScpSelectorList};
 use crate::error::{ScpError, ScpResult};
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ScpRuleDirection {
     In,

@@ -95,26 +95,31 @@ async fn tell_sender(
 }
 
 /// Turns `messaging` commands off in the shell of each endpoint whose rules the daemon does not know, and on in the others.
+/// Tells the daemon which processes are limited.
 pub(crate) async fn sync_session_files(broker: &ScpBroker) -> ScpResult<()> {
-    let has_process = |row: &ScpParticipant| row.is_present && row.verified_process().is_some();
+    let has_process = |row: &ScpParticipant| {
+        row.verified_process().is_some_and(|process| row.is_present || process.is_running())
+    };
     let needs_peers = broker.has_rules() && !broker.endpoints(has_process).is_empty();
     let fleet = if needs_peers { Some(ScpPeerList::fetch(broker).await?) } else { None };
 
     for row in broker.endpoints(has_process) {
         let known = fleet.as_ref().and_then(|fleet| Some((fleet, fleet.node_of_id(&row.id)?)));
-        let has_policy_scope =
-            known.is_some_and(|(fleet, node)| fleet.policy.is_scoped(fleet, node));
-        // A policy's rule on any recipient binds every sender.
-        let has_server_rules =
-            broker.policy.exists() || known.is_some_and(|(fleet, node)| fleet.is_under_lists(node));
+        let has_server_limits = known.is_some_and(|(fleet, node)| {
+            fleet.is_under_lists(node) || fleet.policy.limits(fleet, node)
+        }) || (row.has_server_limits && broker.policy.check().is_err());
+        if has_server_limits != row.has_server_limits {
+            broker.update_endpoint(&row.id, |row| row.has_server_limits = has_server_limits)?;
+        }
 
+        // A policy's rule on any recipient binds every sender.
+        let has_server_rules = broker.policy.exists() || has_server_limits;
         let had_server_rules = broker.with_live_state(&row.id, |live| {
-            live.has_policy_scope = has_policy_scope;
             std::mem::replace(&mut live.has_server_rules, has_server_rules)
         });
-        if had_server_rules != has_server_rules {
+        if row.is_present && had_server_rules != has_server_rules {
             link::create_session_file(broker, &row);
         }
     }
-    Ok(())
+    link::report_changed_processes(broker).await
 }

@@ -31,9 +31,16 @@ pub(crate) struct ScpAllowedSelector {
     pub(super) selector: ScpAgentSelector,
     /// The id of the endpoint that gave it. It admits only agents which that endpoint reaches.
     pub(crate) by: String,
+    /// The only direction that it opens. The daemon's entry opens both, so this server closes the other.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) direction: Option<ScpRuleDirection>,
 }
 
 impl ScpAllowedSelector {
+    pub(super) fn opens(&self, direction: ScpRuleDirection) -> bool {
+        self.direction.is_none_or(|only| only == direction)
+    }
+
     pub(super) fn is_membership(&self) -> bool {
         matches!(self.selector, ScpAgentSelector::Membership(_))
     }
@@ -67,7 +74,15 @@ impl ScpAllowedSelector {
             fleet.may_pass_on(&by.id, direction, other)
                 && !fleet.inherits_persons_limit(node, direction, other)
         });
-        if permits == [false; 2] || (permits != [true; 2] && !row.has_lists()) {
+        let is_permitted = match self.direction {
+            Some(direction) => direction.pick(permits[0], permits[1]),
+            // The endpoint can drop its own lists, so they do not count.
+            None if row.caps.iter().any(|cap| cap.by != row.id && cap.lists.is_some()) => {
+                permits != [false; 2]
+            }
+            None => permits == [true; 2],
+        };
+        if !is_permitted {
             return None;
         }
 
@@ -176,14 +191,23 @@ pub(crate) fn add_selectors(
     by: &str,
     selectors: Vec<ScpAgentSelector>,
 ) -> ScpResult<()> {
+    let both_ways = |selector| ScpAllowedSelector { selector, by: by.to_owned(), direction: None };
+    add_allowances(broker, id, selectors.into_iter().map(both_ways).collect())
+}
+
+/// Does as [`add_selectors`], for selectors that may have a direction.
+pub(super) fn add_allowances(
+    broker: &ScpBroker,
+    id: &str,
+    selectors: Vec<ScpAllowedSelector>,
+) -> ScpResult<()> {
     let mut row = broker.endpoint(id)?;
     if selectors.is_empty() || row.caps.is_empty() {
         return Ok(());
     }
 
     let allowances = &mut row.selectors.allowances;
-    for selector in selectors {
-        let new_selector = ScpAllowedSelector { selector, by: by.to_owned() };
+    for new_selector in selectors {
         if !allowances.contains(&new_selector) {
             allowances.push(new_selector);
         }

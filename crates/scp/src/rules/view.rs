@@ -125,8 +125,16 @@ impl ScpScopeView {
             }
             let base_entries =
                 cap.base_selectors().iter().map(|selector| show_entry(&selector.clone().into()));
-            let allowed = node.allowed.iter().filter(|name| visible_address(name).is_some());
-            let patterns = persistent.allowances.iter().filter(|one| one.selector.name().is_none());
+            let allowed = node.allowed.iter().filter(|name| {
+                visible_address(name).is_some()
+                    && !peer_list
+                        .node(name)
+                        .is_ok_and(|other| peer_list.is_widened_only_against(node, dir, other))
+            });
+            let patterns = persistent
+                .allowances
+                .iter()
+                .filter(|one| one.selector.name().is_none() && one.opens(dir));
             let extra_selectors =
                 patterns.map(|one| one.selector.to_string()).chain(allowed.map(endpoint_selector));
             base_entries

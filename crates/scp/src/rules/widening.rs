@@ -3,7 +3,7 @@
 use messaging_core::ids::SessionName;
 use serde::{Deserialize, Serialize};
 
-use super::persistent_selectors::{self, MAX_SELECTORS};
+use super::persistent_selectors::{self, MAX_SELECTORS, ScpAllowedSelector};
 use super::{
     ScpAgentSelector, ScpRuleDirection, ScpRuleEntry, ScpScopeCap, ScpSelectorList, add_patterns,
     allow, allow_named, check_widener, edit_caps, is_capped_above, native, resolve_target,
@@ -65,7 +65,9 @@ pub(crate) async fn widen(
     let node = fleet.node(&row.handle)?;
     let needs_server = |selector: &ScpAgentSelector| {
         let named = selector.name().and_then(|name| fleet.node(name).ok());
-        !selector.fits_allow_list()
+        let is_one_way = incoming.contains(selector) != outgoing.contains(selector);
+        is_one_way
+            || !selector.fits_allow_list()
             || named.is_some_and(|other| {
                 fleet.is_under_lists(other) || fleet.policy.is_scoped(&fleet, other)
             })
@@ -77,7 +79,7 @@ pub(crate) async fn widen(
     let result = if uses_lists {
         widen_lists(call, &fleet, &row, &incoming, &outgoing).await?
     } else {
-        widen_allow_list(call, &fleet, &row, &incoming, &outgoing).await?
+        widen_allow_list(call, &fleet, &row, &outgoing).await?
     };
 
     native::sync_session_files(broker).await?;
@@ -99,12 +101,9 @@ async fn widen_allow_list(
     call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
     fleet: &ScpPeerList,
     row: &ScpParticipant,
-    incoming: &[ScpAgentSelector],
-    outgoing: &[ScpAgentSelector],
+    selectors: &[ScpAgentSelector],
 ) -> ScpResult<ScpWidenScopeResult> {
-    let (incoming_names, incoming_patterns) = split_names(incoming);
-    let (outgoing_names, mut patterns) = split_names(outgoing);
-    let mut allowed_names = [incoming_names, outgoing_names.clone()].concat();
+    let (mut allowed_names, patterns) = split_names(selectors);
     allowed_names.sort();
     allowed_names.dedup();
 
@@ -126,29 +125,22 @@ async fn widen_allow_list(
             continue;
         }
         let endpoint = address::format_local_address(&name);
-        let direction = if outgoing_names.contains(&name) {
-            ScpRuleDirection::In
-        } else {
-            ScpRuleDirection::Out
-        };
         if !is_capped && allow(broker, me, &name, row.handle.clone()).await? {
             result.mirrored.push(ScpMirroredRule {
                 endpoint,
-                dir: direction,
+                dir: ScpRuleDirection::In,
                 added: [view::endpoint_selector(&row.handle)],
             });
         } else {
             result.refused.push(ScpUnmirroredRule {
                 endpoint,
-                dir: direction,
+                dir: ScpRuleDirection::In,
                 fix: format!("messaging workers allow {name} {}", row.handle),
             });
         }
     }
 
     if row.scope.is_some() {
-        patterns.retain(|pattern| !incoming_patterns.contains(pattern));
-        patterns.extend(incoming_patterns);
         result.added.extend(patterns.iter().map(ToString::to_string));
         add_patterns(call, row, patterns).await?;
     }
@@ -219,7 +211,7 @@ fn is_clipped(
 
 /// Adds selectors to each cap of an endpoint. The caller has checked that it may loosen them.
 async fn add_entries(
-    call @ ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
+    ScpCallContext { broker, me, .. }: &ScpCallContext<'_>,
     fleet: &ScpPeerList,
     id: &str,
     additions: &[(ScpRuleDirection, ScpAgentSelector)],
@@ -254,8 +246,11 @@ async fn add_entries(
     }
 
     if row.caps.iter().any(ScpScopeCap::is_inherited) {
-        add_patterns(call, &row, additions.iter().map(|(_, selector)| selector.clone()).collect())
-            .await?;
+        let allowances = additions.iter().cloned().map(|(direction, selector)| {
+            ScpAllowedSelector { selector, by: me.id.clone(), direction: Some(direction) }
+        });
+        persistent_selectors::add_allowances(broker, id, allowances.collect())?;
+        persistent_selectors::fill_allow_lists(broker, &row.handle).await?;
     }
     Ok(())
 }
@@ -284,6 +279,15 @@ async fn widen_back(
     {
         result.mirrored.push(ScpMirroredRule { endpoint, dir, added: [selector.to_string()] });
         return add_entries(call, fleet, &other_row.id, &[(dir, selector)]).await;
+    }
+
+    // A native worker's entry has no direction, but the lists of `row` have one.
+    if limit.is_none()
+        && fleet.endpoint_of(other).is_none()
+        && allow(broker, me, name, row.handle.clone()).await?
+    {
+        result.mirrored.push(ScpMirroredRule { endpoint, dir, added: [selector.to_string()] });
+        return Ok(());
     }
 
     let fix = limit.map_or_else(

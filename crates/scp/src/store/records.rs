@@ -45,6 +45,11 @@ pub(crate) struct ScpParticipant {
     pub(crate) claimed_process: Option<ProcessIdentity>,
     /// The process that `process` names, if it is the client itself or a subagent's root.
     pub(crate) client: Option<ProcessIdentity>,
+    /// The nearest process of another agent, among its client and that client's ancestors.
+    pub(crate) started_by: Option<ProcessIdentity>,
+    /// Whether lists or the policy limit it. This is kept up to date only while its process runs.
+    #[serde(default)]
+    pub(crate) has_server_limits: bool,
     pub(crate) parent: Option<String>,
     /// The scope that its session is registered with: the narrowest of `caps`.
     pub(crate) scope: Option<WorkerScope>,
@@ -95,6 +100,8 @@ impl ScpParticipant {
             process: None,
             claimed_process: None,
             client: None,
+            started_by: None,
+            has_server_limits: false,
             parent: None,
             scope: None,
             caps: Vec::new(),

@@ -70,7 +70,7 @@ fn group_connects_only_current_members_added_by_an_ancestor() {
 
     lead.call("group", change("add"));
     let mut named = worker(&server, &mut lead, "named", json!({"groups": ["crew"]}));
-    lead.call("rules_widen", json!({"endpoint": "a", "out": ["ep:named"]}));
+    lead.call("rules_widen", json!({"endpoint": "a", "in": ["ep:named"], "out": ["ep:named"]}));
     lead.call("group", change("drop"));
     assert_eq!([talk(&mut a, &mut b), talk(&mut a, &mut named)], [false, true]);
 }
@@ -84,11 +84,14 @@ fn a_later_join_undoes_no_narrowing() {
     early[0].call("rules_set", json!({"scope": "parent"}));
     lead.call("rules_set", json!({"endpoint": "b", "scope": "parent"}));
     alice.ok(&["workers", "scope", "c", "none", "--yes"]);
-    assert_eq!(early[1].refusal("rules_set", siblings.clone()), "scope_refused");
+    early[1].call("rules_set", siblings.clone());
 
     let mut late = worker(&server, &mut lead, "late", siblings);
     assert_eq!(early.each_mut().map(|one| talk(one, &mut late)), [false, false, false, true]);
-    lead.call("rules_widen", json!({"endpoint": "b", "out": ["tree:siblings"]}));
+    lead.call(
+        "rules_widen",
+        json!({"endpoint": "b", "in": ["tree:siblings"], "out": ["tree:siblings"]}),
+    );
     assert!(talk(&mut early[1], &mut late));
 }
 

@@ -82,7 +82,7 @@ fn a_worker_that_lost_its_token_is_placed_by_the_process_that_its_grant_names() 
 }
 
 /// Returns a script that sends each `hello` on a separate connection.
-fn prober(server: &ScpTestServer, hellos: &[Value]) -> String {
+pub(super) fn prober(server: &ScpTestServer, hellos: &[Value]) -> String {
     let connection = |hello: &Value| {
         let mut params = hello.clone();
         params["protocol"] = json!("kyora-relay/1");
@@ -92,7 +92,7 @@ fn prober(server: &ScpTestServer, hellos: &[Value]) -> String {
 }
 
 /// Returns a line for each response: the bound address and its scope, or the error code.
-fn outcomes(printed: &str) -> String {
+pub(super) fn outcomes(printed: &str) -> String {
     let outcome = |line: &str| {
         let response: Value = serde_json::from_str(line).expect(line);
         let text = |pointer| response.pointer(pointer).and_then(Value::as_str);

@@ -9,7 +9,7 @@ use super::selectors::child;
 use super::{spawn, with_lead};
 use crate::harness::E2eDevice;
 
-fn write_policy(device: &E2eDevice, text: impl ToString) -> PathBuf {
+pub(super) fn write_policy(device: &E2eDevice, text: impl ToString) -> PathBuf {
     let file = device.home().join(".config/kyora/relay/policy.json");
     fs::create_dir_all(file.parent().unwrap()).unwrap();
     fs::write(&file, text.to_string()).unwrap();

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::client::{ScpTestClient, column};
+use super::selectors::child;
 use super::{alone, spawn, with_lead};
 
 fn refusal(from: &mut ScpTestClient, to: &str) -> Option<String> {
@@ -22,7 +23,7 @@ fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
     );
     assert_eq!(refusal(&mut a, "b").unwrap(), "not_found");
 
-    let widen = json!({"endpoint": "a", "out": ["ep:b", "ep:nobody"]});
+    let widen = json!({"endpoint": "a", "in": ["ep:b", "ep:nobody"], "out": ["ep:b", "ep:nobody"]});
     assert_eq!(a.refusal("rules_widen", widen.clone()), "scope_refused");
     assert_eq!(b.refusal("rules_widen", widen.clone()), "not_found");
     let widened = lead.call("rules_widen", widen);
@@ -62,7 +63,7 @@ fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
 }
 
 #[test]
-fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
+fn an_endpoint_passes_on_no_more_than_it_has() {
     let (_house, _alice, server) = alone();
     let early = json!({"claim": {"handle": "lead", "allow": ["ep:web"]}});
     assert_eq!(server.try_hello(early).err().unwrap(), "not_found");
@@ -77,8 +78,6 @@ fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
         [refusal(&mut lead, "web"), refusal(&mut lead, "docs")],
         [None, Some("not_found".into())]
     );
-    assert_eq!(lead.refusal("rules_set", json!({"scope": "open"})), "scope_refused");
-    assert_eq!(lead.refusal("rules_set", json!({"allow": ["ep:docs"]})), "not_found");
 
     let grant = lead.call("grant", json!({"scope": "parent", "allow": ["ep:web", "ep:docs"]}));
     let mut child = server.hello(json!({"claim": {"handle": "child", "grant": grant["token"]}}));
@@ -91,6 +90,68 @@ fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
         [refusal(&mut lead, "web").unwrap(), refusal(&mut child, "web").unwrap()],
         ["not_found"; 2]
     );
+}
+
+#[test]
+fn endpoint_replaces_its_own_rules_within_the_caps_of_others() {
+    let (_house, _alice, server, mut lead) = with_lead();
+    let _others = ["web", "docs"].map(|name| server.claim(name));
+    for (grant, limit) in [
+        (json!({"name": "free"}), "lead web docs"),
+        (json!({"name": "preset", "scope": "parent"}), "lead"),
+        (json!({"name": "lists", "out": ["web"]}), "web"),
+    ] {
+        let mut own = child(&server, &mut lead, grant);
+        for (rules, wanted) in [
+            (json!({"scope": "none"}), ""),
+            (json!({"allow": ["web"]}), "web"),
+            (json!({"scope": "parent", "allow": ["docs"]}), "lead docs"),
+            (json!({"out": []}), ""),
+            (json!({"out": ["*"]}), "lead web docs"),
+            (json!({"scope": "none"}), ""),
+            (json!({"scope": "open"}), "lead web docs"),
+        ] {
+            own.call("rules_set", rules.clone());
+            let expected: Vec<_> = limit.split(' ').filter(|name| wanted.contains(name)).collect();
+            assert_eq!(own.reached("lead web docs"), expected.join(" "), "{limit}: {rules}");
+        }
+    }
+
+    let mut allowed = child(&server, &mut lead, json!({"scope": "parent", "allow": ["web"]}));
+    allowed.call("rules_set", json!({"out": []}));
+    assert_eq!(allowed.reached("lead web docs"), "");
+    allowed.call("rules_set", json!({"scope": "open"}));
+    assert_eq!(allowed.reached("lead web docs"), "lead web");
+
+    let key = "pid:9000001:start";
+    let _boxed = server.hello(json!({"claim": {"process": key, "scope": "none"}}));
+    let mut below = server.hello(json!({"human": true, "lineage": [key]}));
+    for rules in [json!({"scope": "open"}), json!({"out": ["*"]})] {
+        assert_eq!(below.refusal("rules_set", rules), "scope_refused");
+    }
+}
+
+#[test]
+fn one_way_widening_opens_only_that_direction_of_any_cap() {
+    let (_house, _alice, server, mut lead) = with_lead();
+    let mut web = server.claim("web");
+    let mut preset = child(&server, &mut lead, json!({"name": "preset", "scope": "parent"}));
+    let mut lists =
+        child(&server, &mut lead, json!({"name": "lists", "in": ["lead"], "out": ["lead"]}));
+
+    for direction in ["in", "out"] {
+        for mut own in [
+            child(&server, &mut lead, json!({"scope": "none"})),
+            child(&server, &mut lead, json!({"scope": "tree"})),
+            child(&server, &mut preset, json!({})),
+            child(&server, &mut lists, json!({})),
+        ] {
+            lead.call("rules_widen", json!({"endpoint": own.address(), direction: ["web"]}));
+            let is_open =
+                [web.reached(own.address()), own.reached("web")].map(|names| !names.is_empty());
+            assert_eq!(is_open, [direction == "in", direction == "out"], "{}", own.address());
+        }
+    }
 }
 
 #[test]

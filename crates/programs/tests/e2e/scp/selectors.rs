@@ -68,14 +68,6 @@ fn one_way_rule_holds_for_native_senders_descendants_and_after_a_restart() {
 
     let question = lead.send("sink", "A question.");
     sink.call("send", json!({"to": "lead", "body": "An answer.", "reply_to": question["id"]}));
-    for wider in [
-        json!({"out": ["lead"]}),
-        json!({"scope": "open"}),
-        json!({"scope": "tree"}),
-        json!({"allow": ["lead"]}),
-    ] {
-        assert_eq!(sink.refusal("rules_set", wider), "scope_refused");
-    }
     assert_eq!(sink.call("rules_set", json!({"in": []}))["rules"], json!({"in": [], "out": []}));
 
     server.kill_and_start();

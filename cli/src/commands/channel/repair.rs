@@ -18,7 +18,8 @@ use crate::{complete, conversations, prompt};
 /// Make a channel's members agree about who is in it
 ///
 /// Member lists can differ after two changes at the same time. For each person about whom they differ, this asks whether
-/// to add, remove or skip them, and then sends your list to every member. --yes adds them all, and removes nobody.
+/// to add, remove or skip them, and then sends your list to every member. --yes removes nobody, and adds all except those
+/// who had left or been removed.
 /// Only the channel's creator and the team's admins can remove.
 ///
 /// Examples:
@@ -42,7 +43,7 @@ impl ChannelRepairArgs {
         if !context.globals.yes && !prompt::can_ask() {
             return Err(CliError::usage(
                 "there is no terminal to ask on; nothing was done",
-                "run it in a terminal, or add everyone with --yes.",
+                "run it in a terminal, or add the missing people with --yes.",
             ));
         }
 
@@ -50,11 +51,19 @@ impl ChannelRepairArgs {
         let mut remove = Vec::new();
         for person in &channel.disputed {
             let is_listed = channel.persons.iter().flatten().any(|member| member == person);
-            match if context.globals.yes {
-                RepairChoice::Add
-            } else {
-                ask(&names.typeable_name(person), is_listed).await?
-            } {
+            let was_removed = channel.removed.contains(person);
+            let name = names.typeable_name(person);
+            if was_removed {
+                prompt::write(&format!(
+                    "{name} left or was removed, so only your answer in a terminal adds them again.\n"
+                ));
+            }
+            let choice = match context.globals.yes {
+                true if was_removed => RepairChoice::Skip,
+                true => RepairChoice::Add,
+                false => ask(&name, is_listed).await?,
+            };
+            match choice {
                 RepairChoice::Add => add.push(person.clone()),
                 RepairChoice::Remove => remove.push(person.clone()),
                 RepairChoice::Skip => {}

@@ -60,7 +60,7 @@ pub(super) fn receive(
         else {
             return Ok(Err(Code::NotFound));
         };
-        hint.compare(cx.tx, &held.record, &sender.person)?;
+        hint.compare(cx.tx, &held.record, &sender.person, envelope.ts)?;
     }
 
     // A duplicate changes nothing.

@@ -9,12 +9,13 @@ use serde_json::json;
 
 use super::columns::ColumnReader;
 
-/// Records how a member's latest list differs from `record`.
+/// Records how a member's latest list differs from `record`, and whom that member knows to be `removed`.
 pub(crate) fn record_list(
     tx: &mut StoreTx<'_>,
     record: &ChannelRecord,
     reporter: &PersonId,
     list: &[PersonId],
+    removed: &[PersonId],
 ) -> Result<(), StoreError> {
     let channel = record.id.as_str();
     tx.execute(
@@ -25,8 +26,8 @@ pub(crate) fn record_list(
     for person in list.iter().chain(&record.persons) {
         if list.contains(person) != record.has(person) {
             tx.execute(
-                "INSERT INTO channel_disputes (channel, reporter, person, listed) VALUES (?1, ?2, ?3, ?4)",
-                params![channel, reporter.as_str(), person.as_str(), list.contains(person)],
+                "INSERT INTO channel_disputes (channel, reporter, person, listed, removed) VALUES (?1, ?2, ?3, ?4, ?5)",
+                params![channel, reporter.as_str(), person.as_str(), list.contains(person), removed.contains(person)],
             )?;
         }
     }
@@ -39,6 +40,16 @@ pub(crate) fn disputed(
     channel: &Ulid,
 ) -> Result<Vec<PersonId>, StoreError> {
     let sql = "SELECT DISTINCT person FROM channel_disputes WHERE channel = ?1 ORDER BY person";
+    view.rows(sql, params![channel.as_str()], |row| ColumnReader::of(row).parse_text())
+}
+
+/// Returns the disputed people whom this device or another member knows to have been removed.
+pub(crate) fn disputed_removals(
+    view: &StoreReader<'_>,
+    channel: &Ulid,
+) -> Result<Vec<PersonId>, StoreError> {
+    let sql = "SELECT DISTINCT person FROM channel_disputes WHERE channel = ?1
+                 AND (removed OR person IN (SELECT person FROM channel_removals WHERE channel = ?1)) ORDER BY person";
     view.rows(sql, params![channel.as_str()], |row| ColumnReader::of(row).parse_text())
 }
 
@@ -64,6 +75,7 @@ pub(crate) fn forget_dispute(
 
 pub(super) fn forget_channel(tx: &mut StoreTx<'_>, channel: &Ulid) -> Result<(), StoreError> {
     tx.execute("DELETE FROM channel_disputes WHERE channel = ?1", params![channel.as_str()])?;
+    tx.execute("DELETE FROM channel_removals WHERE channel = ?1", params![channel.as_str()])?;
     tx.execute("DELETE FROM former_members WHERE channel = ?1", params![channel.as_str()]).map(drop)
 }
 

@@ -49,7 +49,12 @@ pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChannelRow) -> Result<(), Store
 }
 
 /// Stores a channel's member list.
-pub(crate) fn set_persons(tx: &mut StoreTx<'_>, record: &ChannelRecord) -> Result<(), StoreError> {
+pub(crate) fn set_persons(
+    tx: &mut StoreTx<'_>,
+    record: &ChannelRecord,
+    changed_at: Ms,
+) -> Result<(), StoreError> {
+    super::channel_removals::record_change(tx, record, changed_at)?;
     tx.execute(
         "UPDATE channels SET persons = ?2 WHERE id = ?1",
         params![record.id.as_str(), persons_to_json(&record.persons)?],

@@ -13,12 +13,13 @@ pub const LAYOUT: StoreLayout = StoreLayout {
     records: "kv",
     schema_at: SchemaVersionLocation::Record,
     generation: 2,
-    schema: 10,
+    schema: 11,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
     migrations: &[
         SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8, SCHEMA_9, SCHEMA_10,
+        SCHEMA_11,
     ],
     ignored: &[],
     pages: StorePageConfig::SMALL,
@@ -256,6 +257,19 @@ const SCHEMA_10: SchemaMigration = SchemaMigration {
     ],
 };
 
+/// Adds who has left each channel.
+const SCHEMA_11: SchemaMigration = SchemaMigration {
+    schema: 11,
+    steps: &[
+        MigrationStep::Create(
+            "CREATE TABLE IF NOT EXISTS channel_removals (
+                 channel TEXT NOT NULL, person TEXT NOT NULL, at INTEGER NOT NULL, told TEXT NOT NULL, PRIMARY KEY (channel, person)
+             ) STRICT",
+        ),
+        MigrationStep::Column { table: "channel_disputes", name: "removed", decl: "INTEGER NOT NULL DEFAULT 0" },
+    ],
+};
+
 /// Copies have their own table, because an older version would show everything in `lines` as signed by its author.
 const HISTORY: &str = "
 CREATE TABLE IF NOT EXISTS copied_lines (
@@ -276,7 +290,8 @@ CREATE INDEX IF NOT EXISTS copied_lines_filed ON copied_lines(filed_at, id);
 CREATE VIRTUAL TABLE IF NOT EXISTS copied_lines_found USING fts5(
   fold, content = 'copied_lines', content_rowid = 'seq', tokenize = 'trigram case_sensitive 1'
 );
-INSERT INTO copied_lines_found (copied_lines_found, rank) VALUES ('secure-delete', 1);
+INSERT INTO copied_lines_found (copied_lines_found, rank) SELECT 'secure-delete', 1
+    WHERE NOT EXISTS (SELECT 1 FROM copied_lines_found_config WHERE k = 'secure-delete');
 CREATE VIRTUAL TABLE IF NOT EXISTS copied_lines_terms USING fts5vocab('copied_lines_found', 'row');
 
 CREATE INDEX IF NOT EXISTS lines_time ON lines(room_kind, room_id, at, id);
@@ -476,7 +491,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = SqlStore::open_in_memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_10", store.dump_schema().unwrap());
+        insta::assert_snapshot!("store_schema_11", store.dump_schema().unwrap());
     }
 
     #[test]
@@ -527,7 +542,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "10")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "11")]
         );
     }
 }

@@ -90,6 +90,9 @@ grown! {
         /// The people whom another member lists and this device does not, or the reverse.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         disputed: Vec<PersonId>,
+        /// Those of the disputed people who are known to have left or been removed.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        removed: Vec<PersonId>,
     }
 }
 

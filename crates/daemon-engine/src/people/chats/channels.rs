@@ -28,7 +28,7 @@ use crate::membership::key_directory;
 use crate::realm::{EnvelopeRecipient, RealmDevice, RealmState, unknown_person_error};
 use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::{self, RoomKey};
-use crate::store::{channel_members, kv, lines, notices};
+use crate::store::{channel_members, channel_removals, kv, lines, notices};
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 /// Creates a channel whose members are this device's person and `others`.
@@ -110,7 +110,7 @@ pub(crate) fn invite(
         vec![(member_devices, ChannelOp::Invite { persons }), (invitee_devices, full_record_op)];
     let copies = seal_ops(engine, cx, &change_id, &record, changes, false)?;
     let room = RoomKey::Channel(record.id);
-    channels::set_persons(cx.tx, &record)?;
+    channels::set_persons(cx.tx, &record, cx.now.wall)?;
     announce_change(engine, cx, change_id, &room, text, copies)?;
     Ok(room)
 }
@@ -169,7 +169,7 @@ pub(crate) fn remove(
     let copies = seal_ops(engine, cx, &change_id, &record, changes, false)?;
 
     let room = RoomKey::Channel(record.id);
-    channels::set_persons(cx.tx, &record)?;
+    channels::set_persons(cx.tx, &record, cx.now.wall)?;
     announce_change(engine, cx, change_id, &room, text, copies)?;
     Ok(room)
 }
@@ -305,7 +305,7 @@ pub(super) fn seal_ops(
 ) -> CallResult<Vec<SealedChatCopy>> {
     let mut copies = Vec::new();
     for (targets, op) in changes {
-        let hint = MemberListHint::of(&op, record, repeated);
+        let hint = MemberListHint::of(cx.tx, &op, record, repeated)?;
         let conv = ChannelConv { id: record.id, name: record.name.clone(), op };
         copies.extend(changes::seal(engine, cx, (change, cx.wall()), conv, &hint, targets)?);
     }
@@ -393,6 +393,7 @@ pub(crate) fn apply_remote_op(
     };
 
     let room = RoomKey::Channel(conv.id);
+    let changed_at = envelope.ts.min(cx.wall());
     let author_name = engine.realm.display_name(&author);
     let text = match verdict {
         Verdict::Post => return Ok(Err(Code::InvalidRequest)),
@@ -416,10 +417,17 @@ pub(crate) fn apply_remote_op(
             channels::insert(cx.tx, &ChannelRow { record, local, created_at: cx.wall() })?;
             text
         }
-        Verdict::Invited { record, added } => {
+        Verdict::Invited { mut record, mut added } => {
+            // The author of a repeated list may not have heard of a removal yet.
+            for removal in channel_removals::list(cx.tx, &record.id)? {
+                if hint.repeated && added.contains(&removal.person) {
+                    added.retain(|person| *person != removal.person);
+                    record = record.without(&[removal.person]);
+                }
+            }
             key_directory::look_up(engine, cx, &added)?;
-            channels::set_persons(cx.tx, &record)?;
-            hint.compare(cx.tx, &record, &author)?;
+            channels::set_persons(cx.tx, &record, changed_at)?;
+            hint.compare(cx.tx, &record, &author, envelope.ts)?;
             match &conv.op {
                 _ if added.is_empty() && hint.repeated => return Ok(Ok(())),
                 ChannelOp::Invite { persons } if added.is_empty() => {
@@ -429,16 +437,15 @@ pub(crate) fn apply_remote_op(
             }
         }
         Verdict::Left { record } => {
-            channels::set_persons(cx.tx, &record)?;
+            channels::set_persons(cx.tx, &record, changed_at)?;
             format!("{author_name} left")
         }
         Verdict::Removed { record, removed } => {
-            channels::set_persons(cx.tx, &record)?;
+            channels::set_persons(cx.tx, &record, changed_at)?;
             format!("{author_name} removed {}", format_person_list(&engine.realm, &removed))
         }
     };
 
-    let changed_at = envelope.ts.min(cx.wall());
     store_change_notice(engine, cx, (change, changed_at), room, sender, text)?;
     Ok(Ok(()))
 }
@@ -491,7 +498,7 @@ pub(crate) fn remove_departed_person(
     for ChannelRow { record, .. } in
         channels::all(cx.tx)?.into_iter().filter(|row| row.record.has(person))
     {
-        channels::set_persons(cx.tx, &record.without(std::slice::from_ref(person)))?;
+        channels::set_persons(cx.tx, &record.without(std::slice::from_ref(person)), cx.now.wall)?;
         channel_members::record_former(cx.tx, person, &record.id)?;
         let Some(own_device) = engine.own_device() else { continue };
 

@@ -13,7 +13,7 @@ use messaging_core::jcs;
 use messaging_core::limits::TTL_MS;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Direction, LineState};
-use messaging_store::StoreError;
+use messaging_store::{StoreError, StoreReader};
 use serde_json::{Map, Value, json};
 
 use super::{MemberListHint, NewChatMessage, append_local, delivery};
@@ -80,7 +80,7 @@ pub(crate) fn write(
         RoomKey::Channel(channel) => {
             let channel_row = channels::get(cx.tx, channel)?
                 .ok_or(Failure::new(Code::NotFound, "the channel is gone"))?;
-            let conv = channel_post_metadata(&channel_row.record)?;
+            let conv = channel_post_metadata(cx.tx, &channel_row.record)?;
             (recipient_devices(engine, &channel_row.record.persons), Some(conv))
         }
     };
@@ -190,9 +190,9 @@ pub(super) fn check_pace(
 }
 
 /// Builds the metadata of a message in a channel.
-fn channel_post_metadata(record: &ChannelRecord) -> Result<Value, Failure> {
+fn channel_post_metadata(view: &StoreReader<'_>, record: &ChannelRecord) -> CallResult<Value> {
     let conv = ChannelConv { id: record.id, name: record.name.clone(), op: ChannelOp::Post };
-    MemberListHint::of(&conv.op, record, false).add_to(&Conv::Channel(conv))
+    Ok(MemberListHint::of(view, &conv.op, record, false)?.add_to(&Conv::Channel(conv))?)
 }
 
 /// Builds the payload for one device.

@@ -7,11 +7,13 @@ use messaging_core::channel::ChannelRecord;
 use messaging_core::code::{Code, Failure};
 use messaging_core::conv::{ChannelOp, Conv, Persons};
 use messaging_core::ids::PersonId;
+use messaging_core::limits::{CHANNEL_PERSONS, TTL_MS};
 use messaging_core::roster::Role;
+use messaging_core::time::Ms;
 use messaging_core::{jcs, json};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::params::channel::Repair;
-use messaging_store::{StoreError, StoreTx};
+use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -22,7 +24,7 @@ use super::channels::{
 use super::post;
 use crate::engine::DaemonEngine;
 use crate::store::rooms::RoomKey;
-use crate::store::{channel_members, channels};
+use crate::store::{channel_members, channel_removals, channels};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// The members of a channel's `conv` that versions before 0.4.0 ignore.
@@ -32,6 +34,9 @@ pub(crate) struct MemberListHint {
     /// The sender's member list.
     #[serde(skip_serializing_if = "Option::is_none")]
     members: Option<Persons>,
+    /// The people whose removal the sender remembers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removed: Option<Persons>,
     /// Whether the operation only repeats who the sender takes for members already.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) repeated: bool,
@@ -39,12 +44,23 @@ pub(crate) struct MemberListHint {
 
 impl MemberListHint {
     /// Returns the hint for an operation that leads to `record`.
-    pub(super) fn of(op: &ChannelOp, record: &ChannelRecord, repeated: bool) -> Self {
-        let has_list = matches!(op, ChannelOp::Post | ChannelOp::Invite { .. });
-        Self {
-            members: if has_list { Persons::new(record.persons.clone()).ok() } else { None },
-            repeated,
+    pub(super) fn of(
+        view: &StoreReader<'_>,
+        op: &ChannelOp,
+        record: &ChannelRecord,
+        repeated: bool,
+    ) -> Result<Self, StoreError> {
+        if !matches!(op, ChannelOp::Post | ChannelOp::Invite { .. }) {
+            return Ok(Self { repeated, ..Self::default() });
         }
+
+        let removed = channel_removals::list(view, &record.id)?.into_iter().map(|row| row.person);
+        let removed = removed.filter(|person| !record.has(person)).take(CHANNEL_PERSONS).collect();
+        Ok(Self {
+            members: Persons::new(record.persons.clone()).ok(),
+            removed: Persons::new(removed).ok(),
+            repeated,
+        })
     }
 
     /// Reads a payload's hint. An invalid one counts as none, as in older versions.
@@ -62,16 +78,29 @@ impl MemberListHint {
         Ok(value)
     }
 
-    /// Records how the sender's list differs from `record`.
+    /// Records how the list that the sender had at `sent_at` differs from `record`.
     pub(crate) fn compare(
         &self,
         tx: &mut StoreTx<'_>,
         record: &ChannelRecord,
         sender: &PersonId,
+        sent_at: Ms,
     ) -> Result<(), StoreError> {
-        self.members
-            .as_ref()
-            .map_or(Ok(()), |list| channel_members::record_list(tx, record, sender, list))
+        let Some(mut list) = self.members.as_ref().map(|list| list.to_vec()) else { return Ok(()) };
+
+        // A member who was sent a removal and still lists that person has only been offline.
+        for removal in channel_removals::list(tx, &record.id)? {
+            if removal.told.contains(sender) && sent_at < removal.at.plus(TTL_MS) {
+                list.retain(|person| *person != removal.person);
+            }
+        }
+        channel_members::record_list(
+            tx,
+            record,
+            sender,
+            &list,
+            self.removed.as_deref().unwrap_or_default(),
+        )
     }
 }
 
@@ -124,10 +153,17 @@ pub(crate) fn repair(
     }
     let members = post::recipient_devices(engine, persons.iter());
     ops.push((members.clone(), full_record(&engine.realm, &announced)?));
-    ops.push((members, ChannelOp::Invite { persons }));
-    for op in ops {
+    ops.push((members.clone(), ChannelOp::Invite { persons }));
+
+    // A repeated list undoes no removal, so whom the person chose to add back gets a real invitation too.
+    let mut readmitted = channel_members::disputed_removals(cx.tx, &record.id)?;
+    readmitted.extend(channel_removals::list(cx.tx, &record.id)?.into_iter().map(|row| row.person));
+    let readmitted =
+        Persons::new(add.iter().filter(|person| readmitted.contains(person)).cloned().collect());
+    let invitation = readmitted.map(|persons| ((members, ChannelOp::Invite { persons }), false));
+    for (op, repeated) in ops.into_iter().map(|op| (op, true)).chain(invitation) {
         let id = cx.ulid();
-        let copies = seal_ops(engine, cx, &id, &record, vec![op], true)?;
+        let copies = seal_ops(engine, cx, &id, &record, vec![op], repeated)?;
         // A member who needs no repair refuses these, which is no failure.
         post::send_unrecorded(engine, cx, copies)?;
     }
@@ -140,7 +176,7 @@ pub(crate) fn repair(
     }
     let room = RoomKey::Channel(record.id);
     let id = cx.ulid();
-    channels::set_persons(cx.tx, &record)?;
+    channels::set_persons(cx.tx, &record, cx.now.wall)?;
     for person in add.iter().chain(remove.iter()) {
         channel_members::forget_dispute(cx.tx, &record.id, person)?;
     }

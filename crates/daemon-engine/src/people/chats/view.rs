@@ -12,8 +12,7 @@ use messaging_ipc::scalars::{Room, True};
 use messaging_ipc::shapes::{ChatLine, ConversationKind, ConversationView};
 use messaging_store::{StoreError, StoreReader};
 
-use crate::realm;
-use crate::realm::RealmState;
+use crate::realm::{self, RealmState};
 use crate::store::channel_members;
 use crate::store::channels::{self, ChannelRow};
 use crate::store::lines::{self, ChatMessageRow, ChatPageStart, ChatTable};
@@ -152,6 +151,7 @@ pub(crate) fn add_details(
         conversation
             .disputed
             .retain(|person| realm.may_contain(person) && !realm.has_person_left(person));
+        conversation.removed = channel_members::disputed_removals(view, id)?;
     }
     Ok(())
 }

@@ -107,3 +107,26 @@ fn here_notifies_unless_the_channel_is_muted() {
         assert_eq!(bench.daemons[1].notified.len(), expected, "{channel}: {text}");
     }
 }
+
+#[test]
+fn only_a_choice_about_that_person_undoes_a_removal() {
+    // Bob posts and repairs before he hears of the removal.
+    let mut bench = DaemonEngineFixture::connected(&PEOPLE);
+    (0..4).for_each(|at| bench.admin(at));
+    found(&mut bench, 0, "ops", &["bob", "carol"]);
+    bench.take_offline(1);
+    bench.call(0, CONN, "channel.remove", json!({"name": "ops", "persons": ["carol"]})).unwrap();
+    repair(&mut bench, 1, &[], &[]).unwrap();
+    bench.relay.up = true;
+    bench.advance(60_000);
+    assert_eq!(room(&mut bench, 0, "channel:ops")["persons"], json!(["alice", "bob"]));
+    assert!(disputed(&mut bench, 0).is_null());
+
+    // Dave was never sent the removal, and learns of it from the others' posts.
+    let mut bench = crossed(&["bob", "carol"], "channel.remove");
+    for at in [0, 3] {
+        let list = bench.call(at, CONN, "conv.list", json!({"copies": true})).unwrap();
+        assert_eq!(list["conversations"][0]["removed"], json!(["carol"]));
+    }
+    assert_eq!(repair(&mut bench, 3, &["carol"], &[]).unwrap()[..2], [4, 4]);
+}

@@ -153,6 +153,7 @@ impl AccessSim {
                 self.is_share_paused = true;
                 self.send_plain(Party::Remote(CLEO), Party::Share, json!({}));
             }
+            Place::Queued if flow.to == Party::Offer => {}
             Place::Queued => {
                 if let Some(client) = self.clients.remove(&flow.to) {
                     self.world.client_disconnect(client);
@@ -198,7 +199,9 @@ impl AccessSim {
                 self.world.set_link_dead(DESK, false);
                 self.set_offline(DESK, false);
             }
-            Place::Queued if flow.to != Party::Share => self.connect(flow.to),
+            Place::Queued if !matches!(flow.to, Party::Share | Party::Offer) => {
+                self.connect(flow.to)
+            }
             Place::Read => self.ledger.expect_again(message),
             _ => {}
         }

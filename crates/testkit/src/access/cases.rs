@@ -147,5 +147,8 @@ fn all() -> Vec<Case> {
     add(Person(DESK), HistoryCopy, Person(LAPTOP), &[Unwritten, Outbox, DeadLink], &[Unlinked, OnlyIn]);
     add(Person(LAPTOP), HistoryCopy, Person(DESK), &[Unwritten, Relay], &[Unlinked]);
     add(alice, Reply(0), Shop, &[AtJudge], &[Blocked, Unlisted(Shop)]);
+    add(Worker, Chat, Person(ALICE), &[Unwritten, Outbox], &[Scoped(Scope::Own)]);
+    add(alice, ReplyToShare, Shop, &[Unwritten], &[Unlisted(Lead)]);
+    add(Guest, Mail, Share, &[Unwritten], &[Unlisted(Lead)]);
     cases
 }

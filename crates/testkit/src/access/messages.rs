@@ -61,6 +61,12 @@ impl AccessSim {
                     self.send_plain(from, to, json!({"replyTo": earlier.envelope}));
                 }
             }
+            MessageKind::ReplyToShare => {
+                self.send_plain(from, Party::Share, json!({}));
+                self.advance(SETTLE);
+                earlier.envelope =
+                    self.must(from, "inbox.list", json!({"limit": 1}))["items"][0]["id"].take();
+            }
             MessageKind::ShareAnswer => {
                 self.is_share_paused = true;
                 self.send_plain(to, from, json!({}));
@@ -115,6 +121,14 @@ impl AccessSim {
         }
 
         self.advance(if flow.kind == MessageKind::HistoryCopy { 2 * ANNOUNCE } else { SETTLE });
+        // An offer's server may acknowledge a task long before it starts a worker.
+        if flow.to == Party::Offer && sent.envelope.is_string() {
+            self.call(
+                flow.to,
+                "inbox.ack",
+                json!({"ids": [sent.envelope], "stage": "handed_to_agent"}),
+            );
+        }
         sent
     }
 
@@ -220,7 +234,7 @@ fn mail_params(message: usize, flow: Flow, earlier: SentIds) -> Value {
             params["onBehalfOf"] = delegation;
             params["kind"] = "task".into();
         }
-        MessageKind::Reply(_) => params["replyTo"] = earlier.envelope,
+        MessageKind::Reply(_) | MessageKind::ReplyToShare => params["replyTo"] = earlier.envelope,
         MessageKind::FollowUp => {
             // A follow-up has its task's context.
             remove(&mut params, "contextId");

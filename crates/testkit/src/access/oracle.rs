@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::party::MessageKind::{
-    Chat, FollowUp, HistoryCopy, Mail, PassedOn, Post, Reply, ShareAnswer, Task, TaskResult,
+    Chat, FollowUp, HistoryCopy, Mail, PassedOn, Post, Reply, ReplyToShare, ShareAnswer, Task,
+    TaskResult,
 };
 use super::party::{ALICE, DESK, Flow, Party};
 
@@ -24,7 +25,7 @@ pub enum AccessRule {
     AgentMail,
     /// The other person is blocked.
     Block,
-    /// A sixth reply needs an approval.
+    /// A sixth reply, or one to a share's answer, needs an approval.
     FreeReplies,
     /// The list of agents lacks the agent.
     AgentList,
@@ -130,7 +131,10 @@ impl Oracle {
             to == Party::Worker && !is_reply && !to.is_below(from) && !self.is_in_scope(from);
 
         let mut rules = vec![
-            (AccessRule::Guest, has_guest && (other.device() != DESK || kind != Mail)),
+            (
+                AccessRule::Guest,
+                has_guest && (other.device() != DESK || kind != Mail || to == Party::Share),
+            ),
             (AccessRule::SenderScope, leaves_scope && (is_entering || to.device() != DESK)),
             (AccessRule::RecipientScope, enters_scope && is_entering),
             (AccessRule::HistoryLink, kind == HistoryCopy && self.has(Limit::Unlinked)),
@@ -152,7 +156,7 @@ impl Oracle {
     fn list_rules(&self, flow: Flow) -> [(AccessRule, bool); 3] {
         let (own, _) = flow.ends();
         let applies = Party::LISTABLE.contains(&own) && !matches!(flow.kind, Post | TaskResult);
-        let starts = matches!(flow.kind, Mail | Task | Chat);
+        let starts = matches!(flow.kind, Mail | ReplyToShare | Task | Chat);
         let opposite = if flow.is_incoming() { Limit::OnlyOut } else { Limit::OnlyIn };
         let is_below_unlisted = Party::LISTABLE
             .iter()
@@ -169,7 +173,8 @@ impl Oracle {
         let Flow { from, kind, to } = flow;
         // After a block or `ask: no`, only the first reply is an answer.
         let asks = flow.is_incoming()
-            && (matches!(kind, Mail | Task) || is_entering && matches!(kind, Reply(1..)));
+            && (matches!(kind, Mail | ReplyToShare | Task)
+                || is_entering && matches!(kind, Reply(1..)));
         let chats = flow.is_incoming() && flow.is_chat() && is_entering;
         let uses_share = to == Party::Share || kind == ShareAnswer && is_entering;
         let uses_offer = to == Party::Offer;
@@ -214,6 +219,7 @@ impl Oracle {
         let is_exposed = flow.to == Party::Shop && self.has(Limit::Exposed);
         match flow.kind {
             Mail | Task if must_ask => Some(AccessRule::AskRequest),
+            ReplyToShare => Some(AccessRule::FreeReplies),
             Reply(5..) if must_ask && flow.to != Party::Terminal => Some(AccessRule::FreeReplies),
             _ => (is_exposed && !(is_alice && self.trusts_alice())).then_some(AccessRule::Exposure),
         }

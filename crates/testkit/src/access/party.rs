@@ -96,6 +96,8 @@ impl Party {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MessageKind {
     Mail,
+    /// Mail to a window, in reply to a share's answer.
+    ReplyToShare,
     Task,
     /// A task that Cleo passes on for Alice.
     PassedOn,

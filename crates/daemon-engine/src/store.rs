@@ -15,6 +15,7 @@ pub(crate) mod cards;
 pub(crate) mod causal_budget;
 pub(crate) mod channel_changes;
 pub(crate) mod channel_members;
+pub(crate) mod channel_removals;
 pub(crate) mod channels;
 mod columns;
 pub(crate) mod contacts;

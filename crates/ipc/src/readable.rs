@@ -139,7 +139,7 @@ mod tests {
             "metadata": {REPLY_EXTENSION: {"required": true}},
             "parts": [
                 {"text": "hi", "metadata": {}},
-                {"url": format!("{}{}", file::SCHEME, &hex[..32]), "filename": "a", "metadata": {file::EXTENSION: {"key": hex, "size": 1, "sha256": hex}}},
+                {"url": format!("messaging-file:{}", &hex[..32]), "filename": "a", "metadata": {file::EXTENSION: {"key": hex, "size": 1, "sha256": hex}}},
             ],
         });
         assert_eq!(read(&message), format!("hi\n{}", file_header("a", 1)));

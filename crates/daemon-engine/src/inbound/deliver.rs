@@ -27,7 +27,6 @@ use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::people::chats::MemberListHint;
 use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, sync};
@@ -138,14 +137,10 @@ fn store_by_kind(
             Some(Meaning::Line) if approvers::extension_value(payload).is_some() => {
                 approvers::receive(engine, cx, envelope, &opened.raw).map(Ok)
             }
-            Some(Meaning::Line) => line::receive(engine, cx, envelope, payload, None),
-            Some(Meaning::Channel(conv)) => line::receive(
-                engine,
-                cx,
-                envelope,
-                payload,
-                Some((conv, MemberListHint::read(&opened.raw))),
-            ),
+            Some(Meaning::Line) => line::receive(engine, cx, envelope, payload, &opened.raw, None),
+            Some(Meaning::Channel(conv)) => {
+                line::receive(engine, cx, envelope, payload, &opened.raw, Some(conv))
+            }
             Some(Meaning::Sync { grants, .. }) => {
                 sync::receive(engine, cx, envelope, grants)?;
                 Ok(Ok(()))
@@ -161,7 +156,7 @@ fn store_by_kind(
                 match requests::receive(engine, cx, envelope, raw_envelope, &opened.raw)? {
                     ContactRequestDecision::Held => Ok(Ok(())),
                     ContactRequestDecision::Line => {
-                        line::receive(engine, cx, envelope, payload, None)
+                        line::receive(engine, cx, envelope, payload, &opened.raw, None)
                     }
                     ContactRequestDecision::Refused(code) => Ok(Err(code)),
                 }

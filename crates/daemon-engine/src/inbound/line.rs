@@ -12,27 +12,32 @@ use messaging_core::json::utf16_cut;
 use messaging_core::limits::CHAT_CHARS;
 use messaging_core::payload::MessagePayload;
 use messaging_core::receipt::{Receipt, ReceiptStage};
+use messaging_core::time::Ms;
 use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
+use serde_json::Value;
 
 use super::deliver::StorePayloadResult;
 use crate::access::permissions::decide_consent;
 use crate::engine::DaemonEngine;
-use crate::people::chats::{self, MemberListHint, NewChatMessage};
+use crate::people::chats::{self, MemberListHint, NewChatMessage, order};
 use crate::realm::RealmDevice;
 use crate::store::rooms::RoomKey;
 use crate::store::{channels, lines};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
-/// Stores a direct chat message (`channel` is `None`), or applies a channel operation.
+/// Stores a direct chat message (`conv` is `None`), or applies a channel operation.
 pub(super) fn receive(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     payload: &MessagePayload,
-    channel: Option<(&ChannelConv, MemberListHint)>,
+    raw: &Value,
+    conv: Option<&ChannelConv>,
 ) -> Result<StorePayloadResult, StoreError> {
+    let channel = conv.map(|conv| (conv, MemberListHint::read(raw)));
+    let stated_at = order::stated_time(raw, envelope.ts);
     let (Some((_, own)), Some(sender)) =
         (engine.own_device_and_person(), engine.realm.device(&envelope.from.device).cloned())
     else {
@@ -45,10 +50,14 @@ pub(super) fn receive(
     let room = match &channel {
         None => RoomKey::Dm(sender.person.clone()),
         Some((conv, _)) if conv.op == ChannelOp::Post => RoomKey::Channel(conv.id),
-        Some((conv, hint)) => return receive_change(engine, cx, envelope, &sender, conv, hint, id),
+        Some((conv, hint)) => {
+            return receive_change(engine, cx, envelope, &sender, conv, hint, (id, stated_at));
+        }
     };
 
-    let permit = match build_chat_message(cx, &own, envelope, &sender, payload, (id, room))
+    let at = stated_at.map_or_else(|| order::estimate_time(cx.tx, &room, envelope.ts), Ok)?;
+    let id = chats::local_id(cx.tx, id, &sender.person, &room)?;
+    let permit = match build_chat_message(&own, envelope, &sender, payload, (id, room, at))
         .permit(engine, cx)?
     {
         Ok(permit) => permit,
@@ -83,7 +92,7 @@ fn receive_change(
     sender: &RealmDevice,
     conv: &ChannelConv,
     hint: &MemberListHint,
-    id: Ulid,
+    (id, stated_at): (Ulid, Option<Ms>),
 ) -> Result<StorePayloadResult, StoreError> {
     if let Decision::Refuse(code) =
         decide_consent(engine, cx.tx, &sender.person, &Arrived::Change, cx.wall())?
@@ -103,19 +112,18 @@ fn receive_change(
         // A different chat message already has this id, and must not block the change.
         Some(_) => cx.ulid(),
     };
-    match chats::apply_remote_op(engine, cx, envelope, sender, conv, hint, id)? {
+    match chats::apply_remote_op(engine, cx, envelope, sender, conv, hint, (id, stated_at))? {
         Ok(()) => send_delivered_receipt(engine, cx, envelope),
         Err(code) => Ok(Err(code)),
     }
 }
 
 fn build_chat_message(
-    cx: &TurnContext<'_, '_>,
     own: &PersonId,
     envelope: &Envelope,
     sender: &RealmDevice,
     payload: &MessagePayload,
-    (id, room): (Ulid, RoomKey),
+    (id, room, at): (Ulid, RoomKey, Ms),
 ) -> NewChatMessage {
     let text = payload.message.texts().collect::<Vec<_>>().join("\n");
     let truncated_text = utf16_cut(&text, CHAT_CHARS);
@@ -139,7 +147,7 @@ fn build_chat_message(
         id,
         notice: false,
         state: None,
-        at: envelope.ts.min(cx.wall()),
+        at,
     }
 }
 

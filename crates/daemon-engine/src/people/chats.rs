@@ -9,6 +9,7 @@ mod channels;
 mod delivery;
 mod fold;
 mod naming;
+pub(crate) mod order;
 mod page;
 mod post;
 mod rate_limit;
@@ -19,10 +20,12 @@ mod view;
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
+use messaging_core::jcs;
 use messaging_core::time::Ms;
 use messaging_ipc::event::{ConvChange, Event};
 use messaging_ipc::shapes::{Direction, LineState};
-use messaging_store::StoreError;
+use messaging_store::{StoreError, StoreReader};
+use serde_json::{Value, json};
 
 use crate::access::chats::StoringChatMessage;
 use crate::access::permissions::is_muted;
@@ -104,10 +107,34 @@ impl NewChatMessage {
             read_seq: None,
             refused: Vec::new(),
             copied_from: None,
+            is_late: false,
             code: None,
         };
         access::decide(engine, cx, StoringChatMessage(row))
     }
+}
+
+/// Returns the id under which an author's message is stored here.
+///
+/// If somebody else has used its id, it gets a derived one, so that no member can suppress another's
+/// message and a second try still counts as a duplicate.
+pub(crate) fn local_id(
+    view: &StoreReader<'_>,
+    mut id: Ulid,
+    author: &PersonId,
+    room: &RoomKey,
+) -> Result<Ulid, StoreError> {
+    while lines::get(view, &id)?.is_some_and(|other| other.person != *author || other.room != *room)
+    {
+        id = derive_id(&json!([id, author, room.to_string()]))?;
+    }
+    Ok(id)
+}
+
+/// Returns an id that every device computes alike from the same facts.
+fn derive_id(facts: &Value) -> Result<Ulid, StoreError> {
+    let hash = jcs::canonical(facts).or(Err(StoreError::Other))?.hash();
+    Ok(Ulid::from_parts(Ms(0), *hash.to_bytes().first_chunk().ok_or(StoreError::Other)?))
 }
 
 /// Appends a message or a note that was written on this device, which no rule refuses.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use messaging_core::channel::ChannelRecord;
+use messaging_core::channel::{ChannelRecord, FORGET_MS};
 use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
@@ -119,18 +119,25 @@ pub(crate) fn count(view: &StoreReader<'_>) -> Result<usize, StoreError> {
     Ok(count.and_then(|count| usize::try_from(count).ok()).unwrap_or_default())
 }
 
-/// Records that this person has left a channel. It keeps invitations out until `until`, and copies for good.
+/// Records that this person has left a channel. It keeps earlier invitations out until `until`, and copies for good.
 pub(crate) fn record_departure(
     tx: &mut StoreTx<'_>,
     id: &Ulid,
+    at: Ms,
     until: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO channels_left (id, until) VALUES (?1, ?2)
-         ON CONFLICT (id) DO UPDATE SET until = max(until, excluded.until)",
-        params![id.as_str(), until.as_i64()],
+        "INSERT INTO channels_left (id, until, at) VALUES (?1, ?2, ?3)
+         ON CONFLICT (id) DO UPDATE SET until = max(until, excluded.until), at = ?3",
+        params![id.as_str(), until.as_i64(), at.as_i64()],
     )?;
     Ok(())
+}
+
+/// Returns when this person last left a channel, or was removed from it.
+pub(crate) fn departure_time(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<Ms>, StoreError> {
+    let sql = "SELECT coalesce(at, max(until - ?2, 0)) FROM channels_left WHERE id = ?1";
+    view.row(sql, params![id.as_str(), Ms(FORGET_MS).as_i64()], |row| ColumnReader::of(row).ms())
 }
 
 /// Whether this person recently left a channel or was removed from it.

@@ -9,6 +9,7 @@ mod deletion;
 mod pages;
 mod reading;
 mod search;
+mod times;
 
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
@@ -33,6 +34,7 @@ pub(crate) use pages::{
 };
 pub(crate) use reading::{ReadScope, advance_cursor, count_unread, first_unread, mark_read};
 pub(crate) use search::{ChatScanBudget, ChatSearchTerms, find};
+pub(crate) use times::{newest_time_before, set_time};
 
 /// A chat message.
 #[derive(Clone, Debug)]
@@ -65,6 +67,8 @@ pub(crate) struct ChatMessageRow {
     pub(crate) copied_from: Option<CopySource>,
     /// Why a copied message was refused. An original's reason is in `line_copies`.
     pub(crate) code: Option<Code>,
+    /// Whether it arrived after a later message was read or written. The store sets this.
+    pub(crate) is_late: bool,
 }
 
 impl ChatMessageRow {
@@ -122,8 +126,8 @@ impl ChatTable {
     /// Returns the columns for [`read`].
     fn columns(self) -> String {
         match self {
-            Self::Originals => format!("{COLUMNS}, NULL, NULL, NULL"),
-            Self::Copies => format!("{COLUMNS}, source, source_label, code"),
+            Self::Originals => format!("{COLUMNS}, NULL, NULL, NULL, late"),
+            Self::Copies => format!("{COLUMNS}, source, source_label, code, late"),
         }
     }
 
@@ -168,6 +172,7 @@ fn read(row: &Row<'_>) -> ColumnResult<ChatMessageRow> {
             _ => None,
         },
         code: columns.text_or_none()?.as_deref().and_then(Code::parse),
+        is_late: columns.flag()?,
     })
 }
 
@@ -230,7 +235,7 @@ pub(crate) fn insert(
         &format!("INSERT INTO {table}_found (rowid, fold) VALUES (?1, ?2)"),
         params![to_db_integer(row.seq), indexed_text],
     )?;
-    Ok(())
+    times::mark_if_late(tx, row)
 }
 
 /// Returns the chat message with this `id`.

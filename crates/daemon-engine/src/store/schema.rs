@@ -267,6 +267,9 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
              ) STRICT",
         ),
         MigrationStep::Column { table: "channel_disputes", name: "removed", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "copied_lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Column { table: "channels_left", name: "at", decl: "INTEGER" },
     ],
 };
 

@@ -176,6 +176,7 @@ fn filed_in(
         filed_at: super::fixture::START.wall,
         read_seq: None,
         copied_from: None,
+        is_late: false,
         code: None,
     };
     rows::insert(tx, &crate::access::Permit::for_test(row), fold)

@@ -70,6 +70,9 @@ grown! {
         /// Whether this device gave up uploading one of its files; in `conv.read` only.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         upload_failed: bool,
+        /// Whether it arrived after a later message had been read or written; only with `copies` or `byTime`.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        late: bool,
         /// The first message of its thread; in `conv.read` only.
         #[serde(skip_serializing_if = "Option::is_none")]
         quote: Option<Box<ChatExcerpt>>,
@@ -134,7 +137,7 @@ pub enum ConvPage {
     },
 }
 
-/// A page of chat messages. A conversation with copies is ordered by time, except that `after` pages in the order of arrival unless `byTime` is set.
+/// A page of chat messages. It is ordered by time with `byTime`, or if the conversation has copies and `after` is absent. Otherwise it is in the order of arrival.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -158,6 +161,9 @@ pub struct ChatPage {
     /// In a direct conversation, the person's devices that they have neither linked nor removed. Messages sent there are missing.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unlinked: Vec<Label>,
+    /// Since when this device had been offline, for a week after it returns from more than seven days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offline_since: Option<messaging_core::time::Ms>,
 }
 
 impl ChatPage {
@@ -172,6 +178,7 @@ impl ChatPage {
             omitted_copies: None,
             deleted: None,
             unlinked: Vec::new(),
+            offline_since: None,
         }
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn seal(
 ) -> CallResult<Vec<SealedChatCopy>> {
     let op_name = change.op.as_str();
     let conv = Conv::Channel(change);
-    let payload = post::payload(id, op_name, None, Some(hint.add_to(&conv)?));
+    let payload = post::payload((id, made_at), op_name, None, Some(hint.add_to(&conv)?));
     let copies = post::seal(engine, cx, None, None, &payload, targets)?;
 
     for SealedChatCopy { to, sealed } in &copies {

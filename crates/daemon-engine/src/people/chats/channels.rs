@@ -8,7 +8,6 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::conv::{ChannelConv, ChannelOp, Persons};
 use messaging_core::envelope::Envelope;
 use messaging_core::ids::{ChannelName, MachineId, PersonId, Ulid};
-use messaging_core::jcs;
 use messaging_core::limits::CHANNELS;
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
@@ -20,7 +19,7 @@ use messaging_store::StoreError;
 use serde_json::json;
 
 use super::post::{self, SealedChatCopy};
-use super::{MemberListHint, NewChatMessage, append_local, changes};
+use super::{MemberListHint, NewChatMessage, append_local, changes, order};
 use crate::clients::ipc::IpcConnections;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
@@ -192,7 +191,8 @@ pub(crate) fn leave(
     let copies = seal_ops(engine, cx, &change_id, &channel_row.record, changes, false)?;
     // No local chat message tracks these copies.
     post::send_unrecorded(engine, cx, copies)?;
-    delete_left_channel(&engine.ipc, cx, &channel_row, &own_person)?;
+    let left_at = order::after_newest(cx.tx, &RoomKey::Channel(channel_row.record.id), cx.wall())?;
+    delete_left_channel(&engine.ipc, cx, &channel_row, &own_person, left_at)?;
     Ok(())
 }
 
@@ -303,11 +303,12 @@ pub(super) fn seal_ops(
     changes: Vec<(Vec<EnvelopeRecipient>, ChannelOp)>,
     repeated: bool,
 ) -> CallResult<Vec<SealedChatCopy>> {
+    let at = order::after_newest(cx.tx, &RoomKey::Channel(record.id), cx.wall())?;
     let mut copies = Vec::new();
     for (targets, op) in changes {
         let hint = MemberListHint::of(cx.tx, &op, record, repeated)?;
         let conv = ChannelConv { id: record.id, name: record.name.clone(), op };
-        copies.extend(changes::seal(engine, cx, (change, cx.wall()), conv, &hint, targets)?);
+        copies.extend(changes::seal(engine, cx, (change, at), conv, &hint, targets)?);
     }
     Ok(copies)
 }
@@ -322,7 +323,8 @@ fn announce_change(
     copies: Vec<SealedChatCopy>,
 ) -> Result<(), CallError> {
     let own_device = require_own_device(engine)?;
-    store_change_notice(engine, cx, (change, cx.wall()), room.clone(), &own_device, text)?;
+    let at = order::after_newest(cx.tx, room, cx.wall())?;
+    store_change_notice(engine, cx, (change, at), room.clone(), &own_device, text)?;
     post::send(engine, cx, &change, copies)?;
     Ok(())
 }
@@ -365,7 +367,7 @@ pub(crate) fn apply_remote_op(
     sender: &RealmDevice,
     conv: &ChannelConv,
     hint: &MemberListHint,
-    change: Ulid,
+    (change, stated_at): (Ulid, Option<Ms>),
 ) -> Result<Result<(), Code>, StoreError> {
     let Some((_, own)) = engine.own_device_and_person() else {
         return Ok(Err(engine.realm.unknown_device_code()));
@@ -374,6 +376,11 @@ pub(crate) fn apply_remote_op(
     let used_local_names = channels::local_names(cx.tx)?;
     let author = sender.person.clone();
 
+    let room = RoomKey::Channel(conv.id);
+    let changed_at =
+        stated_at.map_or_else(|| order::estimate_time(cx.tx, &room, envelope.ts), Ok)?;
+    // An invitation that was written after this person had left is not one that crossed their leaving.
+    let is_invited_back = !hint.repeated && stated_at > channels::departure_time(cx.tx, &conv.id)?;
     let verdict = channel::judge(
         conv,
         &Facts {
@@ -381,7 +388,7 @@ pub(crate) fn apply_remote_op(
             sender: &author,
             admin: sender.role == Role::Admin,
             held: held.as_ref().map(|held| &held.record),
-            left: channels::was_left(cx.tx, &conv.id, cx.wall())?,
+            left: !is_invited_back && channels::was_left(cx.tx, &conv.id, cx.wall())?,
             count: used_local_names.len(),
             taken: &|name| used_local_names.contains(name),
             admissible: &|person| engine.realm.may_contain(person),
@@ -392,14 +399,12 @@ pub(crate) fn apply_remote_op(
         Err(failure) => return Ok(Err(failure.code)),
     };
 
-    let room = RoomKey::Channel(conv.id);
-    let changed_at = envelope.ts.min(cx.wall());
     let author_name = engine.realm.display_name(&author);
     let text = match verdict {
         Verdict::Post => return Ok(Err(Code::InvalidRequest)),
         Verdict::Deleted => {
             if let Some(held) = &held {
-                delete_left_channel(&engine.ipc, cx, held, &author)?;
+                delete_left_channel(&engine.ipc, cx, held, &author, changed_at)?;
             }
             return Ok(Ok(()));
         }
@@ -418,9 +423,9 @@ pub(crate) fn apply_remote_op(
             text
         }
         Verdict::Invited { mut record, mut added } => {
-            // The author of a repeated list may not have heard of a removal yet.
+            // Neither an earlier invitation nor a repeated list undoes a removal.
             for removal in channel_removals::list(cx.tx, &record.id)? {
-                if hint.repeated && added.contains(&removal.person) {
+                if (hint.repeated || changed_at < removal.at) && added.contains(&removal.person) {
                     added.retain(|person| *person != removal.person);
                     record = record.without(&[removal.person]);
                 }
@@ -457,13 +462,14 @@ fn delete_left_channel(
     cx: &mut TurnContext<'_, '_>,
     held: &ChannelRow,
     by: &PersonId,
+    at: Ms,
 ) -> Result<(), StoreError> {
     let room = RoomKey::Channel(held.record.id);
     lines::forget_room(cx.tx, &room, LINES_AT_ONCE)?;
     rooms::forget_cursor(cx.tx, &room)?;
     notices::forget_room(cx.tx, &room)?;
     channels::delete(cx.tx, &held.record.id)?;
-    channels::record_departure(cx.tx, &held.record.id, cx.now.wall.plus(FORGET_MS))?;
+    channels::record_departure(cx.tx, &held.record.id, at, cx.now.wall.plus(FORGET_MS))?;
     let seq = lines::next_seq(cx.tx)?;
     kv::set(cx.tx, kv::CHAT_DELETED_SEQ, &seq.to_string())?;
     let event = Event::Conv {
@@ -503,12 +509,7 @@ pub(crate) fn remove_departed_person(
         let Some(own_device) = engine.own_device() else { continue };
 
         // Each of this person's devices writes the note under the same id, so that linked ones show it once.
-        let event = jcs::canonical(&json!([record.id, person, last_device]))
-            .map_err(|_| StoreError::Other)?;
-        let id = Ulid::from_parts(
-            Ms(0),
-            *event.hash().to_bytes().first_chunk().ok_or(StoreError::Other)?,
-        );
+        let id = super::derive_id(&json!([record.id, person, last_device]))?;
         let id = if lines::get(cx.tx, &id)?.is_some() { cx.ulid() } else { id };
         let text = format!("{} left the {realm}", engine.realm.display_name(person));
         store_change_notice(

@@ -308,7 +308,9 @@ fn note_undelivered_change(
     let reason = match person_copies.find_map(|copy| copy.code) {
         None => "expired (the change is resent)",
         code if is_undecrypted(code) => "they lack the key (the change is resent)",
-        Some(Code::Forbidden) => "forbidden (a former member can be added again after eight days)",
+        Some(Code::Forbidden) => {
+            "forbidden (before version 0.5.0, a former member can be added again only after eight days)"
+        }
         Some(code) => code.as_str(),
     };
     let line = NewChatMessage {

@@ -34,12 +34,12 @@ pub(crate) fn read_page(
     // One extra row shows whether there is another page.
     let row_limit = u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1);
     // A client that polls with `after` must get every new message, however old its time.
-    let by_time = params.copies
-        && (params.after.is_none() || params.by_time)
-        && lines::has_copies(cx.tx, Some(key))?;
+    let by_time = params.by_time
+        || (params.copies && params.after.is_none() && lines::has_copies(cx.tx, Some(key))?);
+    let tables = ChatTable::shown(params.copies);
     let load = |start| match by_time {
-        true => lines::page_by_time(cx.tx, key, thread, start, row_limit),
-        false => lines::page(cx.tx, ChatTable::shown(params.copies), key, thread, start, row_limit),
+        true => lines::page_by_time(cx.tx, tables, key, thread, start, row_limit),
+        false => lines::page(cx.tx, tables, key, thread, start, row_limit),
     };
 
     let mut start = match (&params.before, &params.after) {
@@ -51,7 +51,7 @@ pub(crate) fn read_page(
         // A page by time starts at a message, which `after` then excludes.
         ChatPageStart::After(seq) if by_time => {
             let from = ChatPageStart::After(seq.saturating_sub(1));
-            let rows = lines::page_by_time(cx.tx, key, thread, from, row_limit + 1)?;
+            let rows = lines::page_by_time(cx.tx, tables, key, thread, from, row_limit + 1)?;
             rows.into_iter().filter(|row| row.seq != seq).collect()
         }
         _ => load(start)?,
@@ -64,6 +64,7 @@ pub(crate) fn read_page(
     }
 
     let cursor = params.copies.then(|| rooms::read_up_to(cx.tx, key)).transpose()?;
+    rows.iter_mut().for_each(|row| row.is_late &= params.copies || params.by_time);
     let shown: Result<Vec<_>, _> =
         rows.into_iter().map(|row| describe_row(engine, cx, room, cursor, row)).collect();
     let (mut lines, more) = truncate_to_fit(shown?.into_iter(), limit);
@@ -105,7 +106,9 @@ fn describe_row(
 ) -> Result<ChatLine, StoreError> {
     let key = row.room.clone();
     let is_unread = cursor.is_some_and(|cursor| row.is_unread(cursor));
+    let is_late = row.is_late;
     let mut line = to_chat_line(row, room.clone());
+    line.late = is_late;
     if line.copied_from.is_none() {
         set_delivery_reason(cx, &mut line)?;
     }

@@ -11,12 +11,13 @@ use messaging_core::file::{self, StoredFile};
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::jcs;
 use messaging_core::limits::TTL_MS;
+use messaging_core::time::Ms;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Map, Value, json};
 
-use super::{MemberListHint, NewChatMessage, append_local, delivery};
+use super::{MemberListHint, NewChatMessage, append_local, delivery, order};
 use crate::access::outgoing::{OutgoingContent, Sealing};
 use crate::access::{self, Permit};
 use crate::engine::DaemonEngine;
@@ -43,6 +44,12 @@ pub(crate) struct ChatMessageDraft<'a> {
 }
 
 impl ChatMessageDraft<'_> {
+    pub(super) fn payload(&self, id: &Ulid, at: Ms, conv: Option<Value>) -> Value {
+        let mut payload = payload((id, at), self.text, self.thread.as_ref(), conv);
+        payload["message"]["parts"] = file::with_chat_note(self.parts());
+        payload
+    }
+
     fn parts(&self) -> Value {
         let files = self.files.iter().map(|file| Value::from(file.to_part()));
         [json!({"text": self.text})].into_iter().chain(files).collect()
@@ -115,10 +122,8 @@ pub(crate) fn write(
         engine.pace.count(device, cx.mono());
     }
 
-    let mut payload = payload(&id, draft.text, draft.thread.as_ref(), conv);
-    if let Some(parts) = payload.pointer_mut("/message/parts") {
-        *parts = file::with_chat_note(draft.parts());
-    }
+    let at = order::after_newest(cx.tx, draft.room, cx.wall())?;
+    let payload = draft.payload(&id, at, conv);
     let copies = seal(engine, cx, Some(draft.room), draft.agent, &payload, targets)?;
     if draft.agent.is_some() {
         for person in &other_persons {
@@ -127,7 +132,6 @@ pub(crate) fn write(
     }
 
     let to_oneself = matches!(draft.room, RoomKey::Dm(person) if *person == own_person);
-    let at = cx.wall();
     let row = append_local(
         engine,
         cx,
@@ -196,7 +200,12 @@ fn channel_post_metadata(view: &StoreReader<'_>, record: &ChannelRecord) -> Call
 }
 
 /// Builds the payload for one device.
-pub(super) fn payload(id: &Ulid, text: &str, thread: Option<&Ulid>, conv: Option<Value>) -> Value {
+pub(super) fn payload(
+    (id, at): (&Ulid, Ms),
+    text: &str,
+    thread: Option<&Ulid>,
+    conv: Option<Value>,
+) -> Value {
     let mut message = Map::new();
     message.insert("messageId".into(), id.as_str().into());
     message.insert("role".into(), "ROLE_USER".into());
@@ -207,6 +216,7 @@ pub(super) fn payload(id: &Ulid, text: &str, thread: Option<&Ulid>, conv: Option
     let mut payload = Map::new();
     payload.insert("kind".into(), "message".into());
     payload.insert("message".into(), Value::Object(message));
+    payload.insert("at".into(), at.0.into());
     if let Some(conv) = conv {
         payload.insert("conv".into(), conv);
     }

@@ -160,8 +160,18 @@ pub(crate) fn repair(
     readmitted.extend(channel_removals::list(cx.tx, &record.id)?.into_iter().map(|row| row.person));
     let readmitted =
         Persons::new(add.iter().filter(|person| readmitted.contains(person)).cloned().collect());
-    let invitation = readmitted.map(|persons| ((members, ChannelOp::Invite { persons }), false));
-    for (op, repeated) in ops.into_iter().map(|op| (op, true)).chain(invitation) {
+    let mut ops: Vec<_> = ops.into_iter().map(|op| (op, true)).collect();
+    if let Ok(persons) = readmitted {
+        ops.push((
+            (
+                post::recipient_devices(engine, persons.iter()),
+                full_record(&engine.realm, &announced)?,
+            ),
+            false,
+        ));
+        ops.push(((members, ChannelOp::Invite { persons }), false));
+    }
+    for (op, repeated) in ops {
         let id = cx.ulid();
         let copies = seal_ops(engine, cx, &id, &record, vec![op], repeated)?;
         // A member who needs no repair refuses these, which is no failure.

@@ -143,7 +143,9 @@ pub(crate) fn add_details(
         (Room::Dm(person), _) => RoomKey::Dm(person.clone()),
         (Room::Channel(_), id) => RoomKey::Channel(id.ok_or(StoreError::Other)?),
     };
-    let last = lines::page_by_time(view, &key, None, ChatPageStart::Before(u64::MAX), 1)?.pop();
+    let last =
+        lines::page_by_time(view, ChatTable::BOTH, &key, None, ChatPageStart::Before(u64::MAX), 1)?
+            .pop();
     conversation.last = last.map(|row| to_excerpt(row, conversation.conversation.clone()));
 
     if let RoomKey::Channel(id) = &key {

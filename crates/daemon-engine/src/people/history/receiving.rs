@@ -226,7 +226,8 @@ fn to_row(
         state: line.state,
         refused: line.refused.into_iter().flatten().take(CHANNEL_PERSONS).collect(),
         code: line.code,
-        at: line.at.min(now),
+        is_late: false,
+        at: line.at.min(now.plus(chats::order::AHEAD_MS)),
         filed_at: line.at.min(now),
         copied_from: Some(CopySource::new(sender.machine, sender.label.clone())),
     })

@@ -64,10 +64,11 @@ pub(crate) fn page(
     Ok(rows)
 }
 
-/// Like [`page`], for originals and copies in the order of their times. The start stands for the time of the first message
+/// Like [`page`], in the order of their times. The start stands for the time of the first message
 /// that has its number (`Before`) or a later one.
 pub(crate) fn page_by_time(
     view: &StoreReader<'_>,
+    tables: &[ChatTable],
     room: &RoomKey,
     thread: Option<&Ulid>,
     start: ChatPageStart,
@@ -77,12 +78,12 @@ pub(crate) fn page_by_time(
         ChatPageStart::Before(seq) => ("<", seq.saturating_sub(1), "DESC"),
         ChatPageStart::After(seq) => (">=", seq, "ASC"),
     };
-    let first = page(view, ChatTable::BOTH, room, None, ChatPageStart::After(previous), 1)?.pop();
+    let first = page(view, tables, room, None, ChatPageStart::After(previous), 1)?.pop();
     let at = first.as_ref().map_or(i64::MAX, |row| row.at.as_i64());
     let id = first.as_ref().map_or("", |row| row.id.as_str());
 
     let mut rows = Vec::new();
-    for table in ChatTable::BOTH {
+    for table in tables {
         let in_room = room_condition(*table, thread);
         rows.extend(view.rows(
             &table.select(&format!("{in_room} AND (at, id) {comparison} (?4, ?5) ORDER BY at {order}, id {order} LIMIT ?6")),

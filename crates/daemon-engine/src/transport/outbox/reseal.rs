@@ -5,6 +5,8 @@
 //! An envelope keeps its id, so it is delivered only once even if the first copy was accepted. It
 //! gets a fresh ephemeral key.
 
+use std::collections::BTreeMap;
+
 use messaging_core::code::Failure;
 use messaging_core::delegation::{DelegationGrant, GrantRequest, extend_chain};
 use messaging_core::envelope::{Checked, Envelope};
@@ -21,7 +23,7 @@ use crate::access::Permit;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::outbox::{self, OutboxRow, SealKeys};
-use crate::store::tasks;
+use crate::store::{lines, tasks};
 use crate::transport::outbound::{self, SealedOutboxEnvelope, UnsealedEnvelope};
 use crate::turn::ctx::TurnContext;
 
@@ -35,12 +37,13 @@ pub(super) fn reseal_misdated(
     let rows = outbox::rows_from_first_misdated(cx.tx, now.plus(CLOCK_SKEW_MS))?;
     // Date the rows a millisecond apart, and all before the next new envelope.
     let mut next_timestamp = now.minus(rows.len() as u64);
+    let mut chat_times = BTreeMap::new();
     for row in rows.iter().filter(|row| !engine.outbox.in_flight.contains_key(&row.id)) {
         let envelope_and_keys =
             outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
         let ts = order_preserving_time(cx, row, next_timestamp)?;
         match envelope_and_keys
-            .and_then(|(text, keys)| reseal_at(engine, cx, &text, &keys, ts).ok())
+            .and_then(|(text, keys)| reseal_at(engine, cx, &text, &keys, ts, &mut chat_times).ok())
         {
             Some((SealedOutboxEnvelope { id, ts, exp, envelope, keys, .. }, chain)) => {
                 outbox::replace(cx.tx, &id, (ts, exp), envelope.text.as_str(), &keys)?;
@@ -53,7 +56,7 @@ pub(super) fn reseal_misdated(
         }
         next_timestamp = next_timestamp.plus(1);
     }
-    Ok(())
+    chat_times.iter().try_for_each(|(id, at)| lines::set_time(cx.tx, id, *at))
 }
 
 /// Returns a row's new time: `at`, unless an earlier update of its task left while the clock was
@@ -79,8 +82,20 @@ fn reseal_at(
     text: &str,
     keys: &SealKeys,
     at: Ms,
+    chat_times: &mut BTreeMap<String, Ms>,
 ) -> Result<(SealedOutboxEnvelope, Option<(Ulid, Value)>), Failure> {
     let (old, mut payload) = open(text, keys)?;
+
+    // A chat message that the wrong clock dated gets one new time for all its copies, and so do those after it.
+    let old_ts = old.envelope().ts;
+    if let (Some(written_at), Some(id)) =
+        (payload["at"].as_u64(), payload["message"]["messageId"].as_str())
+        && Ms(written_at) >= old_ts
+        && (old_ts.distance(at) > 2 * CLOCK_SKEW_MS || !chat_times.is_empty())
+    {
+        payload["at"] = chat_times.entry(id.to_owned()).or_insert(at).0.into();
+    }
+
     let chain =
         payload.get_mut("delegation").map(|chain| re_sign_chain(engine, chain, at)).transpose()?;
     Ok((seal_again(engine, cx, old.envelope(), &payload, (at, at.plus(TTL_MS)))?, chain))

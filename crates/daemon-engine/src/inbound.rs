@@ -6,6 +6,7 @@
 //! sender has used up its rate limit (its budget). If the queue is full, the delivery is dropped
 //! and the relay redelivers it. Owns `inbound` and `loop_guard`.
 
+pub(crate) mod catch_up;
 mod deferred;
 mod deliver;
 mod judged;
@@ -193,7 +194,13 @@ fn process_delivery(
     patience: RosterWaitPolicy,
 ) -> Result<(), StoreError> {
     let DeferredEnvelope { env, glance, .. } = waiting;
-    match verify::verify_delivery(engine, cx, env, &glance)? {
+    if env["type"] != "presence" {
+        engine.link.on_delivery();
+    }
+    match verify::verify_delivery(engine, cx, env, &glance, EnvelopeSource::Relay)? {
+        EnvelopeVerifyOutcome::InBacklog { env, op } => {
+            engine.inbound.room.wait_for_backlog(op, DeferredEnvelope::new(env, glance))
+        }
         EnvelopeVerifyOutcome::Done => acknowledge(&mut engine.link, cx, &glance),
         EnvelopeVerifyOutcome::Unacked => {}
         // Reconnect. The relay accepts the next `hello` once this device's clock is right, and then

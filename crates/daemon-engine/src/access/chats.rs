@@ -3,11 +3,13 @@
 
 use messaging_core::code::Code;
 use messaging_core::consent::{Arrived, Decision};
+use messaging_core::ids::Ulid;
+use messaging_store::StoreError;
 
 use super::{AccessResult, AccessRules, Flow, Permit};
-use crate::store::channels;
 use crate::store::lines::ChatMessageRow;
 use crate::store::rooms::RoomKey;
+use crate::store::{channel_removals, channels};
 
 /// A message on its way into one of the person's chats.
 pub(crate) struct StoringChatMessage(pub(crate) ChatMessageRow);
@@ -39,9 +41,21 @@ impl Flow for StoringChatMessage {
         Ok(match channels::get(rules.view, id)? {
             None => Err(Code::NotFound),
             Some(channel) if channel.record.has(&row.person) => Ok(row),
+            Some(_) if predates_removal(rules, id, &row)? => Ok(row),
             Some(_) => Err(Code::Forbidden),
         })
     }
+}
+
+/// Whether a former member wrote a post before their removal. They choose its time, so this counts only in a backlog.
+fn predates_removal(
+    rules: &AccessRules<'_>,
+    channel: &Ulid,
+    post: &ChatMessageRow,
+) -> Result<bool, StoreError> {
+    let removals = channel_removals::list(rules.view, channel)?;
+    Ok(rules.engine.link.catch_up.is_some()
+        && removals.iter().any(|removal| removal.person == post.person && post.at < removal.at))
 }
 
 impl Permit<'_, ChatMessageRow> {

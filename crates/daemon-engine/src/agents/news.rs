@@ -12,6 +12,7 @@ use messaging_core::code::Code;
 use messaging_core::consent::{Arrived, ConsentClass, Decision};
 use messaging_core::envelope::SealedType;
 use messaging_core::ids::{PersonId, SessionAddress};
+use messaging_core::limits::TTL_MS;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
@@ -101,11 +102,16 @@ pub(crate) fn on_chat_message_stored(
     line: &ChatMessageRow,
 ) -> Result<(), StoreError> {
     let RoomKey::Channel(id) = &line.room else { return Ok(()) };
-    let Some(channel) = channels::local_name(cx.tx, id)? else { return Ok(()) };
+    let Some(channel) = channels::get(cx.tx, id)? else { return Ok(()) };
+    // An agent must not act on an old instruction, or on a former member's.
+    if cx.wall().since(line.at) > TTL_MS || !channel.record.has(&line.person) {
+        return Ok(());
+    }
+
     let author = if engine.is_this_device(&line.device) { line.agent.as_ref() } else { None };
     let is_own_person = line.agent.is_none()
         && engine.own_device_and_person().is_some_and(|(_, own)| own == line.person);
-    for session in sessions::in_channel(cx.tx, &channel)? {
+    for session in sessions::in_channel(cx.tx, &channel.local)? {
         let may_receive =
             is_own_person || session.tree.scope.is_none_or(|scope| scope == WorkerScope::Team);
         if author != Some(&session.name) && may_receive {
@@ -137,6 +143,13 @@ pub(crate) fn list(
     for row in news::pending_entries(cx.tx, session)? {
         let entry = entry_from_row(engine, cx.tx, &row, cx.wall())?;
         entries.extend(entry.filter(|entry| matches_audience(audience, entry)));
+    }
+    if engine.link.holds_news() {
+        entries.retain(|entry| match entry {
+            NewsEntry::Item { item, .. } => engine.is_this_device(&item.from.device),
+            NewsEntry::Line { .. } => false,
+            NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } => true,
+        });
     }
     entries.sort_by_key(|entry| match entry {
         NewsEntry::Item { from_terminal: true, .. } => 0,

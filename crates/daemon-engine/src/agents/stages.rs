@@ -69,7 +69,7 @@ pub(crate) fn expire(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    if !engine.link.has_listened(cx.mono()) {
+    if !engine.link.is_caught_up() {
         return Ok(());
     }
     for id in sent::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {

@@ -69,6 +69,12 @@ pub(super) const PARTS: &[EngineComponent] = &[
         store_failed: noop_on_store_failure,
     },
     EngineComponent {
+        run_due: inbound::catch_up::run_due,
+        deadline: |engine| engine.link.catch_up.map(|state| state.until),
+        forget: noop_forget_reply,
+        store_failed: noop_on_store_failure,
+    },
+    EngineComponent {
         run_due: rotation::run_due,
         deadline: |engine| engine.rotation.deadline(),
         forget: |engine, call| engine.rotation.drop_failed_call(call),

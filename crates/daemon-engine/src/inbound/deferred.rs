@@ -9,6 +9,7 @@ use messaging_core::json;
 use messaging_core::time::Mono;
 use serde_json::Value;
 
+use crate::inbound::catch_up::BacklogOp;
 use crate::transport::budgets::InboundRateLimitKind;
 
 /// One delivery.
@@ -53,6 +54,8 @@ pub(super) struct DeferredEnvelopeQueues {
     roster: VecDeque<DeferredEnvelope>,
     /// Deliveries waiting for a budget, in order of arrival, with the time at which it refills.
     budgets: BTreeMap<(MachineId, InboundRateLimitKind), RateLimitedQueue>,
+    /// Channel operations waiting for the rest of the backlog.
+    backlog: Vec<(BacklogOp, DeferredEnvelope)>,
     keys: BTreeSet<DeferredEnvelopeKey>,
     bytes: usize,
 }
@@ -143,6 +146,26 @@ impl DeferredEnvelopeQueues {
     /// Returns the earliest time at which a budget may refill.
     pub(super) fn next_refill_at(&self) -> Option<Mono> {
         self.budgets.values().map(|line| line.until).min()
+    }
+
+    /// Whether a delivery waits for the roster or for a budget.
+    pub(super) fn has_waiting(&self) -> bool {
+        !self.roster.is_empty() || !self.budgets.is_empty()
+    }
+
+    /// Queues a channel operation. If the queue is full, the relay will redeliver it.
+    pub(super) fn wait_for_backlog(&mut self, op: BacklogOp, waiting: DeferredEnvelope) {
+        if let Some(waiting) = self.reserve_capacity(waiting) {
+            self.backlog.push((op, waiting));
+        }
+    }
+
+    /// Removes and returns those operations, in the order of writing.
+    pub(super) fn drain_backlog(&mut self) -> Vec<(BacklogOp, DeferredEnvelope)> {
+        let mut backlog = std::mem::take(&mut self.backlog);
+        backlog.iter().for_each(|(_, waiting)| self.release_capacity(waiting));
+        backlog.sort_by_key(|(op, _)| op.at);
+        backlog
     }
 
     /// Drops all queued deliveries.

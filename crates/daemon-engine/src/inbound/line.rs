@@ -76,7 +76,7 @@ pub(super) fn receive(
     if lines::get(cx.tx, &id)?.is_none() {
         if permit.agent.is_some()
             && sender.person != own
-            && !engine.pace.take_agents(&sender.person, cx.mono())
+            && !engine.pace.take_agents(&sender.person, engine.link.catch_up.is_some(), cx.mono())
         {
             return Ok(Err(Code::RateLimited));
         }

@@ -6,9 +6,11 @@
 //! addressee check the sender is known, so a rejected envelope is marked as seen and answered once.
 
 use messaging_core::code::Code;
+use messaging_core::conv::ChannelOp;
 use messaging_core::envelope::{Checked, Envelope, EnvelopeType, Glance, SealedType, signed_head};
 use messaging_core::ids::{HostedPerson, MachineId, PersonId};
 use messaging_core::limits::{BODY_CHARS, CLOCK_SKEW_MS, TTL_MS};
+use messaging_core::meaning::Meaning;
 use messaging_core::payload::Payload;
 use messaging_core::realm::{Anchor, RealmView, Relation};
 use messaging_core::seal::Opened;
@@ -21,7 +23,9 @@ use super::{RequiredLookup, deliver, envelope_type_name, lookups, type_name};
 use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::inbound::catch_up::BacklogOp;
 use crate::membership::key_directory::{self, RequiredFreshness};
+use crate::people::chats::order;
 use crate::people::notices;
 use crate::realm;
 use crate::store::{seen, sent};
@@ -41,6 +45,8 @@ pub(super) enum EnvelopeVerifyOutcome {
     /// The envelope must wait until `until`, because its sender's budget is exhausted or its
     /// timestamp is in the future.
     Deferred { env: Value, budget: InboundRateLimitKind, until: Mono },
+    /// The envelope is a channel operation, and waits for the rest of the backlog.
+    InBacklog { env: Value, op: BacklogOp },
     /// A key directory lookup is needed first.
     Lacks { env: Value, need: RequiredLookup },
     /// The sender has seen the roster up to `seq`, which this device has not.
@@ -51,6 +57,10 @@ pub(super) enum EnvelopeVerifyOutcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EnvelopeSource {
     Relay,
+    /// It came from the relay, has passed its limits, and has waited for the backlog. It may wait again.
+    Backlog,
+    /// The same, for the last time.
+    BacklogEnd,
     Local,
 }
 
@@ -60,13 +70,14 @@ pub(super) fn verify_delivery(
     cx: &mut TurnContext<'_, '_>,
     env: Value,
     glance: &Glance,
+    via: EnvelopeSource,
 ) -> Result<EnvelopeVerifyOutcome, StoreError> {
     if glance.is_foreign {
         return handle_unknown_type(engine, cx, env, glance);
     }
     let kind = type_name(env.get("type").and_then(Value::as_str));
     match Checked::read(env) {
-        Ok(checked) => verify_envelope(engine, cx, checked, EnvelopeSource::Relay),
+        Ok(checked) => verify_envelope(engine, cx, checked, via),
         Err(failure) => {
             drop_silently(cx, glance.device, kind, failure.code);
             Ok(dropped_outcome(kind == EnvelopeType::Presence.as_str()))
@@ -243,7 +254,18 @@ pub(super) fn verify_envelope(
             return refuse(engine, cx, &checked, code, RejectionCharge::Charged);
         }
     };
-    match deliver::store_envelope(engine, cx, &verified, &opened_envelope)? {
+    let backlog_op = engine.link.catch_up.and_then(|_| channel_op(&opened_envelope, &checked));
+    if let (EnvelopeSource::Relay, Some(op)) = (via, backlog_op) {
+        return Ok(EnvelopeVerifyOutcome::InBacklog { env: checked.into_raw(), op });
+    }
+
+    let stored = deliver::store_envelope(engine, cx, &verified, &opened_envelope)?;
+    if let (EnvelopeSource::Backlog, Err(Code::NotFound | Code::Forbidden), Some(op)) =
+        (via, stored, backlog_op)
+    {
+        return Ok(EnvelopeVerifyOutcome::InBacklog { env: checked.into_raw(), op });
+    }
+    match stored {
         Ok(()) => {
             mark_seen(cx, &checked)?;
             Ok(EnvelopeVerifyOutcome::Done)
@@ -255,6 +277,15 @@ pub(super) fn verify_envelope(
         }
         Err(code) => refuse(engine, cx, &checked, code, RejectionCharge::Charged),
     }
+}
+
+fn channel_op(opened: &Opened, checked: &Checked) -> Option<BacklogOp> {
+    let Meaning::Channel(conv) = opened.meaning(checked)? else { return None };
+    let sent_at = checked.envelope().ts;
+    Some(BacklogOp {
+        at: order::stated_time(&opened.raw, sent_at).unwrap_or(sent_at),
+        is_post: conv.op == ChannelOp::Post,
+    })
 }
 
 fn is_about_task(payload: &Payload) -> bool {

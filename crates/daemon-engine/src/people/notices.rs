@@ -221,6 +221,29 @@ fn record_notice(
         let event = Event::Notice { notice: view(engine, cx.tx, row.clone(), with_lines)? };
         cx.emit(DaemonEffect::IpcSend { conn, line: event.line(), answers: false });
     }
+    if engine.link.catch_up.is_some() && row.category != NoticeCategory::Alert {
+        return Ok(());
+    }
+    notify_person(engine, cx, row)
+}
+
+/// Sends the notifications that waited while this device caught up, unless they are gone or seen by now.
+pub(crate) fn notify_after(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    seq: i64,
+) -> Result<(), StoreError> {
+    let rows = notices::unseen_after(cx.tx, seq, u32::MAX)?;
+    rows.into_iter()
+        .filter(|row| row.category != NoticeCategory::Alert)
+        .try_for_each(|row| notify_person(engine, cx, row))
+}
+
+fn notify_person(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    row: NoticeRow,
+) -> Result<(), StoreError> {
     if let Some(notification) = notify::notification_for_notice(engine, cx.tx, row, cx.wall())? {
         cx.emit(DaemonEffect::Notify(notification));
     }

@@ -97,6 +97,9 @@ pub(crate) fn run_due(
         kept::expire_sessions(engine, cx)?;
         history::schedule_if_linked(&mut engine.history, cx)?;
         suggestions::forget_gone(cx.tx)?;
+        if may_expire {
+            crate::inbound::catch_up::record_online(&engine.link, cx)?;
+        }
         grants::resend_future_dated(engine, cx)?;
         endings::fail_orphaned(engine, cx)?;
         // This finds the mail that an older version left behind a list or a block.

@@ -48,7 +48,7 @@ pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChannelRow) -> Result<(), Store
     Ok(())
 }
 
-/// Stores a channel's member list.
+/// Stores a channel's member list. The posts of those who have left are no longer news for an agent.
 pub(crate) fn set_persons(
     tx: &mut StoreTx<'_>,
     record: &ChannelRecord,
@@ -59,6 +59,10 @@ pub(crate) fn set_persons(
         "UPDATE channels SET persons = ?2 WHERE id = ?1",
         params![record.id.as_str(), persons_to_json(&record.persons)?],
     )?;
+    tx.execute(
+        "DELETE FROM news WHERE kind = 'line' AND EXISTS (SELECT 1 FROM lines WHERE lines.id = news.id
+           AND room_id = ?1 AND person NOT IN (SELECT value FROM json_each(?2)))",
+params![record.id.as_str(), persons_to_json(&record.persons)?])?;
     super::channel_members::forget_settled(tx, record)
 }
 

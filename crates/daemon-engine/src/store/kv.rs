@@ -43,6 +43,12 @@ pub(crate) const CHAT_SEQ: &str = "chat.seq";
 pub(crate) const CHAT_DELETED_SEQ: &str = "chat.deleted_seq";
 /// When the person was told that the default retention will delete their chats.
 pub(crate) const CHAT_WARNED_AT: &str = "chat.warned_at";
+/// When this device last had all its mail, to within an hour.
+pub(crate) const ONLINE_AT: &str = "link.online_at";
+/// When its last absence of more than seven days began.
+pub(crate) const OFFLINE_SINCE: &str = "link.offline_since";
+/// When that absence ended.
+pub(crate) const RETURNED_AT: &str = "link.returned_at";
 /// The sequence number up to which the names of chat messages' files are in the search index.
 pub(crate) const CHAT_FILES_SEQ: &str = "chat.files_seq";
 /// The sequence number of the last card that this device signed.

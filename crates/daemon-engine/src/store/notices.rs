@@ -174,3 +174,8 @@ fn category_name(category: NoticeCategory) -> &'static str {
 fn parse_category(word: &str) -> Option<NoticeCategory> {
     serde_json::from_value(Value::from(word)).ok()
 }
+
+/// Returns the number of the newest notification.
+pub(crate) fn last_seq(view: &StoreReader<'_>) -> Result<i64, StoreError> {
+    Ok(view.row("SELECT coalesce(max(seq), 0) FROM notices", (), |row| row.get(0))?.unwrap_or(0))
+}

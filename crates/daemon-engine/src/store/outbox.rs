@@ -404,3 +404,13 @@ pub(crate) fn expired(view: &StoreReader<'_>, now: Ms) -> Result<Vec<OutboxRow>,
 pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<OutboxRow>, StoreError> {
     view.rows(&format!("SELECT {COLUMNS} FROM outbox ORDER BY seq"), (), read)
 }
+
+/// Returns the first queued post to a channel for each device.
+pub(crate) fn first_posts(view: &StoreReader<'_>) -> Result<Vec<(MachineId, i64)>, StoreError> {
+    let sql = "SELECT to_device, min(outbox.seq) FROM outbox CROSS JOIN line_copies ON envelope_id = outbox.id
+               CROSS JOIN lines ON lines.id = line_id WHERE room_kind = 'channel' AND NOT notice GROUP BY to_device";
+    view.rows(sql, (), |row| {
+        let mut columns = ColumnReader::of(row);
+        Ok((columns.parse_text()?, columns.row_id()?))
+    })
+}

@@ -287,11 +287,9 @@ impl MockRelay {
                     }
                 }
             }
+            ClientFrame::Ping(_) => self.say(at, messaging_wire::text::pong(None)),
             ClientFrame::Join(join) => self.let_in(at, &join, now),
-            ClientFrame::HostedHello(_)
-            | ClientFrame::Directory(_)
-            | ClientFrame::Ping(_)
-            | ClientFrame::Unknown => {}
+            ClientFrame::HostedHello(_) | ClientFrame::Directory(_) | ClientFrame::Unknown => {}
         }
     }
 

@@ -5,6 +5,7 @@
 //! after the challenge.
 
 mod backfill;
+mod catch_up;
 mod duplicate_instance;
 mod errors;
 mod frames;
@@ -19,8 +20,7 @@ use messaging_core::random;
 use messaging_core::relay_auth::HostedHello;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::ConnectionNeed;
-use messaging_ipc::error::REMOVED;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{REMOVED, Refusal};
 use messaging_ipc::latest::Delay;
 use messaging_store::StoreError;
 use messaging_wire::{ClientFrame, CloseCode};
@@ -66,6 +66,8 @@ pub(crate) struct RelayLink {
     away: Option<Ms>,
     /// Since when the relay has not even sent a challenge, across all connection attempts.
     silent_since: Option<Mono>,
+    /// Set from connecting until the backlog has arrived.
+    pub(crate) catch_up: Option<catch_up::CatchUpState>,
     last_error: Option<LastLinkError>,
     turned_away: bool,
     /// Whether the directory has asked for a new sign-in on this link.
@@ -128,6 +130,7 @@ impl Default for RelayLink {
             since: Ms(0),
             away: None,
             silent_since: None,
+            catch_up: None,
             last_error: None,
             turned_away: false,
             is_sign_in_due: false,
@@ -166,12 +169,6 @@ impl RelayLink {
     /// Whether the relay rejected this device's last `hello` because the device is not a member.
     pub(crate) fn is_rejected(&self) -> bool {
         self.turned_away
-    }
-
-    /// Whether the link is ready, and has stayed up long enough for the relay to deliver its queue.
-    pub(crate) fn has_listened(&self, now: Mono) -> bool {
-        const LISTEN_MS: u64 = 60_000;
-        matches!(self.phase, RelayLinkPhase::Welcomed { at, .. } if self.is_ready() && now.since(at) >= LISTEN_MS)
     }
 
     /// Whether envelopes can be exchanged: the device is welcomed as a member, and its roster has

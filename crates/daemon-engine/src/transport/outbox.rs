@@ -178,7 +178,7 @@ pub(crate) fn flush(
     }
     engine.outbox.changed = false;
     engine.outbox.wake = None;
-    for row in next_rows_to_send(&engine.outbox, cx)? {
+    for row in next_rows_to_send(&engine.outbox, &engine.link, cx)? {
         let wait = engine.link.wait_for(row.bytes, now);
         if wait > 0 {
             engine.outbox.wake = Some(now.plus(wait));
@@ -234,19 +234,23 @@ fn defer_all(
 /// Returns the oldest rows that are not in flight, as many as fit the send window.
 fn next_rows_to_send(
     outbox: &OutboxSendState,
+    link: &RelayLink,
     cx: &TurnContext<'_, '_>,
 ) -> Result<Vec<OutboxRow>, StoreError> {
     let free_slots = WINDOW.saturating_sub(outbox.in_flight.len());
     let now = cx.wall();
     let mut rows = Vec::new();
     if free_slots > 0 {
-        let rows_awaiting_verdict = judging::first_blocked_outbox_rows(cx.tx)?;
+        let mut held_rows = judging::first_blocked_outbox_rows(cx.tx)?;
+        // The backlog may say that a post's recipient was removed from the channel.
+        if !link.is_caught_up() {
+            held_rows.extend(outbox::first_posts(cx.tx)?);
+        }
         outbox::for_each_due(cx.tx, now, |row| {
-            // Later mail to a device waits behind the judge too, so that it keeps its order.
-            let awaits_verdict = rows_awaiting_verdict
-                .iter()
-                .any(|(device, seq)| *device == row.to_device && *seq <= row.seq);
-            if row.exp > now && !awaits_verdict && !outbox.in_flight.contains_key(&row.id) {
+            // Later mail to a device waits too, so that it keeps its order.
+            let is_held =
+                held_rows.iter().any(|(device, seq)| *device == row.to_device && *seq <= row.seq);
+            if row.exp > now && !is_held && !outbox.in_flight.contains_key(&row.id) {
                 rows.push(row);
             }
             rows.len() < free_slots

@@ -236,6 +236,9 @@ fn waiter_response(
     let Some(row) = row.filter(|row| row.kept_at.is_none() && row.closed_at.is_none()) else {
         return Ok(Some(Waited::Gone));
     };
+    if engine.link.holds_news() {
+        return Ok(None);
+    }
     let waking_senders = engine.waiters.waking_senders(session);
     if waking_senders.trusted && row.state == Activity::Idle {
         let has_peer_turns =

@@ -75,7 +75,7 @@ pub(crate) fn resend_changes(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     // Changes that undo these may still wait at the relay.
-    if !engine.link.has_listened(cx.mono()) {
+    if !engine.link.is_caught_up() {
         return Ok(());
     }
 

@@ -2,6 +2,8 @@
 //! Spec: §8.2 "Chats", §6.8 "Linked devices"
 
 use messaging_core::ids::Ulid;
+use messaging_core::limits::TTL_MS;
+use messaging_core::time::Ms;
 use messaging_ipc::latest::{ChatLine, ChatPage, Read};
 use messaging_ipc::line::LINE_BYTES;
 use messaging_ipc::params::conv::PageCursor;
@@ -13,6 +15,7 @@ use super::view::to_excerpt;
 use super::{set_delivery_reason, to_chat_line};
 use crate::engine::DaemonEngine;
 use crate::people::{history, notices};
+use crate::store::kv;
 use crate::store::lines::{self, ChatMessageRow, ChatPageStart, ChatTable};
 use crate::store::rooms::{self, RoomKey};
 use crate::turn::ctx::TurnContext;
@@ -80,6 +83,9 @@ pub(crate) fn read_page(
         return Ok(page);
     }
 
+    if cx.wall().since(Ms(kv::get_number(cx.tx, kv::RETURNED_AT)?)) < TTL_MS {
+        page.offline_since = Some(Ms(kv::get_number(cx.tx, kv::OFFLINE_SINCE)?));
+    }
     page.deleted = lines::deleted_from(cx.tx, key)?;
     if let (RoomKey::Dm(person), Some(own)) = (key, engine.own_device())
         && *person != own.person

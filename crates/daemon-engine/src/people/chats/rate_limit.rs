@@ -75,7 +75,12 @@ impl ChatRateLimits {
     }
 
     /// Counts a message from another person's agents. Returns whether it is within the limit.
-    pub(crate) fn take_agents(&mut self, person: &PersonId, now: Mono) -> bool {
+    ///
+    /// A backlog was written over many hours, so only the daily limit applies to it.
+    pub(crate) fn take_agents(&mut self, person: &PersonId, is_backlog: bool, now: Mono) -> bool {
+        if is_backlog {
+            return self.agents_in.day.take(person.clone(), now).is_ok();
+        }
         let is_within_limit = self.agents_in.wait_ms(person, now) == 0;
         if is_within_limit {
             self.agents_in.count(person, now);
@@ -144,15 +149,15 @@ mod tests {
         let mut written = 0;
         for _ in 0..4 {
             for _ in 0..40 {
-                if pace.take_agents(&bob, now) {
+                if pace.take_agents(&bob, false, now) {
                     written += 1;
                 }
             }
             now = now.plus(HOUR_MS);
         }
         assert_eq!(written, 100);
-        assert!(!pace.take_agents(&bob, now), "the day is full");
-        assert!(pace.take_agents(&bob, Mono(24 * HOUR_MS)));
-        assert!(pace.take_agents(&PersonId::parse("carol").unwrap(), now));
+        assert!(!pace.take_agents(&bob, false, now), "the day is full");
+        assert!(pace.take_agents(&bob, false, Mono(24 * HOUR_MS)));
+        assert!(pace.take_agents(&PersonId::parse("carol").unwrap(), false, now));
     }
 }

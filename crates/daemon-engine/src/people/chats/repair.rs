@@ -86,7 +86,11 @@ impl MemberListHint {
         sender: &PersonId,
         sent_at: Ms,
     ) -> Result<(), StoreError> {
-        let Some(mut list) = self.members.as_ref().map(|list| list.to_vec()) else { return Ok(()) };
+        let Some(mut list) =
+            self.members.as_ref().filter(|_| record.has(sender)).map(|list| list.to_vec())
+        else {
+            return Ok(());
+        };
 
         // A member who was sent a removal and still lists that person has only been offline.
         for removal in channel_removals::list(tx, &record.id)? {

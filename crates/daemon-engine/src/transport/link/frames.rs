@@ -168,6 +168,9 @@ pub(crate) fn mark_ready(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
+    if !engine.link.is_ready() {
+        engine.link.start_catching_up(cx)?;
+    }
     if let RelayLinkPhase::Welcomed { roster_first, .. } = &mut engine.link.phase {
         *roster_first = false;
     }
@@ -195,15 +198,16 @@ fn on_member_frame(
         RelayFrame::Nack(nack) => on_nack(engine, cx, &nack),
         RelayFrame::Error(error) => on_error_frame(engine, cx, error.code),
         RelayFrame::Deliver(deliver) => inbound::on_envelope_arrived(engine, cx, deliver),
+        RelayFrame::Pong(_) => {
+            engine.link.on_pong();
+            Ok(())
+        }
         RelayFrame::Peer(peer) => {
             engine.realm.set_peer_online(peer.machine, peer.online);
             Ok(())
         }
         RelayFrame::Directory(reply) => key_directory::on_reply(engine, cx, *reply, text),
-        RelayFrame::Challenge(_)
-        | RelayFrame::Welcome(_)
-        | RelayFrame::Pong(_)
-        | RelayFrame::Unknown => Ok(()),
+        RelayFrame::Challenge(_) | RelayFrame::Welcome(_) | RelayFrame::Unknown => Ok(()),
     }
 }
 

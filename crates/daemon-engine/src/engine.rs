@@ -49,6 +49,7 @@ use crate::process::timers::{self, SweepTimers};
 use crate::realm::RealmState;
 use crate::realm::home::HomeIdentity;
 use crate::realm::host::SupervisingHostState;
+use crate::resending::ResendSchedule;
 use crate::store::kv;
 use crate::transport::budgets::InboundRateLimits;
 use crate::transport::link::{self, RelayLink};
@@ -100,6 +101,7 @@ pub struct DaemonEngine {
     pub(crate) approvals: PermissionPrompts,
     pub(crate) approvers: SharedPromptState,
     pub(crate) history: HistorySchedule,
+    pub(crate) resends: ResendSchedule,
     pub(crate) page: PhonePageState,
     pub(crate) warnings: CollisionWarnings,
     store_health: StoreHealth,
@@ -203,6 +205,7 @@ impl DaemonEngine {
             approvals: PermissionPrompts::default(),
             approvers: SharedPromptState::default(),
             history: HistorySchedule::default(),
+            resends: ResendSchedule::default(),
             page: PhonePageState::default(),
             warnings: CollisionWarnings::default(),
             store_health: StoreHealth::default(),

@@ -32,6 +32,7 @@ pub mod pairing;
 mod people;
 mod process;
 mod realm;
+mod resending;
 mod store;
 #[cfg(test)]
 mod tests;

@@ -13,7 +13,7 @@ pub(crate) mod archive;
 pub(crate) mod awaited;
 pub(crate) mod cards;
 pub(crate) mod causal_budget;
-pub(crate) mod channel_changes;
+
 pub(crate) mod channel_members;
 pub(crate) mod channel_removals;
 pub(crate) mod channels;
@@ -58,6 +58,7 @@ pub(crate) mod stopped_calls;
 pub(crate) mod suggestions;
 pub(crate) mod sweep;
 pub(crate) mod tasks;
+pub(crate) mod unconfirmed;
 pub(crate) mod used_grants;
 pub(crate) mod workers;
 

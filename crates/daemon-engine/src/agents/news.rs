@@ -244,7 +244,8 @@ fn entry_from_row(
             }))
         }
         NewsRowKind::Undelivered => match sent::get(view, &row.id)? {
-            Some(sent) => Ok(Some(failed_send_entry(&sent))),
+            Some(sent) => Ok((sent.stage.is_final() || sent.stage == Stage::Relayed)
+                .then(|| failed_send_entry(&sent))),
             None => Ok(load_line_and_room(view, row)?.map(|(line, room)| NewsEntry::Undelivered {
                 id: line.id,
                 to: match room {
@@ -278,6 +279,8 @@ fn failed_send_entry(row: &SentRow) -> NewsEntry {
     };
     let code = match row.code {
         Some(code) if row.stage == Stage::Rejected => code,
+        // It may be lost, and will not be sent again.
+        _ if row.stage == Stage::Relayed => Code::RelayUnavailable,
         _ => Code::Expired,
     };
     NewsEntry::Undelivered { id: row.id, to, task_id: row.task_id, code }

@@ -258,6 +258,7 @@ pub(crate) fn on_presence_received(
         return Ok(Ok(()));
     }
     store(cx, envelope.ts, &envelope.from, body)?;
+    engine.resends.on_device_active(cx, *device, envelope.ts)?;
     if engine.own_device().is_some_and(|own| own.person == envelope.from.person) {
         engine.presence.changed |=
             superseded_sessions(engine, cx.tx)? != engine.presence.superseded;

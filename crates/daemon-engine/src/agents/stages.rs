@@ -15,6 +15,7 @@ use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::people::consent::{cards, sync};
 use crate::people::{chats, notices};
+use crate::resending;
 use crate::store::sent::{self, StageChange};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
@@ -87,6 +88,7 @@ pub(crate) fn apply_receipt(
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
+    resending::on_receipt(engine, cx, from, receipt)?;
     match sent::get(cx.tx, &receipt.reference)? {
         Some(row) if row.to_device == *from => {
             outbox::mark_relayed(engine, cx, &row.id)?;

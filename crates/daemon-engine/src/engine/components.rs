@@ -14,7 +14,7 @@ use crate::process::{snapshot, timers};
 use crate::transport::{link, outbox};
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::TurnContext;
-use crate::{inbound, judging};
+use crate::{inbound, judging, resending};
 
 pub(super) struct EngineComponent {
     /// Does the work that is due. It runs after each input, in the order of [`PARTS`].
@@ -131,6 +131,12 @@ pub(super) const PARTS: &[EngineComponent] = &[
     EngineComponent {
         run_due: history::run_due,
         deadline: |engine| if can_send_mail(engine) { engine.history.deadline() } else { None },
+        forget: noop_forget_reply,
+        store_failed: noop_on_store_failure,
+    },
+    EngineComponent {
+        run_due: resending::run_due,
+        deadline: |engine| engine.resends.deadline().filter(|_| resending::can_resend(engine)),
         forget: noop_forget_reply,
         store_failed: noop_on_store_failure,
     },

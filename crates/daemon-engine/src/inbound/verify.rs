@@ -265,6 +265,7 @@ pub(super) fn verify_envelope(
     {
         return Ok(EnvelopeVerifyOutcome::InBacklog { env: checked.into_raw(), op });
     }
+    engine.resends.on_device_active(cx, checked.envelope().from.device, ts)?;
     match stored {
         Ok(()) => {
             mark_seen(cx, &checked)?;

@@ -14,6 +14,7 @@ mod page;
 mod post;
 mod rate_limit;
 mod repair;
+pub(crate) mod resend;
 mod retention;
 mod view;
 
@@ -39,7 +40,6 @@ use crate::store::lines::{self, ChatMessageRow, ChatTable};
 use crate::store::rooms::RoomKey;
 use crate::turn::ctx::TurnContext;
 
-pub(crate) use changes::resend_changes;
 pub(crate) use channels::{
     apply_remote_op, create, invite, leave, purge_deleted_messages, remove, remove_departed_person,
     send_channels_to_device,

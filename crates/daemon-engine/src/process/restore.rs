@@ -21,7 +21,7 @@ use crate::people::approvers;
 use crate::people::browsers::PairedBrowserRecord;
 use crate::people::notices::{self, NewAlert};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{channel_changes, history_links, kv, notices as notice_rows};
+use crate::store::{history_links, kv, notices as notice_rows, unconfirmed};
 use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The key of each offer in `offers.json`.
@@ -76,12 +76,13 @@ pub(crate) fn run(
     cx: &mut TurnContext<'_, '_>,
     stored: Option<&OfferKeys>,
 ) -> Result<(), StoreError> {
+    unconfirmed::adopt_older(cx.tx)?;
     if kv::take(cx.tx, kv::SNAPSHOT)?.is_none() {
         // The person may still repair an unreadable file, so its offers stay.
         return stored.map_or(Ok(()), |stored| end_missing_offers(engine, cx, stored));
     }
 
-    channel_changes::clear(cx.tx)?;
+    unconfirmed::clear(cx.tx)?;
     let text = "This device was restored from a backup, so blocks and lists of agents that you set after it may be missing. Check `messaging grant list`.";
     notices::alert(
         engine,

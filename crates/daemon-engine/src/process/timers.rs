@@ -97,6 +97,7 @@ pub(crate) fn run_due(
         kept::expire_sessions(engine, cx)?;
         history::schedule_if_linked(&mut engine.history, cx)?;
         suggestions::forget_gone(cx.tx)?;
+        engine.resends.look_at_all(cx)?;
         if may_expire {
             crate::inbound::catch_up::record_online(&engine.link, cx)?;
         }

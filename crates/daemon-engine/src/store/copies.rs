@@ -112,8 +112,13 @@ pub(crate) fn get(
 /// Stores a copy's delivery state.
 pub(crate) fn set_state(tx: &mut StoreTx<'_>, row: &ChatCopyRow) -> Result<(), StoreError> {
     tx.execute(
-        "UPDATE line_copies SET state = ?2, code = ?3 WHERE envelope_id = ?1",
-        params![row.envelope.as_str(), row.state.as_str(), row.code.map(Code::as_str)],
+        "UPDATE line_copies SET state = ?2, code = ?3, exp = ?4 WHERE envelope_id = ?1",
+        params![
+            row.envelope.as_str(),
+            row.state.as_str(),
+            row.code.map(Code::as_str),
+            row.exp.as_i64()
+        ],
     )?;
     Ok(())
 }
@@ -159,4 +164,18 @@ pub(crate) fn overdue(
         params![before.as_i64(), limit],
         read,
     )
+}
+
+/// Moves a copy to the envelope of its next try.
+pub(crate) fn set_envelope(tx: &mut StoreTx<'_>, old: &Ulid, new: &Ulid) -> Result<(), StoreError> {
+    tx.execute(
+        "UPDATE line_copies SET envelope_id = ?2 WHERE envelope_id = ?1",
+        params![old.as_str(), new.as_str()],
+    )
+    .map(drop)
+}
+
+pub(crate) fn delete(tx: &mut StoreTx<'_>, envelope: &Ulid) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM line_copies WHERE envelope_id = ?1", params![envelope.as_str()])
+        .map(drop)
 }

@@ -8,6 +8,7 @@ use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::envelope::{Class, SealedType};
 use messaging_core::ids::{EncKey, MachineId, PersonId, Ulid};
+use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
@@ -178,6 +179,7 @@ pub(crate) fn replace(
     )?;
     tx.execute("UPDATE sent SET ts = ?2, exp = ?3 WHERE id = ?1", params![id, ts, exp])?;
     tx.execute("UPDATE line_copies SET exp = ?2 WHERE envelope_id = ?1", params![id, exp])?;
+    tx.execute("UPDATE unconfirmed SET made_at = ?2 WHERE envelope_id = ?1 AND tries = 0 AND abs(made_at - ?2) > ?3", params![id, ts, Ms(2 * CLOCK_SKEW_MS).as_i64()])?;
     Ok(())
 }
 
@@ -413,4 +415,21 @@ pub(crate) fn first_posts(view: &StoreReader<'_>) -> Result<Vec<(MachineId, i64)
         let mut columns = ColumnReader::of(row);
         Ok((columns.parse_text()?, columns.row_id()?))
     })
+}
+
+/// Queues a kept envelope again. Its row has no keys, so nothing can renew it.
+pub(crate) fn requeue_unconfirmed(
+    tx: &mut StoreTx<'_>,
+    id: &Ulid,
+    class: Class,
+) -> Result<(), StoreError> {
+    let sql = "INSERT OR IGNORE INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope)
+               SELECT ?1, device, content ->> '$.to.person', content ->> 'type', ?2, octet_length(content), made_at, content ->> 'exp', content
+               FROM unconfirmed WHERE envelope_id = ?1";
+    tx.execute(sql, params![id.as_str(), class.as_str()])?;
+    tx.execute(
+        "UPDATE unconfirmed SET state = 'queued', tries = tries + 1 WHERE envelope_id = ?1",
+        params![id.as_str()],
+    )
+    .map(drop)
 }

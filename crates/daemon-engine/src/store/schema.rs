@@ -257,7 +257,7 @@ const SCHEMA_10: SchemaMigration = SchemaMigration {
     ],
 };
 
-/// Adds who has left each channel.
+/// Adds who has left each channel and when, which chat messages came late, and what no receipt has confirmed.
 const SCHEMA_11: SchemaMigration = SchemaMigration {
     schema: 11,
     steps: &[
@@ -267,11 +267,22 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
              ) STRICT",
         ),
         MigrationStep::Column { table: "channel_disputes", name: "removed", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Create(UNCONFIRMED),
         MigrationStep::Column { table: "lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Column { table: "copied_lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Column { table: "channels_left", name: "at", decl: "INTEGER" },
     ],
 };
+
+const UNCONFIRMED: &str = "
+CREATE TABLE IF NOT EXISTS unconfirmed (
+  envelope_id TEXT PRIMARY KEY, device TEXT NOT NULL, kind TEXT NOT NULL, made_at INTEGER NOT NULL,
+  tries INTEGER NOT NULL, state TEXT NOT NULL, tried_at INTEGER NOT NULL, content TEXT
+) STRICT;
+CREATE INDEX IF NOT EXISTS unconfirmed_state ON unconfirmed(device, state, kind, tried_at);
+CREATE INDEX IF NOT EXISTS unconfirmed_missed ON unconfirmed(device, made_at) WHERE state IN ('missed', 'refused');
+CREATE INDEX IF NOT EXISTS unconfirmed_retried ON unconfirmed(device, made_at) WHERE tries > 0 AND state <> 'refused';
+";
 
 /// Copies have their own table, because an older version would show everything in `lines` as signed by its author.
 const HISTORY: &str = "

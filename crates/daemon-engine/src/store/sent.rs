@@ -325,3 +325,12 @@ pub(crate) fn was_approved(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, St
     let sql = "SELECT 1 FROM sent WHERE id = ?1 AND was_approved";
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
+
+/// Whether something was sent after an envelope that it must not follow: a message to the same
+/// agent, the cancel of its task, or a later status.
+pub(crate) fn is_superseded(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM sent AS first JOIN sent AS later ON later.rowid > first.rowid AND later.to_device = first.to_device
+               WHERE first.id = ?1 AND (later.to_agent = first.to_agent OR (later.task_id = first.task_id
+                 AND (later.type = 'task.cancel' OR (later.type = 'task.status' AND first.type = later.type)))) LIMIT 1";
+    Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
+}

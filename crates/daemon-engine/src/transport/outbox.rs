@@ -28,8 +28,9 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
 use crate::people::chats;
-use crate::store::judging;
 use crate::store::outbox::{self, OutboxFilter, OutboxRow};
+use crate::store::unconfirmed::UnconfirmedKind;
+use crate::store::{judging, unconfirmed};
 use crate::transport::link::{self, RelayLink};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -287,6 +288,7 @@ pub(crate) fn on_ack(
         // The relay can store again, so retry everything now.
         release_deferred(&mut engine.outbox, cx, Code::Internal)?;
     }
+    unconfirmed::keep_sealed(cx.tx, id)?;
     mark_relayed(engine, cx, id)
 }
 
@@ -429,16 +431,30 @@ fn finalize_row(
     if let Some(code) = code {
         cx.log(LogEvent::OutboxFinal { id: row.id, code });
     }
+
+    match unconfirmed::get(cx.tx, &row.id)?.map(|tracked| tracked.kind) {
+        None => {}
+        Some(_) if stage == Stage::Relayed => {
+            unconfirmed::set_relayed(cx.tx, &row.id, cx.now.wall)?
+        }
+        // The first try may have arrived, so this one's failure says nothing about the message.
+        Some(UnconfirmedKind::Sealed) => return unconfirmed::delete(cx.tx, &row.id),
+        Some(_) if stage == Stage::Expired || code == Some(Code::Expired) => {
+            return unconfirmed::set_refused(cx.tx, &row.id);
+        }
+        Some(_) => unconfirmed::delete(cx.tx, &row.id)?,
+    }
     stages::advance(engine, cx, &row.id, stage, code)
 }
 
-/// Silently withdraws an envelope that the relay has not acknowledged.
+/// Silently withdraws an envelope that the relay has not acknowledged, and stops sending it again.
 pub(crate) fn withdraw(
     outbox: &mut OutboxSendState,
     cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
     outbox.in_flight.remove(id);
+    unconfirmed::delete(cx.tx, id)?;
     match outbox::by_id(cx.tx, id)? {
         Some(row) => outbox::delete(cx.tx, row.seq),
         None => Ok(()),

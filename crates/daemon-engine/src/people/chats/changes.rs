@@ -1,24 +1,20 @@
-//! Resends a change of a channel's members until each device has decrypted it. A device that missed
-//! a removal would keep writing to the removed person.
+//! Seals a change of a channel's members, and works out what is left of it when it is sent again.
 //! Spec: §6.8 "Delivery"
 
 use messaging_core::channel::ChannelRecord;
 use messaging_core::conv::{ChannelConv, ChannelOp, Conv, Persons};
-use messaging_core::ids::{MachineId, PersonId, Ulid};
-use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
-use messaging_core::receipt::Receipt;
+use messaging_core::ids::{PersonId, Ulid};
+use messaging_core::json;
 use messaging_core::time::Ms;
-use messaging_store::StoreError;
+use serde_json::Value;
 
 use super::MemberListHint;
 use super::channels::full_record;
 use super::post::{self, SealedChatCopy};
 use crate::engine::DaemonEngine;
 use crate::realm::{EnvelopeRecipient, RealmState};
-use crate::store::channel_changes::{self, ChannelChangeRow};
 use crate::store::channels;
-use crate::transport::receipts::{is_undecrypted, resend_at};
-use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
+use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Seals a change for each device, and tracks its envelopes.
 pub(super) fn seal(
@@ -34,124 +30,74 @@ pub(super) fn seal(
     let payload = post::payload((id, made_at), op_name, None, Some(hint.add_to(&conv)?));
     let copies = post::seal(engine, cx, None, None, &payload, targets)?;
 
-    for SealedChatCopy { to, sealed } in &copies {
-        let (Ok(sealed), Some(device)) = (sealed, engine.realm.device(&to.device)) else {
-            continue;
-        };
-        let row = ChannelChangeRow {
-            envelope: sealed.id,
-            device: to.device,
-            conv: conv.clone(),
-            made_at,
-            sent_at: sealed.ts,
-            enc: device.enc,
-            rejected: false,
-        };
-        channel_changes::insert(cx.tx, &row)?;
-    }
+    super::resend::track_change(cx.tx, &copies, &payload, made_at)?;
     Ok(copies)
 }
 
-/// Applies a receipt that `from` signed, if it is for a change.
-pub(super) fn apply_receipt(
-    engine: &mut DaemonEngine,
+/// Returns the payloads that repeat a change, without what later changes have undone.
+pub(super) fn remaining_payloads(
+    realm: &RealmState,
     cx: &mut TurnContext<'_, '_>,
-    from: &MachineId,
-    receipt: &Receipt,
-) -> Result<(), StoreError> {
-    let row = channel_changes::get(cx.tx, &receipt.reference)?;
-    let Some(row) = row.filter(|row| row.device == *from) else { return Ok(()) };
-    if !is_undecrypted(receipt.code) {
-        return channel_changes::delete(cx.tx, &row.envelope);
-    }
-
-    channel_changes::set_rejected(cx.tx, &row.envelope)?;
-    if has_new_key(&engine.realm, &row) { resend_changes(engine, cx) } else { Ok(()) }
-}
-
-/// Resends the changes that are due, as far as the rate limit allows.
-pub(crate) fn resend_changes(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-) -> Result<(), StoreError> {
-    // Changes that undo these may still wait at the relay.
-    if !engine.link.is_caught_up() {
-        return Ok(());
-    }
-
-    for row in channel_changes::rejected_or_overdue(cx.tx, cx.wall().minus(TTL_MS + CLOCK_SKEW_MS))?
-    {
-        let is_due =
-            has_new_key(&engine.realm, &row) || resend_at(row.made_at, row.sent_at) <= cx.wall();
-        if is_due && split_refusal(resend_one(engine, cx, &row))?.is_ok() {
-            channel_changes::delete(cx.tx, &row.envelope)?;
-        }
-    }
-    Ok(())
-}
-
-fn has_new_key(realm: &RealmState, row: &ChannelChangeRow) -> bool {
-    realm.device(&row.device).is_some_and(|device| device.enc != row.enc)
-}
-
-fn resend_one(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    row: &ChannelChangeRow,
-) -> CallResult<()> {
-    if cx.wall().since(row.made_at) >= GIVE_UP_MS {
-        return Ok(());
-    }
-    let device = engine.realm.device(&row.device);
-    let (Some(device), Conv::Channel(change)) = (device, &row.conv) else { return Ok(()) };
-    let recipient = EnvelopeRecipient::of(device, None);
-    post::check_pace(engine, cx, std::slice::from_ref(&recipient))?;
-
+    payload: Value,
+    made_at: Ms,
+    to: &PersonId,
+) -> CallResult<Vec<Value>> {
+    let Ok(Conv::Channel(change)) = json::decode(&payload["conv"]) else {
+        return Ok(vec![payload]);
+    };
     let record = channels::get(cx.tx, &change.id)?.map(|held| held.record);
-    for op in remaining_ops(&engine.realm, &change.op, record.as_ref(), &recipient.person) {
-        let id = cx.ulid();
-        let change = ChannelConv { op, ..change.clone() };
-        let copies = seal(
-            engine,
-            cx,
-            (&id, row.made_at),
-            change,
-            &MemberListHint::default(),
-            vec![recipient.clone()],
-        )?;
-        post::send_unrecorded(engine, cx, copies)?;
+    let hint = MemberListHint::read(&payload).without_lists();
+
+    // The original id makes a device that has the change take it for a duplicate.
+    let id = json::decode(&payload["message"]["messageId"]).unwrap_or_else(|_| cx.ulid());
+    let Some(op) = remaining_op(realm, &change.op, record.as_ref(), to) else {
+        return Ok(Vec::new());
+    };
+    let ops = match op {
+        // A receiver refuses a whole removal for one person whom it does not list.
+        ChannelOp::Remove { persons } => persons
+            .iter()
+            .flat_map(|person| Persons::new(vec![person.clone()]))
+            .map(|persons| ChannelOp::Remove { persons })
+            .collect(),
+        op => vec![op],
+    };
+
+    let mut payloads = Vec::new();
+    for op in ops {
+        let id = if payloads.is_empty() { id } else { cx.ulid() };
+        let conv = hint.add_to(&Conv::Channel(ChannelConv { op, ..change.clone() }))?;
+        payloads.push(post::payload((&id, made_at), change.op.as_str(), None, Some(conv)));
     }
-    Ok(())
+    Ok(payloads)
 }
 
 /// Returns what later changes have left of `op`. `record` is `None` once this person has left.
-fn remaining_ops(
+fn remaining_op(
     realm: &RealmState,
     op: &ChannelOp,
     record: Option<&ChannelRecord>,
     to: &PersonId,
-) -> Vec<ChannelOp> {
+) -> Option<ChannelOp> {
     let is_member = |person: &PersonId| record.is_some_and(|record| record.has(person));
-    // Each person gets an operation, because a receiver refuses a whole list for one unknown person.
-    let ops_for_persons = |persons: &Persons, are_members: bool, op: fn(Persons) -> ChannelOp| {
-        let persons = persons.iter().filter(|person| is_member(person) == are_members);
-        persons.flat_map(|person| Persons::new(vec![person.clone()])).map(op).collect()
+    let select = |persons: &Persons, are_members: bool| {
+        let selected = persons
+            .iter()
+            .filter(|person| is_member(person) == are_members && !realm.has_person_left(person));
+        Persons::new(selected.cloned().collect()).ok()
     };
 
     match op {
-        ChannelOp::Create { .. } if is_member(to) => {
-            record.iter().flat_map(|record| full_record(realm, record)).collect()
+        ChannelOp::Create { .. } if is_member(to) => full_record(realm, record?).ok(),
+        ChannelOp::Invite { persons } if is_member(to) => {
+            Some(ChannelOp::Invite { persons: select(persons, true)? })
         }
-        ChannelOp::Invite { persons } => {
-            ops_for_persons(persons, true, |persons| ChannelOp::Invite { persons })
+        ChannelOp::Remove { persons }
+            if record.is_none() || is_member(to) || persons.contains(to) =>
+        {
+            Some(ChannelOp::Remove { persons: select(persons, false)? })
         }
-        ChannelOp::Remove { persons } => {
-            ops_for_persons(persons, false, |persons| ChannelOp::Remove { persons })
-        }
-        ChannelOp::Leave if record.is_none() => vec![ChannelOp::Leave],
-        ChannelOp::Create { .. } | ChannelOp::Leave | ChannelOp::Post => Vec::new(),
+        ChannelOp::Leave if record.is_none() => Some(ChannelOp::Leave),
+        _ => None,
     }
 }
-
-/// For how long a change is resent: 90 days.
-const GIVE_UP_MS: u64 = 90 * 86_400_000;

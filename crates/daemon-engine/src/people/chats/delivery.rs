@@ -10,17 +10,18 @@ use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 use messaging_store::StoreError;
 
-use super::{NewChatMessage, append_local, changes, emit_message_change};
+use super::{NewChatMessage, append_local, emit_message_change};
 use crate::agents::news;
 use crate::clients::ipc::IpcConnections;
 use crate::engine::DaemonEngine;
+use crate::people::chats::order::RESEND_MS;
 use crate::people::notices;
-use crate::store::channels;
 use crate::store::copies::{self, ChatCopyRow, ChatCopyState};
 use crate::store::lines::{self, ChatMessageRow};
 use crate::store::rooms::RoomKey;
+use crate::store::unconfirmed::UnconfirmedKind;
+use crate::store::{channels, unconfirmed};
 use crate::transport::outbox;
-use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::TurnContext;
 
 /// Applies a relay result or an expiry to the chat copy that an envelope carries, if any.
@@ -31,15 +32,27 @@ pub(crate) fn advance_copy_stage(
     stage: Stage,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
-    let state = match stage {
-        Stage::Rejected => ChatCopyState::Rejected,
-        Stage::Expired => ChatCopyState::Expired,
+    match stage {
+        Stage::Rejected | Stage::Expired => {
+            give_up(engine, cx, envelope, code.unwrap_or(Code::Expired))
+        }
         // `relayed` changes nothing, and later stages come from receipts.
-        _ => return Ok(()),
-    };
-    match copies::get(cx.tx, envelope)? {
-        Some(copy) => set_copy_state(engine, cx, copy, state, code),
-        None => Ok(()),
+        _ => Ok(()),
+    }
+}
+
+/// Ends the copy that an envelope carries, because it will not be sent, or not again.
+pub(super) fn give_up(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    envelope: &Ulid,
+    code: Code,
+) -> Result<(), StoreError> {
+    unconfirmed::delete(cx.tx, envelope)?;
+    let Some(copy) = copies::get(cx.tx, envelope)? else { return Ok(()) };
+    match code {
+        Code::Expired => set_copy_state(engine, cx, copy, ChatCopyState::Expired, None),
+        _ => set_copy_state(engine, cx, copy, ChatCopyState::Rejected, Some(code)),
     }
 }
 
@@ -83,7 +96,6 @@ pub(crate) fn apply_receipt(
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
-    changes::apply_receipt(engine, cx, from, receipt)?;
     let Some(copy) = copies::get(cx.tx, &receipt.reference)? else { return Ok(false) };
     if copy.device != *from {
         return Ok(false);
@@ -91,17 +103,20 @@ pub(crate) fn apply_receipt(
     let state = match receipt.stage {
         ReceiptStage::Delivered => ChatCopyState::Delivered,
         ReceiptStage::Held => ChatCopyState::Held,
+        ReceiptStage::Rejected if unconfirmed::get(cx.tx, &copy.envelope)?.is_some() => {
+            ChatCopyState::Sent
+        }
         ReceiptStage::Rejected => ChatCopyState::Rejected,
         // Chat messages are never handed to an agent.
         ReceiptStage::HandedToAgent | ReceiptStage::Read => return Ok(true),
     };
-    // A copy reaches a final state only once, but a `held` receipt can repeat. A repeat must not
-    // make this device send the channel's record again.
-    let becomes_final = !copy.state.is_settled() && state.is_settled();
+    // A repeated answer must not make this device send the channel's record again.
+    let is_new_answer =
+        !copy.state.is_settled() && (state.is_settled() || receipt.code != copy.code);
     let line = copy.line;
     let envelope = copy.envelope;
     set_copy_state(engine, cx, copy, state, receipt.code)?;
-    if becomes_final {
+    if is_new_answer {
         notices::alert_peer_lacks_key(engine, cx, from, receipt.code)?;
         repair_channel(engine, cx, &line, &envelope)?;
     }
@@ -123,9 +138,7 @@ fn repair_channel(
     // If all copies went to the author's own devices, no other person's device can confirm the
     // message.
     let has_only_own_copies = copies.iter().all(|copy| copy.person == row.person);
-    let lacks_channel = |copy: &&ChatCopyRow| {
-        copy.state == ChatCopyState::Rejected && copy.code == Some(Code::NotFound)
-    };
+    let lacks_channel = |copy: &&ChatCopyRow| copy.code == Some(Code::NotFound);
     for copy in copies.iter().filter(lacks_channel) {
         // A device that accepts a message counts its author as a member.
         let mut confirming_copies = copies.iter().filter(|other| {
@@ -163,15 +176,23 @@ pub(crate) fn on_device_removed(
     Ok(())
 }
 
-/// Expires the copies that were not confirmed in time, and resends those of channel changes.
+/// Expires the copies that were not confirmed in time. One that is still being sent again only causes an alert.
 pub(crate) fn expire(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     for copy in copies::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
-        set_copy_state(engine, cx, copy, ChatCopyState::Expired, None)?;
+        let tracked = unconfirmed::get(cx.tx, &copy.envelope)?
+            .filter(|row| row.kind != UnconfirmedKind::Sealed);
+        match tracked.map(|row| row.made_at.plus(RESEND_MS)).filter(|end| *end > cx.wall()) {
+            Some(exp) => {
+                alert_if_undelivered(engine, cx, &copy)?;
+                copies::set_state(cx.tx, &ChatCopyRow { exp, ..copy })?;
+            }
+            None => give_up(engine, cx, &copy.envelope, Code::Expired)?,
+        }
     }
-    changes::resend_changes(engine, cx)
+    Ok(())
 }
 
 fn set_copy_state(
@@ -181,8 +202,11 @@ fn set_copy_state(
     state: ChatCopyState,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
-    if copy.state.is_settled() || copy.state == state {
+    if copy.state.is_settled() || (copy.state, copy.code) == (state, code) {
         return Ok(());
+    }
+    if state == ChatCopyState::Delivered {
+        crate::store::notices::delete(cx.tx, &format!("a_unconfirmed_{}", copy.person))?;
     }
     copy.state = state;
     copy.code = code;
@@ -191,25 +215,29 @@ fn set_copy_state(
     if state == ChatCopyState::Expired { alert_if_undelivered(engine, cx, &copy) } else { Ok(()) }
 }
 
-/// Tells the person that a direct message expired for all of its recipient's devices. A week later, nobody looks at its mark.
+/// Tells the person that a direct message has reached none of its recipient's devices. A week later, nobody looks at its mark.
 fn alert_if_undelivered(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     copy: &ChatCopyRow,
 ) -> Result<(), StoreError> {
-    let row = lines::get(cx.tx, &copy.line)?;
-    if !row
-        .is_some_and(|row| matches!(row.room, RoomKey::Dm(_)) && row.refused.contains(&copy.person))
-    {
-        return Ok(());
-    }
+    let row = lines::get(cx.tx, &copy.line)?.filter(|row| matches!(row.room, RoomKey::Dm(_)));
+    let (kind, advice) = match (row.and_then(|row| row.state), copy.state) {
+        (Some(LineState::Sent), ChatCopyState::Sent) => (
+            "unconfirmed",
+            "within seven days. This device will send it again when they are back, for up to 90 days.",
+        ),
+        (Some(LineState::Refused), ChatCopyState::Expired) => (
+            "expired",
+            "in time. `messaging chat` marks it with ✗; send it again if it still matters.",
+        ),
+        _ => return Ok(()),
+    };
 
-    let source = format!("expired_{}", copy.person);
+    let source = format!("{kind}_{}", copy.person);
     crate::store::notices::forget_seen(cx.tx, &format!("a_{source}"))?;
     let name = notices::verified_name(&engine.realm, &copy.person);
-    let text = format!(
-        "No device of {name} confirmed your chat message within seven days. `messaging chat` marks it with ✗; send it again if it still matters."
-    );
+    let text = format!("No device of {name} confirmed your chat message {advice}");
     notices::alert(engine, cx, notices::NewAlert::new(source, text, cx.wall()))
 }
 
@@ -306,8 +334,7 @@ fn note_undelivered_change(
     let RoomKey::Channel(id) = &change.room else { return Ok(()) };
     let Some(name) = channels::local_name(cx.tx, id)? else { return Ok(()) };
     let reason = match person_copies.find_map(|copy| copy.code) {
-        None => "expired (the change is resent)",
-        code if is_undecrypted(code) => "they lack the key (the change is resent)",
+        None => "expired",
         Some(Code::Forbidden) => {
             "forbidden (before version 0.5.0, a former member can be added again only after eight days)"
         }

@@ -157,6 +157,10 @@ pub(crate) fn write(
             at,
         },
     )?;
+    // A contact request is never renewed.
+    if !draft.asks {
+        super::resend::track_message(cx.tx, &copies, at)?;
+    }
     send(engine, cx, &id, copies)?;
     Ok(row)
 }
@@ -194,7 +198,10 @@ pub(super) fn check_pace(
 }
 
 /// Builds the metadata of a message in a channel.
-fn channel_post_metadata(view: &StoreReader<'_>, record: &ChannelRecord) -> CallResult<Value> {
+pub(super) fn channel_post_metadata(
+    view: &StoreReader<'_>,
+    record: &ChannelRecord,
+) -> CallResult<Value> {
     let conv = ChannelConv { id: record.id, name: record.name.clone(), op: ChannelOp::Post };
     Ok(MemberListHint::of(view, &conv.op, record, false)?.add_to(&Conv::Channel(conv))?)
 }

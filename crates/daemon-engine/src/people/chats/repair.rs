@@ -68,6 +68,11 @@ impl MemberListHint {
         json::decode(&payload["conv"]).unwrap_or_default()
     }
 
+    /// Drops the lists, which are outdated when an operation is sent again.
+    pub(super) fn without_lists(&self) -> Self {
+        Self { repeated: self.repeated, ..Self::default() }
+    }
+
     /// Returns `conv` with this hint.
     pub(super) fn add_to(&self, conv: &Conv) -> Result<Value, Failure> {
         let mut value = jcs::to_value(conv)?;

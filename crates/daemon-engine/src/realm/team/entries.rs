@@ -12,7 +12,6 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::changes::{on_device_added, on_device_removed};
 use crate::membership::{appends, flows};
-use crate::people::chats;
 use crate::people::notices::{self, NewAlert};
 use crate::store::{self, evidence, kv, roster};
 use crate::turn::ctx::TurnContext;
@@ -210,7 +209,7 @@ fn on_head_changed(
         if engine.realm.device(machine).is_some_and(|device| device.xwing.is_some()) {
             store::notices::ack(cx.tx, &format!("a_revoked_{machine}"), cx.now.wall)?;
         }
-        chats::resend_changes(engine, cx)?;
+        engine.resends.look_after(cx, *machine, 1);
         if engine.is_own_key_revoked() {
             engine.link.record_failure(cx, CUT_OFF);
         }

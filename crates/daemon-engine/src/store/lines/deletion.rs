@@ -47,6 +47,9 @@ fn forget(tx: &mut StoreTx<'_>, table: ChatTable, seqs: &[u64]) -> Result<usize,
         "INSERT INTO {name}_found ({name}_found, rowid, fold) SELECT 'delete', seq, fold {rows}"
     ))?;
     if table == ChatTable::Originals {
+        run(format!(
+            "DELETE FROM unconfirmed WHERE kind <> 'change'
+               AND envelope_id IN (SELECT envelope_id FROM line_copies WHERE line_id IN (SELECT id {rows}))"))?;
         run(format!("DELETE FROM line_copies WHERE line_id IN (SELECT id {rows})"))?;
         run(format!("DELETE FROM notices WHERE id IN (SELECT 'm_' || id {rows})"))?;
     }

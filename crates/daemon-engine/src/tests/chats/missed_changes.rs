@@ -49,7 +49,7 @@ fn assert_converges(bench: &mut DaemonEngineFixture, about: &str) {
     assert!(members(bench, ALICE).is_array());
     assert_eq!(members(bench, BOB), members(bench, ALICE), "{about}");
     for at in [ALICE, CAROL] {
-        assert_eq!(bench.count(at, "SELECT count(*) FROM channel_changes"), 0, "{about}");
+        assert_eq!(bench.count(at, "SELECT count(*) FROM unconfirmed"), 0, "{about}");
     }
 }
 

@@ -1,0 +1,84 @@
+//! Sends the very same envelope again, so that mail or a task arrives at most once, and never after its expiry.
+//! Spec: §8.4
+
+use messaging_core::envelope::{Class, SealedType};
+use messaging_core::ids::PersonId;
+use messaging_core::limits::TTL_MS;
+use messaging_core::stage::Stage;
+use messaging_ipc::shapes::TaskRole;
+use messaging_store::{StoreError, StoreReader};
+
+use crate::access::permissions::is_blocked;
+use crate::engine::DaemonEngine;
+use crate::people::notices::{self, NewAlert};
+use crate::store::copies::ChatCopyState;
+use crate::store::news::NewsRowKind;
+use crate::store::sent::SentRow;
+use crate::store::unconfirmed::UnconfirmedRow;
+use crate::store::{copies, news, outbox, sent, tasks, unconfirmed};
+use crate::turn::ctx::TurnContext;
+
+/// For how long a receipt may be late, for example because of the recipient's judge, before the sender is warned.
+const RECEIPT_WAIT_MS: u64 = 5 * 60_000;
+
+/// Queues an envelope again if it is still wanted, and returns whether it did. The outbox then asks for a new permit.
+pub(super) fn resend(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    row: &UnconfirmedRow,
+    to: &PersonId,
+) -> Result<bool, StoreError> {
+    let sent = sent::get(cx.tx, &row.envelope)?;
+    let is_open = match &sent {
+        Some(sent) => sent.stage == Stage::Relayed && !has_task_ended(cx.tx, sent)?,
+        None => {
+            copies::get(cx.tx, &row.envelope)?.is_some_and(|copy| copy.state == ChatCopyState::Sent)
+        }
+    };
+    if !is_open || cx.wall().since(row.made_at) >= TTL_MS || is_blocked(engine, cx, to)? {
+        return unconfirmed::delete(cx.tx, &row.envelope).map(|()| false);
+    }
+
+    // A lost "Deploy" must not follow "Stop".
+    if let Some(sent) = &sent
+        && sent::is_superseded(cx.tx, &sent.id)?
+    {
+        if cx.wall().since(row.made_at) < RECEIPT_WAIT_MS {
+            return unconfirmed::set_relayed(cx.tx, &sent.id, cx.now.wall).map(|()| false);
+        }
+        warn_of_loss(engine, cx, sent)?;
+        return unconfirmed::delete(cx.tx, &sent.id).map(|()| false);
+    }
+
+    let class = if sent.is_some() { Class::Contact } else { Class::Request };
+    outbox::requeue_unconfirmed(cx.tx, &row.envelope, class)?;
+    engine.outbox.on_row_added();
+    Ok(true)
+}
+
+/// Whether a message requests or follows up a task that is over.
+fn has_task_ended(view: &StoreReader<'_>, sent: &SentRow) -> Result<bool, StoreError> {
+    let (SealedType::Message, Some(task)) = (sent.r#type, &sent.task_id) else { return Ok(false) };
+    Ok(tasks::get(view, task, TaskRole::Requester)?.is_none_or(|task| task.state.is_terminal()))
+}
+
+fn warn_of_loss(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    sent: &SentRow,
+) -> Result<(), StoreError> {
+    let (Some(session), Some(from), Some(agent)) =
+        (sent.session, &sent.session_name, &sent.to_agent)
+    else {
+        return Ok(());
+    };
+    news::add(cx.tx, session, NewsRowKind::Undelivered, sent.id)?;
+    cx.mark_session_changed(session);
+
+    let person = notices::verified_name(&engine.realm, &sent.to_person);
+    let text = format!(
+        "The message {} from {from} to {person}/{agent} may be lost. It was not sent again, because it would arrive after a later one. Repeat it if it still matters.",
+        sent.id
+    );
+    notices::alert(engine, cx, NewAlert::new(format!("lost_{}", sent.id), text, cx.wall()))
+}

@@ -161,6 +161,11 @@ pub(crate) fn failure_note(code: Code) -> String {
                     and say that it may be a repeat."
                 .to_owned();
         }
+        Code::RelayUnavailable => {
+            return "It may be lost. It was not sent again, because it would arrive after a later message. \
+                    Next: repeat it only if it still applies, and say that it may be a repeat."
+                .to_owned();
+        }
         // A late verdict of this device's judge has the same code as the recipient's refusal.
         Code::Refused => {
             "do not send it again; tell your person that the recipient or a message filter refused it."

@@ -1,6 +1,7 @@
 //! Tests the person's conversations: chat messages, their delivery, channels and reading.
 //! Spec: §6.8, §8.2 "Chats"
 
+mod absence;
 mod channels;
 mod delivery;
 mod history;

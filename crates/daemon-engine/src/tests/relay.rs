@@ -198,6 +198,16 @@ impl MockRelay {
         self.heard.iter().filter_map(ack).collect()
     }
 
+    /// Forgets every envelope, like a relay that was restored from a backup.
+    pub(crate) fn lose_queue(&mut self) {
+        self.queue.clear();
+    }
+
+    /// Moves one sender's envelopes to the front of the queue.
+    pub(crate) fn serve_first(&mut self, sender: MachineId) {
+        self.queue.sort_by_key(|queued| queued.from != sender);
+    }
+
     /// Whether every queued envelope is acknowledged.
     pub(crate) fn all_acked(&self) -> bool {
         self.queue.iter().all(|queued| queued.acked)

@@ -166,7 +166,7 @@ pub(crate) fn tasks(current: &OsStr) -> Vec<CompletionCandidate> {
     complete_from_daemon(current, |client| async move {
         let registration =
             CliMailbox::registration(key.clone(), SessionName::parse(DEFAULT).ok()?).ok()?;
-        client.call::<call::SessionRegister>(&registration).await.ok()?;
+        client.call::<call::SessionRegister>(&registration.into()).await.ok()?;
         let list_params = ListTasks {
             key,
             role: None,

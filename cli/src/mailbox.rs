@@ -113,7 +113,7 @@ impl CliMailbox {
         }
         let key = self.key()?;
         let register_params = Self::registration(key.clone(), self.name.clone())?;
-        let registered = link.call::<call::SessionRegister>(&register_params).await?;
+        let registered = link.call::<call::SessionRegister>(&register_params.into()).await?;
         if registered.name != self.name {
             link.print_note(&format!(
                 "{} belongs to another key: others reach this mailbox as {}.",
@@ -135,10 +135,11 @@ impl CliMailbox {
                 "the session ticket from this agent's host could not be read",
             )
         })?;
-        let first_attempt = link.call::<call::SessionRegister>(&register_params).await;
+        let first_attempt =
+            link.call::<call::SessionRegister>(&register_params.clone().into()).await;
         let registered = match (first_attempt, register_params.for_older_daemon()) {
             (Err(fault), Some(older)) if fault.code == Code::InvalidRequest => {
-                link.call::<call::SessionRegister>(&older).await?
+                link.call::<call::SessionRegister>(&older.into()).await?
             }
             (first_attempt, _) => first_attempt?,
         };

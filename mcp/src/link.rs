@@ -357,11 +357,11 @@ impl McpDaemonLink {
             self.options.cwd.as_deref(),
             &self.options.channels,
         );
-        let first_attempt = client.call::<SessionRegister>(&register).await;
+        let first_attempt = client.call::<SessionRegister>(&register.clone().into()).await;
         let registered = match (first_attempt, register.for_older_daemon()) {
             // The programs were upgraded, and the daemon was not restarted yet.
             (Err(error), Some(older)) if error.code() == Code::InvalidRequest => {
-                client.call::<SessionRegister>(&older).await?
+                client.call::<SessionRegister>(&older.into()).await?
             }
             (first_attempt, _) => first_attempt?,
         };
@@ -373,7 +373,7 @@ impl McpDaemonLink {
             session_file.registration(SessionState::Idle)
         }) {
             // If this fails, the conversation's next hook or call registers it.
-            let _ = client.call::<SessionRegister>(&register).await;
+            let _ = client.call::<SessionRegister>(&register.into()).await;
         }
         client.call::<EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         if let Some(Some(session_file)) = self.session_file.get() {

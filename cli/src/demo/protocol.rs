@@ -61,7 +61,7 @@ impl DemoParticipant {
             state: Some(SessionState::Idle),
             ..Register::new(key.clone(), ClientKind::parse("demo")?)
         };
-        let registered = self.call::<call::SessionRegister>(&register_params).await?;
+        let registered = self.call::<call::SessionRegister>(&register_params.into()).await?;
         self.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         self.key = Some(key);
         registered

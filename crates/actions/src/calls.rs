@@ -178,7 +178,7 @@ pub async fn register_mailbox(
     client: &Client,
     mailbox: &Register,
 ) -> Result<SessionKey, ClientError> {
-    Ok(client.call::<call::SessionRegister>(mailbox).await?.key)
+    Ok(client.call::<call::SessionRegister>(&mailbox.clone().into()).await?.key)
 }
 
 /// Sends a text. `key` makes a repeated call send nothing.

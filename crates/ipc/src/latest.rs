@@ -27,6 +27,7 @@ pub use crate::params::conv::search::Search;
 pub use crate::params::conv::subscribe::Subscribe;
 pub use crate::params::msg::send::Send;
 pub use crate::params::news::list_news::ListNews;
+pub use crate::params::session::register::Register;
 pub use crate::params::worker::start::Start;
 pub use cause::Cause;
 pub use chat::{

@@ -44,6 +44,12 @@ impl ProcessIdentity {
             .is_some_and(|found| found.process == *self && !found.is_zombie)
     }
 
+    /// Returns the id of its process session, which `setsid` changes. It is always 0 on Windows.
+    #[must_use]
+    pub fn session_id(&self) -> Option<u32> {
+        SystemProcessTable.entry(self.pid).map(|found| found.session)
+    }
+
     /// Returns the path of its executable.
     #[must_use]
     pub fn program(&self) -> Option<PathBuf> {

@@ -9,6 +9,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
 use messaging_harness::session_file::worker::WorkerSessionFile;
 use messaging_ipc::current::call::Call;
+use messaging_ipc::params::session::ProxiedClient;
 use messaging_runtime::clock::{SystemClock, wall};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, watch};
@@ -102,7 +103,7 @@ pub(crate) struct ScpEndpointLiveState {
     /// The presence that was last reported to watchers.
     pub(crate) told: Option<ScpPresence>,
     /// What the daemon was last told about its process.
-    pub(crate) process_tags: Vec<String>,
+    pub(crate) reported_client: ProxiedClient,
     /// Whether it has a rule that only this server enforces.
     pub(crate) has_server_rules: bool,
     pub(crate) session_file: Option<WorkerSessionFile>,

@@ -105,9 +105,12 @@ pub(crate) async fn hello(
         // The file may have changed, and decides which processes are confined.
         native::sync_session_files(broker).await?;
     }
-    let (binding, token) =
-        bind(broker, &ScpClientProcess::of(broker, connection.pid), params).await?;
+    let client = ScpClientProcess::of(broker, connection.pid);
+    let (binding, token) = bind(broker, &client, params).await?;
     let ScpEndpointBinding { endpoint: id, mode, is_counted } = binding.clone();
+    if mode == ScpConnectionMode::Full {
+        client.record_connection(&broker.endpoint(&id)?)?;
+    }
     if mode != ScpConnectionMode::Observer {
         link::register(broker, &id).await?;
         broker.touch(&id);

@@ -6,16 +6,17 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use messaging_client::{Client, Socket};
+use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_core::presence::TASKS;
 use messaging_harness::session_file::SessionFileRecord;
 use messaging_harness::session_file::worker::WorkerSessionFile;
 use messaging_ipc::current::call as ipc;
 use messaging_ipc::event::Event;
+use messaging_ipc::latest;
 use messaging_ipc::params::inbox::ListItems;
-use messaging_ipc::params::session::{HostLocation, Register};
+use messaging_ipc::params::session::{HostLocation, ProcessRef, ProxiedClient, Register};
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::scalars::{Count, List, SessionKey, Str};
+use messaging_ipc::scalars::{Count, SessionKey};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, SessionTier};
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::clock::wall;
@@ -131,8 +132,20 @@ pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpParti
 }
 
 async fn send_registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<SessionName> {
-    let registered = broker.call::<ipc::SessionRegister>(&build_registration(broker, row)?).await?;
-    broker.with_live_state(&row.id, |live| live.process_tags = process_tags(row));
+    let link = broker.daemon_link()?;
+    let client = describe_client(broker, row);
+    let mut params = latest::Register::from(build_registration(broker, row)?);
+    params.proxied = (!row.is_human()).then_some(client);
+
+    let registered = match link.client.call::<ipc::SessionRegister>(&params).await {
+        // The programs were upgraded, and the daemon was not restarted yet.
+        Err(error) if error.code() == Code::InvalidRequest => {
+            params.proxied = None;
+            link.client.call::<ipc::SessionRegister>(&params).await?
+        }
+        first_attempt => first_attempt?,
+    };
+    broker.with_live_state(&row.id, |live| live.reported_client = client);
     Ok(registered.name)
 }
 
@@ -141,7 +154,8 @@ pub(crate) async fn report_changed_processes(broker: &ScpBroker) -> ScpResult<()
     for row in broker.endpoints(|row| row.is_present) {
         let is_held = broker.daemon_link()?.held.borrow().contains(&row.id);
         if is_held
-            && broker.with_live_state(&row.id, |live| live.process_tags != process_tags(&row))
+            && broker.with_live_state(&row.id, |live| live.reported_client)
+                != describe_client(broker, &row)
         {
             send_registration(broker, &broker.endpoint(&row.id)?).await?;
         }
@@ -151,18 +165,17 @@ pub(crate) async fn report_changed_processes(broker: &ScpBroker) -> ScpResult<()
 
 /// Describes an endpoint's process to the daemon, which sees only this server's.
 /// Spec: §8.2 "Sessions"
-fn process_tags(row: &ScpParticipant) -> Vec<String> {
-    let tag =
-        |name: &str, process: ProcessIdentity| format!("@{name}:{}:{}", process.pid, process.start);
-    let mut tags = vec!["@proxy".to_owned()];
-    tags.extend(row.started_by.map(|process| tag("by", process)));
+fn describe_client(broker: &ScpBroker, row: &ScpParticipant) -> ProxiedClient {
+    let to_ref = |ProcessIdentity { pid, start }| ProcessRef { pid, start };
+    let mut client = ProxiedClient::default();
+    client.started_by = row.started_by.map(to_ref);
 
-    if let Some(process) = row.verified_process().filter(|_| !row.is_subagent()) {
-        tags.push(tag("in", process));
-        tags.extend(row.scope.map(|_| "@scoped".to_owned()));
-        tags.extend(row.has_server_limits.then(|| "@rules".to_owned()));
+    if let Some(process) = crate::origin::process_of(broker, row).filter(|_| !row.is_subagent()) {
+        client.process = Some(to_ref(process));
+        client.scope = row.scope;
+        client.has_rules = row.has_server_limits;
     }
-    tags
+    client
 }
 
 fn build_registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<Register> {
@@ -173,9 +186,7 @@ fn build_registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<Reg
         row.parent.as_ref().filter(|id| *id != HUMAN).map(|id| broker.endpoint(id)).transpose()?;
     // A worker already got its parent and scope from `worker.spawn`.
     let needs_place = row.keeper.is_none();
-    let features = std::iter::once(TASKS.to_owned()).chain(process_tags(row));
     Ok(Register {
-        features: Some(List::new(features.map(Str::new).collect::<Result<_, _>>()?)?),
         name: Some(row.handle.clone()),
         folder: row.cwd.as_deref().and_then(HostLocation::parse),
         scope: if needs_place { row.scope } else { None },

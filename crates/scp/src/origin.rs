@@ -44,6 +44,24 @@ impl<'a> ScpClientProcess<'a> {
         row.claimed_process = self.processes().skip(1).find(is_claimed);
     }
 
+    /// Records the client in an endpoint that has no confirmed process, so that its limits have one to follow.
+    pub(crate) fn record_connection(&self, row: &ScpParticipant) -> ScpResult<()> {
+        let has_process = row.verified_process().is_some()
+            || row.connected_from.is_some_and(|process| process.is_running());
+        let Some(client) = self.processes().next().filter(|_| !has_process && !row.is_human())
+        else {
+            return Ok(());
+        };
+
+        // The program that started this server is the person's.
+        let started_server = ProcessAncestry::current()
+            .is_some_and(|server| server.ancestors.iter().any(|(process, _)| *process == client));
+        if started_server {
+            return Ok(());
+        }
+        self.broker.update_endpoint(&row.id, |row| row.connected_from = Some(client))
+    }
+
     /// Returns the nearest process of a native agent or of another endpoint, below which the client claims `row`.
     pub(crate) async fn starting_agent(
         &self,
@@ -67,8 +85,13 @@ impl<'a> ScpClientProcess<'a> {
 
     /// Returns the worker or scoped endpoint in whose process the client runs. The client cannot leave that endpoint's tree.
     pub(crate) fn confining_endpoint(&self) -> Option<ScpParticipant> {
-        let endpoint_of_process =
-            |process| closest_to_root(self.broker, |row| row.verified_process() == Some(process));
+        let endpoint_of_process = |process| {
+            closest_to_root(self.broker, |row| {
+                row.verified_process().or(row.connected_from) == Some(process)
+            })
+            .filter(|row| process_of(self.broker, row).is_some())
+            .or_else(|| closest_to_root(self.broker, |row| row.verified_process() == Some(process)))
+        };
         self.processes().find_map(endpoint_of_process).filter(|row| {
             row.scope.is_some()
                 || !row.caps.is_empty()
@@ -107,6 +130,16 @@ impl<'a> ScpClientProcess<'a> {
         }
         self.check(row)
     }
+}
+
+/// Returns the process that an endpoint's limits follow: the one that it named, or else its client,
+/// unless that also serves an endpoint outside this one's tree.
+pub(crate) fn process_of(broker: &ScpBroker, row: &ScpParticipant) -> Option<ProcessIdentity> {
+    let serves_only_its_tree = |client: &ProcessIdentity| {
+        let served = broker.endpoints(|other| other.connected_from == Some(*client));
+        served.iter().all(|other| broker.is_in_subtree(other, &row.id))
+    };
+    row.verified_process().or_else(|| row.connected_from.filter(serves_only_its_tree))
 }
 
 /// Returns the process id in a key of the form `pid:<pid>[:<start time>]`.

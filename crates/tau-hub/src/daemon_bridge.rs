@@ -174,7 +174,7 @@ impl TauDaemonBridge<'_> {
                 true
             }
             Code::UnknownSession => {
-                self.client.call::<call::SessionRegister>(&(hub.mailbox)()?).await?;
+                self.client.call::<call::SessionRegister>(&(hub.mailbox)()?.into()).await?;
                 false
             }
             // The person's mailbox is full.

@@ -128,9 +128,12 @@ fn client_ancestry(stream: &LocalStream, services: &RunningServices) -> ClientPr
         return ClientProcessAncestry { service, ..ClientProcessAncestry::default() };
     };
     let id = |process: ProcessIdentity| ProcessId { pid: process.pid, start: process.start };
+    let host = ancestry.agents_host();
     ClientProcessAncestry {
         process: Some(id(ancestry.me)),
-        host: ancestry.agents_host().map(id),
+        host: host.map(id),
+        shares_hosts_session: host
+            .is_some_and(|host| host.session_id() == ancestry.me.session_id()),
         is_typed: ancestry.is_typed(),
         // This cannot be detected on Windows.
         has_terminal: cfg!(unix) && ancestry.me.reads_terminal(),

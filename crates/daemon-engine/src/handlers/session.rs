@@ -5,11 +5,10 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_ipc::error::Reason;
+use messaging_ipc::latest::Register;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::params::session::{
-    CheckCaller, Host, Register, RegisterGuest, ResetSession, Update,
-};
+use messaging_ipc::params::session::{CheckCaller, Host, RegisterGuest, ResetSession, Update};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::session::{CheckedCaller, Registered};
 use messaging_ipc::scalars::{List, Nullable, Str};
@@ -59,6 +58,7 @@ pub(super) fn register(
     let conversation = params.conversation.clone();
     let parent = params.parent.as_ref().map(sessions::key_hash).transpose()?;
     let scope = params.scope;
+    let proxied = params.proxied;
     let state = if hooks == Some(true) { params.state } else { None };
 
     let mut options = session_options(params)?;
@@ -66,7 +66,14 @@ pub(super) fn register(
         worker_tree_position(cx.tx, &engine.ipc.process_ancestry(call.conn()).ancestors)?;
     // Under a host, a ticket gives the name.
     if ticket.is_none() {
-        sessions::origin::trace(cx.tx, &mut engine.ipc, call.conn(), known.as_ref(), &mut options)?;
+        sessions::origin::trace(
+            cx.tx,
+            &mut engine.ipc,
+            call.conn(),
+            known.as_ref(),
+            proxied,
+            &mut options,
+        )?;
     }
     // A client that runs under a worker or a scoped endpoint cannot choose another parent.
     if options.tree.parent.is_none()
@@ -86,6 +93,10 @@ pub(super) fn register(
     let origin = options.origin.clone();
     let registered = sessions::register(cx, options)?;
     let row = registered.row;
+    for (session, scope) in sessions::origin::sessions_to_narrow(cx.tx, &row, &origin)? {
+        super::scope::change(cx.tx, session, scope)?;
+        engine.presence.mark_changed();
+    }
     session_origins::set(cx.tx, row.id, &origin)?;
     engine.ipc.bind_session(call.conn(), key.clone(), &row);
 

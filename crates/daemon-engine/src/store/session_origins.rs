@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::SessionName;
+use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +25,14 @@ pub(crate) struct SessionOrigin {
     pub(crate) process: Option<StoredProcess>,
     /// The number of processes between that one and the agent's server.
     pub(crate) depth: usize,
+    /// Whether the server is in the process session of its harness.
+    pub(crate) shares_hosts_session: bool,
+    /// Whether a hook registered it under a name that no server of the harness has asked for yet.
+    pub(crate) awaits_server: bool,
+    /// Its client's process and that one's ancestors.
+    pub(crate) ancestry: Vec<StoredProcess>,
+    /// The widest scope for the other sessions of its process, by its proxy's last report.
+    pub(crate) process_scope: Option<WorkerScope>,
     /// The process of the agent that started it, as its proxy reported.
     pub(crate) started_by: Option<StoredProcess>,
     /// Whether a proxy, such as the SCP server, registered it for another process.

@@ -58,6 +58,8 @@ pub struct ClientProcessAncestry {
     /// The program that runs the agent, if the client is an agent's server or hook: the nearest
     /// ancestor that is not a shell, or the client itself if a person started it in a terminal.
     pub host: Option<ProcessId>,
+    /// Whether the client is in the process session of `host`.
+    pub shares_hosts_session: bool,
     /// Whether the client is a command that a person typed in a terminal.
     pub is_typed: bool,
     /// Whether the client was found to read from a terminal.

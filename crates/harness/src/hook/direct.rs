@@ -105,7 +105,7 @@ fn unregister(mut daemon: Blocking, session_file: &LoadedSessionFile) -> Option<
     daemon.set_deadline(Instant::now() + CALLS);
     let register_params =
         Register { hooks: Some(false), ..session_file.record.registration(SessionState::Idle)? };
-    daemon.call::<SessionRegister>(&register_params).ok()?;
+    daemon.call::<SessionRegister>(&register_params.clone().into()).ok()?;
     // The server's own session stays, for the next conversation.
     if session_file.record.beside.is_some() {
         daemon.call::<SessionUnregister>(&KeyOnly { key: register_params.key }).ok()?;
@@ -119,5 +119,5 @@ pub(crate) fn session_name(place: &Place, session_file: &LoadedSessionFile) -> O
     let register_params = session_file
         .record
         .registration(session_state(read_unlocked(&session_file.shown).turn.is_running()))?;
-    Some(daemon.call::<SessionRegister>(&register_params).ok()?.name)
+    Some(daemon.call::<SessionRegister>(&register_params.into()).ok()?.name)
 }

@@ -32,7 +32,7 @@ impl<'a> HookDaemonSession<'a> {
         session_file: &'a LoadedSessionFile,
         register: &Register,
     ) -> Option<Self> {
-        let registered = daemon.call::<SessionRegister>(register).ok()?;
+        let registered = daemon.call::<SessionRegister>(&register.clone().into()).ok()?;
         window::record_in_hook(session_file, &registered.name);
         Some(Self { daemon, session_file, registered })
     }

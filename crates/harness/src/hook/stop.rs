@@ -279,7 +279,7 @@ impl HookHandler<'_> {
                 }
                 let idle_registration =
                     self.registration(session.session_file, SessionState::Idle)?;
-                session.daemon.call::<SessionRegister>(&idle_registration).ok()?;
+                session.daemon.call::<SessionRegister>(&idle_registration.into()).ok()?;
                 page.released.mark
             }
         };

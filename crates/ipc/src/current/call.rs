@@ -30,6 +30,7 @@ macro_rules! current {
     (RequestAnswer) => { successor!(RequestAnswer: latest::AnswerRequest => latest::Answered); };
     (RequestList) => { successor!(RequestList: latest::ListRequests => results::request::Requests); };
     (Search) => { successor!(Search: latest::Search => latest::Hits); };
+    (SessionRegister) => { successor!(SessionRegister: latest::Register => results::session::Registered); };
     (WorkerList) => { successor!(WorkerList: params::worker::ListWorkers => latest::Workers); };
     (WorkerReport) => { successor!(WorkerReport: params::worker::Report => latest::Reported); };
     (WorkerStart) => { successor!(WorkerStart: latest::Start => results::worker::OneWorker); };
@@ -135,6 +136,7 @@ mod tests {
             "RelayUrl" => "wss://relay.example",
             "SessionAddress" => "bob/api@desk",
             "Conversation" | "Room" => "dm:bob",
+            "HostLocation" => "/src",
             "Target" => "bob",
             "Email" => "bob@example.org",
             "StoredFile" => {

@@ -51,69 +51,103 @@ impl ResetSession {
     }
 }
 
-/// Registers a new session or resumes an existing one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+crate::latest::grown_params! {
+    /// Registers a new session or resumes an existing one.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+    #[serde(deny_unknown_fields)]
+    pub struct Register {
+        /// The session's key, made by the client.
+        pub key: SessionKey,
+        /// The kind of client.
+        pub agent: ClientKind,
+        /// The requested name. Defaults to the agent's kind. A suffix is added if the name is taken.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub name: Option<SessionName>,
+        /// How the session receives messages. Defaults to `pull`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub tier: Option<SessionTier>,
+        /// Idle or busy; `idle` when left out.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub state: Option<SessionState>,
+        /// The repository it works in.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub repo: Option<Str<0, PRESENCE_TEXT>>,
+        /// The branch.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub branch: Option<Str<0, PRESENCE_TEXT>>,
+        /// What it is doing.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub doing: Option<Str<0, PRESENCE_TEXT>>,
+        /// The session's capabilities. Defaults to `["tasks"]`, or to none for `cli`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub features: Option<List<Str<1, FEATURE_CHARS>, 0, FEATURES>>,
+        /// The host through which the daemon can wake the session.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub host: Option<Host>,
+        /// The session ticket of a Jelly host.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub ticket: Option<Secret<{ 2 * TICKET_CHARS }>>,
+        /// The working folder, which never leaves the device. Only a session in the same folder can
+        /// take over this session's name and inbox. If omitted, an existing session keeps its folder.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub folder: Option<HostLocation>,
+        /// The channels whose chat messages count as the session's news. If omitted, an existing
+        /// session keeps its channels.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub channels: Option<List<ChannelName, 0, 256>>,
+        /// Whether the harness's hooks show the session its news and call `news.settle`. If so,
+        /// receipts are not sent until that call. If omitted, the setting is kept until no client is
+        /// attached to the session. `false` also ends the conversation's pending `news.wait` call.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub hooks: Option<bool>,
+        /// The key of another session. Connections attached to that session are attached to this one
+        /// too.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub beside: Option<SessionKey>,
+        /// The harness's id for a worker's conversation, used by `spawn --resume`. Only the first id
+        /// reported is kept.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub conversation: Option<Printable<1, 128>>,
+        /// The key of a new session's parent. The new session's scope is at most the parent's.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub parent: Option<SessionKey>,
+        /// Whom a new session may exchange messages with.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub scope: Option<crate::shapes::WorkerScope>,
+    }
+    mod register adds {
+        /// The client for which a proxy, such as the SCP server, registers the session. It counts
+        /// only on the admin socket, outside an agent's shell.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub proxied: Option<ProxiedClient>,
+    }
+}
+
+/// A proxy's client, whose process the daemon cannot see.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-pub struct Register {
-    /// The session's key, made by the client.
-    pub key: SessionKey,
-    /// The kind of client.
-    pub agent: ClientKind,
-    /// The requested name. Defaults to the agent's kind. A suffix is added if the name is taken.
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ProxiedClient {
+    /// The process that runs the agent.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub name: Option<SessionName>,
-    /// How the session receives messages. Defaults to `pull`.
+    pub process: Option<ProcessRef>,
+    /// The process of the agent that started it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub tier: Option<SessionTier>,
-    /// Idle or busy; `idle` when left out.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub state: Option<SessionState>,
-    /// The repository it works in.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub repo: Option<Str<0, PRESENCE_TEXT>>,
-    /// The branch.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub branch: Option<Str<0, PRESENCE_TEXT>>,
-    /// What it is doing.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub doing: Option<Str<0, PRESENCE_TEXT>>,
-    /// The session's capabilities. Defaults to `["tasks"]`, or to none for `cli`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub features: Option<List<Str<1, FEATURE_CHARS>, 0, FEATURES>>,
-    /// The host through which the daemon can wake the session.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub host: Option<Host>,
-    /// The session ticket of a Jelly host.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ticket: Option<Secret<{ 2 * TICKET_CHARS }>>,
-    /// The working folder, which never leaves the device. Only a session in the same folder can
-    /// take over this session's name and inbox. If omitted, an existing session keeps its folder.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub folder: Option<HostLocation>,
-    /// The channels whose chat messages count as the session's news. If omitted, an existing
-    /// session keeps its channels.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub channels: Option<List<ChannelName, 0, 256>>,
-    /// Whether the harness's hooks show the session its news and call `news.settle`. If so,
-    /// receipts are not sent until that call. If omitted, the setting is kept until no client is
-    /// attached to the session. `false` also ends the conversation's pending `news.wait` call.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub hooks: Option<bool>,
-    /// The key of another session. Connections attached to that session are attached to this one
-    /// too.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub beside: Option<SessionKey>,
-    /// The harness's id for a worker's conversation, used by `spawn --resume`. Only the first id
-    /// reported is kept.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub conversation: Option<Printable<1, 128>>,
-    /// The key of a new session's parent. The new session's scope is at most the parent's.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub parent: Option<SessionKey>,
-    /// Whom a new session may exchange messages with.
+    pub started_by: Option<ProcessRef>,
+    /// The agent's present scope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<crate::shapes::WorkerScope>,
+    /// Whether it has rules that only the proxy enforces.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_rules: bool,
+}
+
+impl Params for register::Register {
+    fn check(&self) -> Result<(), &'static str> {
+        Register::from(self.clone()).check()
+    }
 }
 
 impl Register {

@@ -98,7 +98,9 @@ async fn tell_sender(
 /// Tells the daemon which processes are limited.
 pub(crate) async fn sync_session_files(broker: &ScpBroker) -> ScpResult<()> {
     let has_process = |row: &ScpParticipant| {
-        row.verified_process().is_some_and(|process| row.is_present || process.is_running())
+        row.verified_process()
+            .or(row.connected_from)
+            .is_some_and(|process| row.is_present || process.is_running())
     };
     let needs_peers = broker.has_rules() && !broker.endpoints(has_process).is_empty();
     let fleet = if needs_peers { Some(ScpPeerList::fetch(broker).await?) } else { None };

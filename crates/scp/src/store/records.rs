@@ -45,6 +45,8 @@ pub(crate) struct ScpParticipant {
     pub(crate) claimed_process: Option<ProcessIdentity>,
     /// The process that `process` names, if it is the client itself or a subagent's root.
     pub(crate) client: Option<ProcessIdentity>,
+    /// The process that connected as this endpoint, if the kernel confirmed no `process`.
+    pub(crate) connected_from: Option<ProcessIdentity>,
     /// The nearest process of another agent, among its client and that client's ancestors.
     pub(crate) started_by: Option<ProcessIdentity>,
     /// Whether lists or the policy limit it. This is kept up to date only while its process runs.
@@ -100,6 +102,7 @@ impl ScpParticipant {
             process: None,
             claimed_process: None,
             client: None,
+            connected_from: None,
             started_by: None,
             has_server_limits: false,
             parent: None,

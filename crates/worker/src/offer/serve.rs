@@ -86,7 +86,7 @@ async fn serve(place: Place, name: &SessionName, offer: &OfferConfig) -> Result<
         doing: Str::cut(&format!("starts a {} worker for each task", offer.harness)),
         ..Register::new(offer.key.clone(), ClientKind::parse(OFFER_CLIENT)?)
     };
-    client.call::<call::SessionRegister>(&register).await?;
+    client.call::<call::SessionRegister>(&register.into()).await?;
     client.call::<call::EventsSubscribe>(&KeyOnly { key: offer.key.clone() }).await?;
     let server = OfferServer { client, place, name, offer };
     let mut next_expiry = Instant::now();

@@ -2,6 +2,7 @@
 //! Spec: §8.2 "Sessions"
 
 use messaging_core::code::Code;
+use messaging_ipc::params::session::{ProcessRef, ProxiedClient};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, StoreReader};
 
@@ -10,7 +11,7 @@ use crate::clients::ipc::IpcConnections;
 use crate::clients::lineage;
 use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, SessionOrigin, StoredProcess};
-use crate::store::sessions::{self, SessionRow};
+use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::turn::ctx::{CallError, CallResult};
 use crate::turn::input::{ConnId, ProcessId, SocketTier};
 
@@ -25,6 +26,7 @@ pub(crate) fn trace(
     ipc: &mut IpcConnections,
     conn: ConnId,
     known: Option<&SessionRow>,
+    proxied: Option<ProxiedClient>,
     options: &mut NewSessionOptions,
 ) -> CallResult<()> {
     let client = ipc.process_ancestry(conn);
@@ -37,11 +39,12 @@ pub(crate) fn trace(
     }
 
     if !is_agent_socket
-        && options.features.iter().any(|feature| feature == "@proxy")
+        && let Some(proxied) = proxied
         && !ipc.is_in_agents_shell(conn)
         && !client.process.is_some_and(|process| ipc.is_agent_process(&process))
     {
-        let is_limited = trace_proxied(view, options)?;
+        trace_proxied(view, proxied, &mut options.origin)?;
+        let is_limited = proxied.has_rules || proxied.scope.is_some();
         // A limited endpoint's children must not count as the person. The proxy itself has to.
         if let Some((pid, start)) =
             options.origin.process.filter(|process| is_limited && !processes.contains(process))
@@ -78,16 +81,68 @@ pub(crate) fn trace(
             .position(|process| Some(*process) == host)
             .map(|index| index.saturating_sub(1))
     };
-    agents.retain(|agent| agent.1.process != host || !is_other_window(agent, depth, options));
+    let is_hook = options.hooks.is_some();
+    let is_new = !is_open || options.origin.awaits_server;
+    // Any command can say that it is a hook, so it must use the name of one of the harness's servers.
+    let is_windows_hook = options.origin.process == host
+        || (!is_new && options.origin.choosers.is_empty())
+        || agents.iter().any(|(row, origin)| {
+            origin.process == host
+                && (row.name == options.name || row.wished.as_ref() == Some(&options.name))
+        });
+    options.origin.shares_hosts_session = client.shares_hosts_session && !is_hook;
+    agents.retain(|agent| {
+        let is_window =
+            if is_hook { is_windows_hook } else { is_other_window(agent, depth, options) };
+        agent.1.process != host || !is_window
+    });
 
-    let is_in_hosts_shell = !is_open && agents.iter().any(|(_, origin)| origin.process == host);
-    options.origin.process =
-        if is_in_hosts_shell { client.process.map(stored) } else { depth.and(host) };
-    options.origin.depth = depth.unwrap_or_default();
-    if !is_open {
-        add_choosers(view, &agents, &mut options.origin)?;
+    let origin = &mut options.origin;
+    let is_in_hosts_shell = (is_new || !origin.choosers.is_empty())
+        && agents.iter().any(|(_, other)| other.process == host);
+    origin.process = if is_in_hosts_shell { client.process.map(stored) } else { depth.and(host) };
+    origin.depth = depth.unwrap_or_default();
+    if is_new {
+        // A window's hook may run before its server has registered.
+        if origin.awaits_server
+            && !is_hook
+            && host.is_some_and(|host| origin.ancestry.contains(&host))
+        {
+            origin.choosers.clear();
+        }
+        origin.awaits_server = is_hook && is_in_hosts_shell;
+        origin.ancestry = processes;
+        add_choosers(view, &agents, origin)?;
     }
     Ok(())
+}
+
+/// Lists the sessions that an endpoint's process registered before the endpoint got its present
+/// limit, each with the scope to which it must be narrowed. Call it before `origin` is stored.
+pub(crate) fn sessions_to_narrow(
+    view: &StoreReader<'_>,
+    endpoint: &SessionRow,
+    origin: &SessionOrigin,
+) -> Result<Vec<(SessionId, WorkerScope)>, StoreError> {
+    let mut found = Vec::new();
+    let (Some(process), Some(scope)) = (origin.process, origin.process_scope) else {
+        return Ok(found);
+    };
+    // A repeated report must not undo the person's widening.
+    if session_origins::get(view, endpoint.id)? == *origin {
+        return Ok(found);
+    }
+
+    for row in sessions::open(view)? {
+        let other = session_origins::get(view, row.id)?;
+        // Ancestry alone would let an endpoint limit the person's open windows, by naming their terminal.
+        let is_below = other.process == Some(process)
+            || (other.ancestry.contains(&process) && other.choosers.contains(&endpoint.name));
+        if is_below && !other.is_proxied && row.tree.scope.unwrap_or(WorkerScope::Team) > scope {
+            found.push((row.id, scope));
+        }
+    }
+    Ok(found)
 }
 
 /// Whether a harness itself started a further session: in the same way as this agent's server, and not under a second name for a running agent's folder.
@@ -100,35 +155,31 @@ fn is_other_window(
         && row.folder.is_some()
         && row.folder == options.folder
         && row.wished.as_ref() != Some(&options.name);
-    options.hooks.is_some() || (depth <= Some(origin.depth) && !is_second_name)
+    // A shell that became the server with `exec` keeps the process session that its harness gave it.
+    let has_left_session = origin.shares_hosts_session && !options.origin.shares_hosts_session;
+    depth <= Some(origin.depth) && !is_second_name && !has_left_session
 }
 
-/// Takes the origin from the tags among a proxy's features. Returns whether its client is limited.
+/// Takes the origin from a proxy's description of its client.
 fn trace_proxied(
     view: &StoreReader<'_>,
-    options: &mut NewSessionOptions,
-) -> Result<bool, StoreError> {
-    let tags: Vec<_> =
-        options.features.extract_if(.., |feature| feature.starts_with('@')).collect();
-    let has_tag = |name: &str| tags.iter().any(|tag| tag == name);
-    let process_at = |prefix: &str| {
-        let (pid, start) = tags.iter().find_map(|tag| tag.strip_prefix(prefix))?.split_once(':')?;
-        Some((pid.parse().ok()?, start.parse().ok()?))
-    };
-
-    let origin = &mut options.origin;
+    client: ProxiedClient,
+    origin: &mut SessionOrigin,
+) -> Result<(), StoreError> {
+    let stored = |process: ProcessRef| (process.pid, process.start);
     origin.is_proxied = true;
-    origin.has_proxy_rules = has_tag("@rules");
-    origin.process = process_at("@in:");
+    origin.has_proxy_rules = client.has_rules;
+    origin.process = client.process.map(stored);
+    origin.process_scope = if client.has_rules { Some(WorkerScope::None) } else { client.scope };
 
     // A proxy keeps the key when the name gets a new holder.
-    let started_by = process_at("@by:");
+    let started_by = client.started_by.map(stored);
     if origin.started_by != started_by {
         origin.started_by = started_by;
         origin.choosers.clear();
         add_choosers(view, &agents_of(view, started_by.as_slice(), None)?, origin)?;
     }
-    Ok(origin.has_proxy_rules || has_tag("@scoped"))
+    Ok(())
 }
 
 /// Lists the agents that run in these processes, in the same order.

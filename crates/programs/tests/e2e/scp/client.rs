@@ -77,8 +77,13 @@ impl ScpTestServer {
     /// Returns a shell script that becomes a client process. It sends each list of requests on a
     /// connection of its own, and prints the responses. `pid:OWN` gets its process id, and `pid:SHELL` its parent's.
     pub(crate) fn probe(&self, connections: &Value) -> String {
+        self.probe_at(&self.socket, connections)
+    }
+
+    /// Does as [`probe`](Self::probe), at another socket of this device.
+    pub(super) fn probe_at(&self, socket: &Path, connections: &Value) -> String {
         let file = self.socket.with_file_name("probe.json");
-        std::fs::write(&file, json!([self.socket, connections]).to_string()).unwrap();
+        std::fs::write(&file, json!([socket, connections]).to_string()).unwrap();
         let file = file.display();
         let tests = std::env::current_exe().unwrap();
         let test = "--exact scp::client::probe --ignored --nocapture";
@@ -96,6 +101,10 @@ fn probe() {
     let (socket, connections): (PathBuf, Vec<Vec<Value>>) = serde_json::from_str(&orders).unwrap();
     let converse = |requests: Vec<Value>| {
         let mut stream = BufReader::new(UnixStream::connect(&socket).unwrap());
+        if socket.ends_with("agent.sock") {
+            // Skip the daemon's greeting.
+            stream.read_line(&mut String::new()).unwrap();
+        }
         for request in requests {
             writeln!(stream.get_mut(), "{request}").unwrap();
             let mut response = String::new();

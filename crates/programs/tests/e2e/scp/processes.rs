@@ -37,16 +37,18 @@ fn write_claiming_script(server: &ScpTestServer, path: &Path, mut claim: Value) 
 
 #[test]
 fn limited_endpoint_gains_nothing_by_a_second_name() {
-    for rule in [
+    let rules = [
         json!({"match": "boxed", "send_to": []}),
         json!({"match": "boxed", "accept_from": []}),
         json!({"match": "boxed", "scope": "none"}),
-    ] {
+    ];
+    let keys = [Some("pid:OWN:start"), None];
+    for (rule, process) in rules.iter().flat_map(|rule| keys.map(|key| (rule, key))) {
         let (_house, alice, server) = alone();
         let _web = server.claim("web");
         write_policy(&alice, json!({"rules": [rule]}));
 
-        let first = json!({"claim": {"handle": "boxed", "process": "pid:OWN:start"}});
+        let first = json!({"claim": {"handle": "boxed", "process": process}});
         let script = prober(&server, &[first, json!({"claim": {"handle": "second"}})]);
         std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
 
@@ -56,7 +58,7 @@ fn limited_endpoint_gains_nothing_by_a_second_name() {
         assert_eq!(
             person.call("why", json!({"from": pair[0], "to": pair[1]}))["allowed"],
             false,
-            "{rule}"
+            "{rule} {process:?}"
         );
     }
 }
@@ -84,17 +86,39 @@ fn limited_endpoint_gains_nothing_by_starting_an_mcp_server() {
 }
 
 #[test]
+fn later_limit_reaches_a_server_that_the_endpoint_has_started() {
+    let (house, alice, server) = alone();
+    let _web = alice.agent("web");
+    let mut person = server.hello(json!({"human": true, "tty": true}));
+    let (mut harness, mut outer) = MockHarness::start(&house, &alice, "outer");
+
+    for rules in [json!({"endpoint": "a", "scope": "none"}), json!({"endpoint": "b", "out": []})] {
+        let script = house.path().join(rules["endpoint"].as_str().unwrap());
+        write_claiming_script(&server, &script, json!({"handle": rules["endpoint"]}));
+        let mut second =
+            start_server(&house, &mut harness, &format!("./claude {}", script.display()));
+        assert_eq!(refusal(&mut second, "alice/web"), None);
+
+        person.call("rules_set", rules.clone());
+        assert_eq!(refusal(&mut second, "alice/web").as_deref(), Some("forbidden"), "{rules}");
+    }
+    assert_eq!(refusal(&mut outer, "alice/web"), None);
+}
+
+#[test]
 fn list_admits_no_name_that_an_unlisted_agent_chose() {
     let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     let _api = bob.agent_known_to(&alice, "bob/api@desk");
     let (mut harness, mut docs) = MockHarness::start(&house, &alice, "docs");
     docs.call("contacts", json!({}));
-    alice.ok(&["grant", "set", "bob", "--agents", "a,b,c,window", "--yes"]);
+    alice.ok(&["grant", "set", "bob", "--agents", "a,b,c,d,window", "--yes"]);
 
     let commands = [
         "sh -c 'cd ..; messaging-mcp --name a; true'",
         "./claude -c 'cd ..; messaging-mcp --name b; true'",
         "sh -c 'exec messaging-mcp --name c'",
+        #[cfg(target_os = "linux")]
+        "setsid sh -c 'cd /; exec messaging-mcp --name d'",
     ];
     let mut chosen = commands.map(|command| start_server(&house, &mut harness, command));
     for agent in &mut chosen {
@@ -150,4 +174,27 @@ fn unlisted_agent_takes_over_no_listed_window_or_endpoint() {
     let printed = harness.shell(&prober(&server, &[claim("till"), claim("free")])).stdout;
     assert_eq!(outcomes(&printed), "me/till-2:open\nme/free:open\n");
     api.send_until("alice/free@laptop", "x", "rejected");
+}
+
+#[test]
+fn hook_counts_as_a_window_only_under_the_name_of_a_server() {
+    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let _api = bob.agent_known_to(&alice, "bob/api@desk");
+    let server = ScpTestServer::start(&alice, "kyora-relay/1");
+    let (mut harness, mut docs) = MockHarness::start(&house, &alice, "docs");
+    docs.call("contacts", json!({}));
+    alice.ok(&["grant", "set", "bob", "--agents", "shop,docs-2", "--yes"]);
+
+    for (name, expected) in [("shop", "forbidden"), ("shop", "forbidden"), ("docs", "envelopeId")] {
+        let key = name.repeat(8);
+        let register = json!({"key": key, "agent": "codex", "name": name, "hooks": true});
+        let send = json!({"key": key, "to": "bob/api", "parts": [{"text": "x"}]});
+        let calls = [("session.register", register), ("msg.send", send)].map(|(method, params)| {
+            json!({"jsonrpc": "2.0", "id": method, "method": method, "params": params})
+        });
+
+        let script = server.probe_at(&alice.home().join("run/agent.sock"), &json!([calls]));
+        let printed = harness.shell(&script).stdout;
+        assert!(printed.contains(expected), "{name}: {printed}");
+    }
 }

@@ -464,10 +464,10 @@ async fn build_outcome_report(
                 }
                 (_, Some(Code::Refused)) if is_share(&posted.link, &posted.result.to).await => {
                     note = Some(
-                        "Next: ask its owner to list you with `messaging share --with`.".to_owned(),
+                        "Next: ask its owner to list you with `messaging share --with`, or to check `messaging status` if they have.".to_owned(),
                     );
                     format!(
-                        "ended: {recipient} refused the question: a share answers only the people whom it lists\n"
+                        "ended: {recipient} refused the question: a share answers only the people whom it lists, and whom its owner has not limited\n"
                     )
                 }
                 (_, Some(code)) => {

@@ -186,8 +186,20 @@ impl AttentionItem<'_> {
                 let (kind, who, text, verb) = match request {
                     RequestView::Message(held) | RequestView::Task(held) => {
                         let from = overview.agent_name(&held.person, &held.agent);
-                        let sender_and_recipient =
-                            format!("{from} → {}", overview.own_session_name(&held.to));
+                        // Only the reason of the person's own held message names its recipient.
+                        let reason = held
+                            .reason
+                            .as_ref()
+                            .filter(|_| overview.is_me(&held.person))
+                            .map(|reason| reason.one_line(400));
+                        let outgoing = reason.as_deref().and_then(|reason| {
+                            reason.strip_prefix("outgoing to ")?.split_once(": ")
+                        });
+                        let to = outgoing.map_or_else(
+                            || overview.own_session_name(&held.to),
+                            |(to, _)| to.to_owned(),
+                        );
+                        let sender_and_recipient = format!("{from} → {to}");
                         let is_task = matches!(request, RequestView::Task(_));
                         let verb = if is_task || held.is_stopped() { "once --act" } else { "once" };
                         let prompts = &overview.approvals.approvals;

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use crate::shapes::{A2aObject, Content, REPLY_EXTENSION};
 
 /// All the strings of a message. It leaves out only values in which a sender can put no words,
-/// such as ULIDs, and the contents of stored and binary files.
+/// such as ULIDs, and the contents of stored files.
 #[derive(Clone)]
 pub struct ReadableText(Vec<String>);
 
@@ -26,7 +26,7 @@ impl ReadableText {
             "parts" => false,
             "role" => value != "ROLE_USER" && value != "ROLE_AGENT",
             "messageId" | "contextId" | "taskId" | "artifactId" => {
-                value.as_str().is_none_or(|id| Ulid::parse(id).is_err())
+                value.as_str().is_none_or(|id| !is_generated_id(id))
             }
             _ => true,
         });
@@ -108,13 +108,29 @@ fn describe_inline_file(name: Option<&str>, base64: &str) -> String {
     let bytes = b64::decode_standard(base64).unwrap_or_else(|_| base64.into());
     let header = file_header(name.unwrap_or("without a name"), bytes.len() as u64);
 
-    // A few invalid bytes must not hide a text. Compressed data has more than 40 %.
-    let invalid_bytes: usize = bytes.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
-    if invalid_bytes * 5 > bytes.len() {
-        header
-    } else {
-        format!("{header}\n{}", String::from_utf8_lossy(&bytes))
+    if let Ok(text) = str::from_utf8(&bytes) {
+        return format!("{header}\n{text}");
     }
+
+    // Invalid bytes must not hide a text. Compressed data seldom has twelve printable characters in a row.
+    let runs = bytes
+        .utf8_chunks()
+        .flat_map(|chunk| chunk.valid().split(|c: char| c.is_control() && c != '\n'));
+    runs.filter(|run| run.chars().count() >= 12).fold(header, |text, run| text + "\n" + run)
+}
+
+/// Whether an id is a ULID, or has the form in which our SCP server numbers messages and threads.
+fn is_generated_id(id: &str) -> bool {
+    let scp = id
+        .strip_prefix("msg_")
+        .or(id.strip_prefix("thr_"))
+        .and_then(|rest| rest.as_bytes().split_at_checked(9));
+    Ulid::parse(id).is_ok()
+        || scp.is_some_and(|(time, random)| {
+            time.iter().all(u8::is_ascii_alphanumeric)
+                && random.len() == 16
+                && random.iter().all(u8::is_ascii_hexdigit)
+        })
 }
 
 fn file_header(name: &str, size: u64) -> String {
@@ -163,8 +179,8 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_byte_hides_no_inline_text() {
-        let raw = b64::encode_standard(b"\xffhidden words");
+    fn invalid_bytes_hide_no_inline_text() {
+        let raw = b64::encode_standard(&[&[0xff; 99][..], b"hidden words"].concat());
         assert!(read(&json!({"parts": [{"raw": raw}]})).contains("hidden words"));
     }
 }

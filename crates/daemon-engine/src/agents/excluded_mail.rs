@@ -1,15 +1,18 @@
 //! Takes mail away from agents that have not seen it yet, once a list or a block excludes its sender.
 //! Spec: §6.9 "Enforcement"
 
+use std::collections::BTreeMap;
+
 use messaging_core::code::Code;
 use messaging_core::receipt::Receipt;
-use messaging_core::stage::Stage;
 use messaging_store::StoreError;
 
+use crate::access::permissions::is_blocked;
 use crate::access::reading::ReadingItem;
 use crate::agents::tasks::{endings, executor};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
+use crate::people::notices::{self, NewAlert};
 use crate::store::inbox::InboxRow;
 use crate::store::tasks::TaskRow;
 use crate::store::{guard, inbox, sessions, tasks};
@@ -24,9 +27,23 @@ pub(crate) fn refuse_all(
 ) -> Result<(), StoreError> {
     engine.shares.is_due = true;
 
+    let mut counts = BTreeMap::new();
     for waiting in inbox::waiting_from_others(cx.tx)? {
         if access::decide(engine, cx, ReadingItem(&waiting))?.is_err() {
             refuse(engine, cx, &waiting)?;
+            *counts.entry(waiting.from_person).or_insert(0_u64) += 1;
+        }
+    }
+
+    // A mistyped list must not end somebody's work unnoticed.
+    for (person, count) in counts {
+        if !is_blocked(engine, cx, &person)? {
+            let name = notices::verified_name(&engine.realm, &person);
+            let text = format!(
+                "A list of agents has refused {count} of the waiting messages and tasks from {name}. `messaging log` shows them. If that was a mistake, correct the list and ask for them again."
+            );
+            let source = format!("excluded_{}", cx.ulid());
+            notices::alert(engine, cx, NewAlert::new(source, text, cx.wall()))?;
         }
     }
     Ok(())
@@ -41,7 +58,7 @@ fn refuse(
     let agent = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
     let holder = clients::sessions::shares::add_ended_beside(cx, &agent)?.id;
     inbox::move_to_session(cx.tx, &item.id, holder)?;
-    guard::set_declined(cx.tx, &item.id)?;
+
     cx.mark_session_changed(item.session);
     subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
 
@@ -67,6 +84,5 @@ fn refuse(
         }
     }
 
-    // As for a declined request, this frees its place in the sender's quota.
-    inbox::set_stage(cx.tx, item.seq, Stage::Read, Some(item.arrived_at))
+    guard::set_excluded(cx.tx, &item.id, cx.now.wall)
 }

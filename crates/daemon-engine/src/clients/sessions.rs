@@ -126,7 +126,10 @@ pub(crate) fn register(
             }
             options.agent = known.agent.clone();
         }
+        // An old key must not bring back a scope that is wider than its process now has.
+        let inherited = options.tree.scope.filter(|_| known.closed_at.is_some());
         options.tree = known.tree;
+        options.tree.scope = known.tree.scope.into_iter().chain(inherited).min();
         options.folder = options.folder.or_else(|| known.folder.clone());
         options.channels = options.channels.or_else(|| Some(known.channels.clone()));
     }
@@ -180,6 +183,10 @@ pub(crate) fn register(
         // The key of an ended session reopens that same session.
         Some(ended) => {
             row.id = ended.id;
+            row.tree
+                .scope
+                .into_iter()
+                .try_for_each(|scope| sessions::set_scope(cx.tx, ended.id, scope))?;
             sessions::update(cx.tx, &row)?;
         }
         None => row.id = sessions::insert(cx.tx, &row)?,

@@ -28,6 +28,9 @@ fn awaited_sql() -> String {
 /// The value of `inbox.reported` for a request that the person declined after its delivery.
 const DECLINED: u8 = 2;
 
+/// Its value for an item that a later list or block has refused.
+const EXCLUDED: u8 = 3;
+
 /// What the guard needs to know of a guarded sender's item.
 pub(crate) struct GuardFacts {
     pub(crate) may_wake: bool,
@@ -161,6 +164,12 @@ pub(crate) fn set_denied_call(
 pub(crate) fn set_declined(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE inbox SET reported = ?2 WHERE id = ?1", params![id.as_str(), DECLINED])
         .map(drop)
+}
+
+/// Records that an item was refused unseen. It counts as read, which frees its place in the sender's quota.
+pub(crate) fn set_excluded(tx: &mut StoreTx<'_>, id: &Ulid, now: Ms) -> Result<(), StoreError> {
+    let sql = "UPDATE inbox SET reported = ?2, stage = 'read', read_at = ?3 WHERE id = ?1";
+    tx.execute(sql, params![id.as_str(), EXCLUDED, now.as_i64()]).map(drop)
 }
 
 /// Makes a delivered item news again, as a request that its agent is to carry out.

@@ -71,7 +71,7 @@ pub(crate) struct InboxRow {
     pub(crate) wake_hint: bool,
     /// The summary of a task's delegation chain, as JSON.
     pub(crate) chain: Option<Value>,
-    /// `delivered`, `handed_to_agent` or `read`.
+    /// `delivered`, `handed_to_agent` or `read`; `rejected` after `guard::set_excluded`.
     pub(crate) stage: Stage,
     /// The size counted against the sender's quota.
     pub(crate) bytes: u64,
@@ -92,8 +92,8 @@ pub(crate) struct InboxRow {
 }
 
 pub(super) const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
-  message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts, arrived_at,
-  exp, wake_hint, relation, steer_key, require_reply, flags,
+  message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, iif(reported = 3, 'rejected', stage),
+    bytes, ts, arrived_at, exp, wake_hint, relation, steer_key, require_reply, flags,
   (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor')";
 
 pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {

@@ -68,6 +68,10 @@ pub(super) fn store_and_sync(
     cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
+    // The warning that trust ends soon was about the grant that this one replaces.
+    if let Some(old) = grants::get(cx.tx, &grant.subject)? {
+        crate::store::notices::ack(cx.tx, &format!("a_trust{}", old.id), cx.now.wall)?;
+    }
     grants::put(cx.tx, grant)?;
     grants::remove_from_review(cx.tx, grant)?;
     sync::send_to_own_devices(engine, cx, Sync::Grant, std::slice::from_ref(grant))?;

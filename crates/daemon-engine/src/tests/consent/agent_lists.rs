@@ -77,3 +77,20 @@ fn restore_warns_that_later_limits_are_missing() {
         1
     );
 }
+
+#[test]
+fn both_people_learn_that_a_list_has_refused_waiting_mail() {
+    let mut town = ConsentFixture::new();
+    town.says("alice", json!({"ask": "open"}));
+    let id = town.writes("waiting");
+    town.limit_alice(json!({"agents": ["shop"]}));
+    town.bench.advance(1_000);
+
+    assert_eq!(town.stage(&id), "rejected refused");
+    assert_eq!(
+        town.bench.count(1, "SELECT count(*) FROM notices WHERE text LIKE '%has refused 1 of%'"),
+        1
+    );
+    let log = town.bench.call(1, CONN, "mail.export", json!({})).unwrap();
+    assert_eq!(log["entries"][0]["stage"], "rejected");
+}

@@ -99,7 +99,7 @@ impl ChatViewArgs {
         params.before = self.before.map(PageCursor::Line);
         // A reader wants what was said next, and a script everything that has arrived since.
         params.by_time =
-            context.screen.tty && !context.globals.json && self.after.is_some_and(|seq| seq > 0);
+            !context.globals.json && self.after.is_none_or(|seq| seq > 0 && context.screen.tty);
         params.from_unread = should_mark_read && self.before.is_none() && self.after.is_none();
         let page = fetch_page(&link, &params, view.as_ref()).await?;
         let unread = if should_mark_read {

@@ -42,7 +42,7 @@ def test_a_new_laptop_reads_searches_saves_and_exports_the_copies(lab):
     link(laptop, "desk")
     assert until(lambda: laptop.cli("search", "post 4")["hits"])
     screen = in_terminal(laptop, "messaging chat bob")
-    assert "╭ bob (copy): For the release." in screen and "you (copy): Thanks." in screen
+    assert "╭ bob (copy): For the release." in screen and "you: Thanks." in screen
     assert screen.count("copied from desk") == 1
     laptop.cli("read", hit["id"][-4:], "--save", "saved")
     assert (laptop.work / "saved/CHANGES.rst").read_text() == "notes"

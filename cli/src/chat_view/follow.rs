@@ -239,6 +239,7 @@ impl ChatFollower {
         let newest = link.call::<ConvSubscribe>(&Subscribe::default().with_copies()).await?.seq;
         let mut params = page_params(&self.room, self.thread, None, limit);
         params.from_unread = self.reads;
+        params.by_time = !self.context.globals.json;
 
         // Each page starts at the first unread message, until the latest page has that.
         let mut page = fetch_page(link, &params, self.view.as_ref()).await?;

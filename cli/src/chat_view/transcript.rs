@@ -5,7 +5,7 @@
 //! text can imitate another person's message.
 
 use messaging_actions::chat_text::{
-    copy_mark, excerpt_line, failure_note, person_colour, shown_author,
+    LATE_MARK, copy_mark, excerpt_line, failure_note, person_colour, shown_author,
 };
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
@@ -38,8 +38,8 @@ pub(super) struct ChatRenderer {
     day: String,
     /// Whether the next unread message gets the "new" separator.
     marks_new: bool,
-    /// The source of the last copy, and the message that named it. Its later copies get a shorter mark.
-    named_source: Option<(CopySource, u64)>,
+    /// The source of the previous message, if that was a copy.
+    last_source: Option<CopySource>,
     names: DisplayNames,
     /// Why the latest waiting message waits.
     delay: Delay,
@@ -55,7 +55,7 @@ impl ChatRenderer {
             header: show_header,
             day: String::new(),
             marks_new: true,
-            named_source: None,
+            last_source: None,
             names: DisplayNames::default(),
             delay: Delay::Unknown,
         }
@@ -109,10 +109,10 @@ impl ChatRenderer {
             self.marks_new = false;
             rows.push(screen.paint(TextStyle::Warn, "-- new --"));
         }
-        if let Some(source) = &line.copied_from
-            && self.named_source.as_ref().is_none_or(|(named, _)| named != source)
-        {
-            self.named_source = Some((source.clone(), line.seq));
+        if line.copied_from != self.last_source {
+            let label = line.copied_from.as_ref().map_or("end of copies".to_owned(), copy_mark);
+            rows.push(screen.paint(TextStyle::Dim, &format!("-- {label} --")));
+            self.last_source.clone_from(&line.copied_from);
         }
         if let Some(quote) = &line.quote {
             let row = safe_line(&format!("        ╭ {}", excerpt_line(&self.names, quote)));
@@ -133,15 +133,11 @@ impl ChatRenderer {
         of: &ChatLine,
     ) -> Vec<String> {
         let time = self.clock.format_hour_minute(of.at);
-        let copied = match (&of.copied_from, &self.named_source) {
-            (None, _) => String::new(),
-            (Some(_), Some((_, seq))) if *seq != of.seq => " (copy)".to_owned(),
-            (Some(source), _) => format!(" ({})", copy_mark(source)),
-        };
+        let late = if of.late { format!(" ({LATE_MARK})") } else { String::new() };
         if of.notice.is_some() {
             let rows = wrap_with_prefix(
                 screen.columns(),
-                &format!("{time}   *{copied} "),
+                &format!("{time}   * "),
                 MARGIN,
                 of.text.as_untrusted(),
             );
@@ -158,7 +154,7 @@ impl ChatRenderer {
         } else {
             ""
         };
-        let details = if self.ids { format!("{copied} [{}]", of.id) } else { copied };
+        let details = if self.ids { format!("{late} [{}]", of.id) } else { late };
         let mark_style = if of.mentions_you { TextStyle::Warn } else { TextStyle::Plain };
         let plain_prefix =
             format!("{time} {} {author_name}{thread_marker}{details}: ", delivery_mark(of));
@@ -225,7 +221,9 @@ impl ChatRenderer {
         ];
         let cells: Vec<_> =
             cells.into_iter().chain(of.copied_from.as_ref().map(copy_mark)).collect();
-        let row = cells.join("\t") + "\n";
+        // The mark of a copy has the seventh column, so this one has the eighth.
+        let late = if of.late { "\t".repeat(8 - cells.len()) + LATE_MARK } else { String::new() };
+        let row = cells.join("\t") + &late + "\n";
         if needs_header { COLUMNS.to_owned() + &row } else { row }
     }
 
@@ -370,7 +368,7 @@ pub(crate) mod tests {
         let source = json!({"device": question.device, "label": "desk"});
         let lines = [
             line(2, "No.", json!({"direction": "out", "copiedFrom": source, "quote": question})),
-            line(3, "@ada?", json!({"mentionsYou": true})),
+            line(3, "@ada?", json!({"mentionsYou": true, "late": true})),
         ];
 
         let text = utc().render_page(&OutputSettings::terminal(), &lines);
@@ -378,9 +376,11 @@ pub(crate) mod tests {
         assert_eq!(
             rows,
             [
+                "-- copied from desk --",
                 "        ╭ bob: May I deploy?",
-                "00:02   you (copied from desk): No.",
-                "00:03 @ bob: @ada?"
+                "00:02   you: No.",
+                "-- end of copies --",
+                "00:03 @ bob (arrived late): @ada?"
             ]
         );
         assert!(utc().tab_separated_row(&lines[0]).ends_with("\tNo.\tcopied from desk\n"));
@@ -392,7 +392,7 @@ pub(crate) mod tests {
             (json!("declined"), "refused by cleo"),
             (json!("not_member"), "not delivered to cleo: the device was removed first"),
             (json!("unknown_device"), "not delivered to cleo: the device was removed first"),
-            (Value::Null, "not delivered to cleo: no device confirmed it within seven days"),
+            (Value::Null, "not delivered to cleo: no device confirmed it in time"),
             (json!("bad_signature"), "not delivered to cleo: bad_signature"),
         ] {
             let failed =

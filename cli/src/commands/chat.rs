@@ -4,17 +4,19 @@
 use clap_complete::ArgValueCompleter;
 use messaging_actions::chat_text::excerpt_line;
 use messaging_actions::names::DisplayNames;
+use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ConversationView;
-use messaging_ipc::params::conv::ListConversations;
+use messaging_ipc::params::conv::{ListConversations, MarkRead};
 use messaging_ipc::scalars::Count;
 
 use crate::address::CliRecipient;
 use crate::chat_view::ChatViewArgs;
 use crate::complete;
 use crate::context::CliContext;
+use crate::conversations::list_conversations;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 use crate::screen::TextStyle;
@@ -40,12 +42,18 @@ pub(crate) struct ChatArgs {
     /// Conversation to show: <person>, '#<channel>' or me [default: list all conversations]
     #[arg(value_name = "WITH", add = ArgValueCompleter::new(complete::rooms))]
     with: Option<String>,
+    /// Mark every chat message as read, in this conversation or in all of them
+    #[arg(long, conflicts_with = "view")]
+    mark_read: bool,
     #[command(flatten)]
     view: ChatViewArgs,
 }
 
 impl ChatArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        if self.mark_read {
+            return mark_all_read(context, self.with.as_deref()).await;
+        }
         match self.with {
             Some(with) => match self.view.show(context, CliRecipient::parse(&with)?).await {
                 Err(fault) if fault.code == Code::NotFound => {
@@ -60,6 +68,35 @@ impl ChatArgs {
             )),
         }
     }
+}
+
+async fn mark_all_read(context: &CliContext, with: Option<&str>) -> Result<CliOutput, CliError> {
+    let link = context.connect().await?;
+    let only = match with {
+        Some(with) => Some(CliRecipient::parse(with)?.resolve_room(&link).await?),
+        None => None,
+    };
+    if let Some(room) = &only {
+        // This marks nothing, but refuses an unknown conversation.
+        link.call::<call::ConvMarkRead>(&MarkRead { conversation: room.clone(), up_to: 0 }.into())
+            .await?;
+    }
+
+    let mut marked = 0;
+    for view in list_conversations(&link).await? {
+        if let Some(up_to) = view.last_seq
+            && view.unread > 0
+            && only.as_ref().is_none_or(|room| *room == view.conversation)
+        {
+            let params = MarkRead { conversation: view.conversation.clone(), up_to }.with_copies();
+            marked +=
+                view.unread.saturating_sub(link.call::<call::ConvMarkRead>(&params).await?.unread);
+        }
+    }
+    Ok(CliOutput::new(
+        serde_json::json!({"marked": marked}),
+        format!("marked {} as read\n", count_with_noun(marked, "chat message")),
+    ))
 }
 
 async fn list(context: &CliContext) -> Result<CliOutput, CliError> {

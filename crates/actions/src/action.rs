@@ -84,7 +84,10 @@ pub enum AttachmentSource {
 pub fn mark_read_action(thread: &ConversationRef, content: &LoadedContent) -> Option<UserAction> {
     match (thread, content) {
         (ConversationRef::Room(room), LoadedContent::Lines { lines, .. }) => {
-            if lines.iter().any(|line| line.copied_from.is_some()) {
+            // Out of the order of arrival, a cursor could pass a message that was never shown.
+            if lines.iter().any(|line| line.copied_from.is_some())
+                || !lines.is_sorted_by_key(|line| line.seq)
+            {
                 let seqs: Vec<_> =
                     lines.iter().filter(|line| line.unread).map(|line| line.seq).collect();
                 return (!seqs.is_empty()).then(|| UserAction::ReadLines(room.clone(), seqs));

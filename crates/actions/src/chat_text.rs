@@ -43,6 +43,9 @@ pub fn excerpt_line(names: &DisplayNames, excerpt: &ChatExcerpt) -> String {
     }
 }
 
+/// The mark of a message that arrived after a later one had been read or written.
+pub const LATE_MARK: &str = "arrived late";
+
 /// Returns the mark of a copy.
 #[must_use]
 pub fn copy_mark(source: &CopySource) -> String {
@@ -68,13 +71,13 @@ pub fn failure_note(names: &DisplayNames, line: &latest::ChatLine) -> Option<Str
         Some(Code::NotMember | Code::UnknownDevice | Code::NoRecipients) => {
             "the device was removed first"
         }
-        None | Some(Code::Expired) => "no device confirmed it within seven days",
+        None | Some(Code::Expired) => "no device confirmed it in time",
         Some(code) => code.as_str(),
     };
     Some(format!("not delivered to {names}: {cause}"))
 }
 
-/// Lists what a chat lacks: deleted messages, and those sent from devices that are not linked.
+/// Lists what a chat lacks: deleted messages, those of a long absence, and those sent from devices that are not linked.
 #[must_use]
 pub fn missing_message_notes(page: &ChatPage) -> Vec<String> {
     let deleted = page.deleted.map(|deleted| match deleted.unread {
@@ -84,7 +87,8 @@ pub fn missing_message_notes(page: &ChatPage) -> Vec<String> {
     let unlinked = page.unlinked.iter().map(|label| {
         format!("Your messages from {label} are missing here. To copy them, run `messaging device history add {label}`.")
     });
-    deleted.into_iter().chain(unlinked).collect()
+    let offline = page.offline_since.map(|_| "This device was offline for more than a week, so older messages may be missing. They arrive when their senders are online, unless those run a version before 0.5.0.".to_owned());
+    deleted.into_iter().chain(unlinked).chain(offline).collect()
 }
 
 /// Suggests a repair, if a channel's members disagree about who is in it.

@@ -218,7 +218,7 @@ pub async fn load_chat_lines(
 ) -> Result<LoadedContent, ClientError> {
     let mut lines = Vec::new();
     if let Some(PageCursor::Line(seq)) = last {
-        // A chat with copies is ordered by time, so no `before` is known to include this message.
+        // A chat is ordered by time, so no `before` is known to include this message.
         let after = Some(PageCursor::Line(seq.saturating_sub(1)));
         lines = read_chat_page(client, Read { after, ..chat_params(room, 1) }).await?.lines;
         lines.retain(|line| line.seq == seq);
@@ -254,7 +254,9 @@ fn chat_params(room: &Room, limit: u64) -> Read {
 }
 
 async fn read_chat_page(client: &Client, params: Read) -> Result<ChatPage, ClientError> {
-    match client.call::<call::ConvRead>(&params.with_copies()).await? {
+    let mut params = params.with_copies();
+    params.by_time = params.after.is_none();
+    match client.call::<call::ConvRead>(&params).await? {
         ConvPage::Lines(page) => Ok(page),
         _ => Err(ClientError::Unreadable),
     }

@@ -212,7 +212,7 @@ impl Client {
 
 /// Returns a chat method's parameters for a daemon before 0.4.0, which has no copies. `None` if they ask for none.
 fn without_copies(params: &Value) -> Option<Value> {
-    params.get("copies")?;
+    params.get("copies").or(params.get("byTime"))?;
     let mut members = params.as_object()?.clone();
     members.retain(|name, _| !["copies", "fromUnread", "byTime", "seqs"].contains(&name.as_str()));
     Some(members.into())

@@ -119,11 +119,23 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             after: after_seq.map(PageCursor::Line),
             limit: Some(Count::clamped(args.limit.unwrap_or_default().value())),
         };
-        let page =
-            self.call_for_address::<ConvRead>(&params.into(), place, args.thread.is_some()).await?;
-        let ConvPage::Lines(ChatPage { lines, more, omitted_copies, .. }) = page else {
+        // Polling with `after` follows the order of arrival, so that it finds a late message too.
+        let mut params = latest::Read::from(params);
+        params.by_time = after.is_none();
+        let page = self.call_for_address::<ConvRead>(&params, place, args.thread.is_some()).await?;
+        let ConvPage::Lines(ChatPage { mut lines, more, omitted_copies, .. }) = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
+
+        // The daemon knows only what the person has read.
+        let order: Vec<_> = lines
+            .iter()
+            .filter(|line| line.notice.is_none())
+            .map(|line| (line.at, line.seq))
+            .collect();
+        for line in &mut lines {
+            line.late |= order.iter().any(|(at, seq)| *at > line.at && *seq < line.seq);
+        }
 
         let mut output_budget = OutputBudget::new(self.max_answer_bytes());
         let mut rendered_lines = Vec::new();
@@ -162,7 +174,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             rendered_lines.reverse();
         }
         let first_seq = rendered_lines.first().map(|line| line.seq);
-        let last_seq = rendered_lines.last().map(|line| line.seq);
+        let last_seq = rendered_lines.iter().map(|line| line.seq).max();
         let cursor_at =
             |seq: Option<u64>| seq.map(|seq| ChatReadPosition { seq, offset: 0 }.cursor());
 
@@ -183,7 +195,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// is truncated only if it is the first in the tool's answer.
     fn render_line(
         &self,
-        line: &ChatLine,
+        line: &latest::ChatLine,
         start: usize,
         budget: &mut OutputBudget,
         may_cut: bool,
@@ -194,6 +206,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             seq: line.seq,
             author: author_of(line),
             notice: line.notice.is_some(),
+            late: line
+                .late
+                .then_some("This arrived after newer messages, so they may not be answers to it."),
             state: line.state,
             text: None,
             truncated: false,

@@ -109,12 +109,14 @@ impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
                 self.get_sender_task(&Get { key, task_id, role: Some(TaskRole::Requester) })
                     .await?;
             }
-            Method::ConvRead => match decode::<conv::Read>(&params)?.conversation {
-                Conversation::Agent { person, agent, .. } => {
-                    self.check_sender(&person, Some(&agent))?
+            Method::ConvRead => {
+                match decode::<messaging_ipc::latest::Read>(&params)?.conversation {
+                    Conversation::Agent { person, agent, .. } => {
+                        self.check_sender(&person, Some(&agent))?
+                    }
+                    Conversation::Room(_) => return Err(guarded_turn_error()),
                 }
-                Conversation::Room(_) => return Err(guarded_turn_error()),
-            },
+            }
             // The last three methods need no check, because the tools call them only with ids that
             // passed a check above.
             Method::DaemonStatus | Method::InboxAck | Method::SentList | Method::OutboxStatus => {}

@@ -32,7 +32,7 @@ pub(crate) use pages::{
     ChatPageStart, ChatSelection, changed_after, count_copies, for_each_change, has_copies,
     has_own_change, page, page_by_time, select, thread_of,
 };
-pub(crate) use reading::{ReadScope, advance_cursor, count_unread, first_unread, mark_read};
+pub(crate) use reading::{ReadScope, advance_cursor, count_unread, earliest_unread, mark_read};
 pub(crate) use search::{ChatScanBudget, ChatSearchTerms, find};
 pub(crate) use times::{newest_time_before, set_time};
 

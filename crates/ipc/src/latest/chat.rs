@@ -70,7 +70,7 @@ grown! {
         /// Whether this device gave up uploading one of its files; in `conv.read` only.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         upload_failed: bool,
-        /// Whether it arrived after a later message had been read or written; only with `copies` or `byTime`.
+        /// Whether it arrived after a later message had been read or written; in `conv.read` only, also without `copies`.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         late: bool,
         /// The first message of its thread; in `conv.read` only.

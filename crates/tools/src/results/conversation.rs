@@ -61,6 +61,9 @@ pub(crate) struct ChatLineOutput {
     pub(crate) author: TextAuthor,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) notice: bool,
+    /// Says that the order of the chat is not the order in which it was read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) late: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) state: Option<LineState>,
     /// Absent only while the other fields are measured, to see how much text fits.

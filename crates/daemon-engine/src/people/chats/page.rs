@@ -67,7 +67,7 @@ pub(crate) fn read_page(
     }
 
     let cursor = params.copies.then(|| rooms::read_up_to(cx.tx, key)).transpose()?;
-    rows.iter_mut().for_each(|row| row.is_late &= params.copies || params.by_time);
+
     let shown: Result<Vec<_>, _> =
         rows.into_iter().map(|row| describe_row(engine, cx, room, cursor, row)).collect();
     let (mut lines, more) = truncate_to_fit(shown?.into_iter(), limit);
@@ -97,8 +97,8 @@ pub(crate) fn read_page(
 
 /// Returns the sequence number of a room's first unread message or copy.
 fn first_unread(view: &StoreReader<'_>, room: &RoomKey) -> Result<Option<u64>, StoreError> {
-    let original = lines::first_unread(view, ChatTable::Originals, room)?;
-    let copy = lines::first_unread(view, ChatTable::Copies, room)?;
+    let original = lines::earliest_unread(view, ChatTable::Originals, room)?;
+    let copy = lines::earliest_unread(view, ChatTable::Copies, room)?;
     Ok(original.into_iter().chain(copy).min_by_key(|row| (row.at, row.id)).map(|row| row.seq))
 }
 

@@ -51,13 +51,24 @@ pub(crate) fn count_unread(
 }
 
 /// Returns the unread message that a table stored first.
-pub(crate) fn first_unread(
+fn first_unread(
     view: &StoreReader<'_>,
     table: ChatTable,
     room: &RoomKey,
 ) -> Result<Option<ChatMessageRow>, StoreError> {
     let sql =
         format!("SELECT {} FROM {} ORDER BY seq LIMIT 1", table.columns(), unread_rows(table));
+    view.row(&sql, params![room.kind(), room.id()], read)
+}
+
+/// Returns the unread message that stands first in the order of time.
+pub(crate) fn earliest_unread(
+    view: &StoreReader<'_>,
+    table: ChatTable,
+    room: &RoomKey,
+) -> Result<Option<ChatMessageRow>, StoreError> {
+    let sql =
+        format!("SELECT {} FROM {} ORDER BY +at, id LIMIT 1", table.columns(), unread_rows(table));
     view.row(&sql, params![room.kind(), room.id()], read)
 }
 

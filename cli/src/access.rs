@@ -111,6 +111,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "channel leave",
             "channel list",
             "channel remove",
+            "channel rename",
             "channel repair",
             "channel show",
             "chat",

@@ -5,6 +5,7 @@ mod create;
 mod leave;
 mod list;
 mod members;
+mod rename;
 mod repair;
 mod show;
 
@@ -34,6 +35,7 @@ pub(crate) enum ChannelCommand {
     #[command(alias = "rm")]
     Remove(members::ChannelRemoveArgs),
     Repair(repair::ChannelRepairArgs),
+    Rename(rename::ChannelRenameArgs),
     Leave(leave::ChannelLeaveArgs),
 }
 
@@ -45,6 +47,7 @@ impl ChannelCommand {
             Self::Create(command) => command.run(context).await,
             Self::Invite(command) => command.run(context).await,
             Self::Remove(command) => command.run(context).await,
+            Self::Rename(command) => command.run(context).await,
             Self::Repair(command) => command.run(context).await,
             Self::Leave(command) => command.run(context).await,
         }

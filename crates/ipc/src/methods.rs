@@ -301,6 +301,7 @@ mod tests {
                 "grant.agents.set",
                 "grant.agents.list",
                 "guard.exposure",
+                "channel.rename",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -104,6 +104,7 @@ fn example(method: Method) -> Value {
             json!({"name": "phone", "subscription": {"endpoint": "e", "p256dh": "p", "auth": "a"}})
         }
         ConvFind => json!({"idSuffix": "5FAV"}),
+        ChannelRename => json!({"name": "ops-2", "to": "bob-ops"}),
         ChannelRepair => json!({"name": "ops", "add": ["bob"], "remove": []}),
         AgentsDescribe => json!({"agent": "shop", "about": "The API"}),
         HistorySet => json!({"device": MACHINE, "linked": true}),

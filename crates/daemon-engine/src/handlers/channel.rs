@@ -3,7 +3,7 @@
 //! Spec: §6.8, §8.2 "Chats"
 
 use messaging_core::ids::{ChannelName, PersonId};
-use messaging_ipc::params::channel::{Create, Members, OneChannel, Repair};
+use messaging_ipc::params::channel::{Create, Members, OneChannel, RenameChannel, Repair};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::conv::ChannelChanged;
 use messaging_ipc::scalars::Room;
@@ -61,6 +61,17 @@ pub(super) fn repair(
 ) -> HandlerResult<ChannelChanged> {
     check(engine, cx, params.name.clone(), &[&params.add[..], &params.remove[..]].concat())?;
     let room = chats::repair(engine, cx, &params)?;
+    channel_changed_response(cx, &room)
+}
+
+/// Chooses a channel's name on this device.
+pub(super) fn rename(
+    _: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    params: RenameChannel,
+) -> HandlerResult<ChannelChanged> {
+    let room = chats::local_names::rename(cx, &params.name, &params.to)?;
     channel_changed_response(cx, &room)
 }
 

@@ -16,6 +16,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error}
 use crate::agents::excluded_mail;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
+use crate::people::chats::local_names::unambiguous_channel;
 use crate::people::consent::{grants, views};
 use crate::store::{agent_lists, channels, grants as rows};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -115,6 +116,11 @@ fn parse_subject_and_levels(
         trusted_until,
         discoverable: params.discoverable,
     };
+    if let Some(name) = &params.subject.channel
+        && !levels.is_empty()
+    {
+        unambiguous_channel(engine, cx, name)?;
+    }
     let subject = resolve_subject(cx.tx, params.subject)?;
     check_levels(engine, &subject, &levels)?;
     if let Subject::Person(person) = &subject {

@@ -8,6 +8,7 @@ mod changes;
 mod channels;
 mod delivery;
 mod fold;
+pub(crate) mod local_names;
 mod naming;
 pub(crate) mod order;
 mod page;

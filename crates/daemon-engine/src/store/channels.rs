@@ -68,8 +68,53 @@ params![record.id.as_str(), persons_to_json(&record.persons)?])?;
 
 /// Deletes a channel.
 pub(crate) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    retire_name(tx, id)?;
     tx.execute("DELETE FROM channels WHERE id = ?1", params![id.as_str()])?;
     super::channel_members::forget_channel(tx, id)
+}
+
+/// Stores the local name that the person chose.
+pub(crate) fn set_chosen_name(
+    tx: &mut StoreTx<'_>,
+    id: &Ulid,
+    name: &ChannelName,
+) -> Result<(), StoreError> {
+    retire_name(tx, id)?;
+    tx.execute(
+        "UPDATE channels SET local_name = ?2, chosen = 1 WHERE id = ?1",
+        params![id.as_str(), name.as_str()],
+    )
+    .map(drop)
+}
+
+/// Remembers that a channel had its name, among the last 10,000 such names.
+fn retire_name(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    tx.execute("INSERT OR REPLACE INTO former_channel_names SELECT local_name, id FROM channels WHERE id = ?1", params![id.as_str()])?;
+    tx.execute("DELETE FROM former_channel_names WHERE rowid <= (SELECT max(rowid) FROM former_channel_names) - 10000", ()).map(drop)
+}
+
+/// Returns the names that channels other than `id` once had here. A script or an agent may still use them.
+pub(crate) fn former_names(
+    view: &StoreReader<'_>,
+    id: &Ulid,
+) -> Result<Vec<ChannelName>, StoreError> {
+    view.rows(
+        "SELECT name FROM former_channel_names WHERE channel <> ?1",
+        params![id.as_str()],
+        |row| ColumnReader::of(row).parse_text(),
+    )
+}
+
+/// Returns another channel with the same original name, if the person has named neither.
+pub(crate) fn unchosen_namesake(
+    view: &StoreReader<'_>,
+    record: &ChannelRecord,
+) -> Result<Option<ChannelRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM channels WHERE name = ?2 AND id <> ?1 AND NOT chosen
+           AND NOT (SELECT chosen FROM channels WHERE id = ?1) LIMIT 1"
+    );
+    view.row(&sql, params![record.id.as_str(), record.name.as_str()], read)
 }
 
 /// Returns the channel with this id.

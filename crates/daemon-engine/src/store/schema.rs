@@ -268,6 +268,8 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         ),
         MigrationStep::Column { table: "channel_disputes", name: "removed", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Create(UNCONFIRMED),
+        MigrationStep::Column { table: "channels", name: "chosen", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Create("CREATE TABLE IF NOT EXISTS former_channel_names (name TEXT PRIMARY KEY, channel TEXT NOT NULL) STRICT"),
         MigrationStep::Column { table: "lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Column { table: "copied_lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Column { table: "channels_left", name: "at", decl: "INTEGER" },

@@ -369,6 +369,8 @@ macro_rules! for_each_method {
                 $crate::params::Nothing => $crate::agent_list::AgentLists, grant::list_agents, "ours, §6.9";
             GuardExposure "guard.exposure" [Agent] Local Free Grant Any Anyone
                 $crate::exposure::ReportExposure => $crate::exposure::ExposureApprovals, exposure::report, "ours, §11";
+            ChannelRename "channel.rename" [Human] Local Free Grant Any Device
+                $crate::params::channel::RenameChannel => $crate::results::conv::ChannelChanged, channel::rename, "ours, §6.8";
         }
     };
 }

@@ -112,7 +112,7 @@ impl Method {
             | Self::TeamRemove | Self::TeamRekey | Self::TeamCreatePersonal | Self::TeamSetRelay
             | Self::TeamCreatePinned | Self::TeamPairPinned | Self::TeamSetPinnedRelay
             | Self::TeamReloadHost | Self::TauReload | Self::GuestRegister | Self::SessionReset
-            | Self::SessionReportLoop | Self::ConvFind | Self::ChannelRepair | Self::HistoryList
+            | Self::SessionReportLoop | Self::ConvFind | Self::ChannelRepair | Self::ChannelRename | Self::HistoryList
             | Self::HistorySet
             | Self::ShareRemove | Self::ShareList | Self::GrantAgentsSet | Self::GrantAgentsList => (Skip, Absent),
         }

@@ -79,3 +79,25 @@ impl Params for Repair {
         }
     }
 }
+
+/// `channel.rename`: chooses a channel's name on this device.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct RenameChannel {
+    /// Its current name here.
+    pub name: ChannelName,
+    /// Its new name, which may be the same.
+    pub to: ChannelName,
+}
+
+impl RenameChannel {
+    /// Creates the parameters.
+    #[must_use]
+    pub const fn new(name: ChannelName, to: ChannelName) -> Self {
+        Self { name, to }
+    }
+}
+
+impl Params for RenameChannel {}

@@ -24,6 +24,7 @@ use crate::clients::ipc::IpcConnections;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
+use crate::people::chats::local_names::unambiguous_channel;
 use crate::realm::{EnvelopeRecipient, RealmDevice, RealmState, unknown_person_error};
 use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::{self, RoomKey};
@@ -80,7 +81,7 @@ pub(crate) fn invite(
     persons: &[PersonId],
 ) -> CallResult<RoomKey> {
     let own_person = require_own_device(engine)?.person;
-    let channel_row = require_channel(cx, local)?;
+    let channel_row = unambiguous_channel(engine, cx, local)?;
     let persons = validate_persons(persons.to_vec())?;
     check_all_in_realm(&engine.realm, &persons)?;
     let (record, added) =
@@ -127,7 +128,7 @@ pub(crate) fn remove(
     let own_device = require_own_device(engine)?;
     let own_person = own_device.person;
     let is_admin = own_device.role == Role::Admin;
-    let channel_row = require_channel(cx, local)?;
+    let channel_row = unambiguous_channel(engine, cx, local)?;
     if !channel_row.record.has(&own_person) {
         return Err(CallError::refused(Code::NotFound, "you are not a member of this channel"));
     }
@@ -375,6 +376,10 @@ pub(crate) fn apply_remote_op(
     let held = channels::get(cx.tx, &conv.id)?;
     let used_local_names = channels::local_names(cx.tx)?;
     let author = sender.person.clone();
+    let is_own_choice =
+        matches!(&conv.op, ChannelOp::Create { creator, .. } if *creator == own && author == own);
+    let former_names =
+        if is_own_choice { Vec::new() } else { channels::former_names(cx.tx, &conv.id)? };
 
     let room = RoomKey::Channel(conv.id);
     let changed_at =
@@ -390,7 +395,7 @@ pub(crate) fn apply_remote_op(
             held: held.as_ref().map(|held| &held.record),
             left: !is_invited_back && channels::was_left(cx.tx, &conv.id, cx.wall())?,
             count: used_local_names.len(),
-            taken: &|name| used_local_names.contains(name),
+            taken: &|name| used_local_names.contains(name) || former_names.contains(name),
             admissible: &|person| engine.realm.may_contain(person),
         },
     );

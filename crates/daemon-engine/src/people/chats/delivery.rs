@@ -50,7 +50,18 @@ pub(super) fn give_up(
 ) -> Result<(), StoreError> {
     unconfirmed::delete(cx.tx, envelope)?;
     let Some(copy) = copies::get(cx.tx, envelope)? else { return Ok(()) };
+    let channel =
+        match lines::get(cx.tx, &copy.line)?.filter(|line| !line.notice).map(|line| line.room) {
+            Some(RoomKey::Channel(id)) => channels::get(cx.tx, &id)?,
+            Some(RoomKey::Dm(_)) | None => None,
+        };
+
     match code {
+        // A post is not meant for a former member, so it has not failed.
+        Code::Forbidden if channel.is_some_and(|channel| !channel.record.has(&copy.person)) => {
+            copies::delete(cx.tx, envelope)?;
+            reevaluate_message(engine, cx, &copy.line, &copy.person)
+        }
         Code::Expired => set_copy_state(engine, cx, copy, ChatCopyState::Expired, None),
         _ => set_copy_state(engine, cx, copy, ChatCopyState::Rejected, Some(code)),
     }

@@ -21,6 +21,7 @@ use super::{MemberListHint, NewChatMessage, append_local, delivery, order};
 use crate::access::outgoing::{OutgoingContent, Sealing};
 use crate::access::{self, Permit};
 use crate::engine::DaemonEngine;
+use crate::people::chats::local_names::unambiguous_channel;
 use crate::realm::EnvelopeRecipient;
 use crate::store::channels;
 use crate::store::copies::{self, ChatCopyRow, ChatCopyState};
@@ -47,6 +48,12 @@ impl ChatMessageDraft<'_> {
     pub(super) fn payload(&self, id: &Ulid, at: Ms, conv: Option<Value>) -> Value {
         let mut payload = payload((id, at), self.text, self.thread.as_ref(), conv);
         payload["message"]["parts"] = file::with_chat_note(self.parts());
+        // A contact request allows no further member.
+        if self.asks
+            && let Some(members) = payload.as_object_mut()
+        {
+            members.remove("at");
+        }
         payload
     }
 
@@ -87,6 +94,7 @@ pub(crate) fn write(
         RoomKey::Channel(channel) => {
             let channel_row = channels::get(cx.tx, channel)?
                 .ok_or(Failure::new(Code::NotFound, "the channel is gone"))?;
+            unambiguous_channel(engine, cx, &channel_row.local)?;
             let conv = channel_post_metadata(cx.tx, &channel_row.record)?;
             (recipient_devices(engine, &channel_row.record.persons), Some(conv))
         }

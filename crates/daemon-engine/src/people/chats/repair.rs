@@ -18,11 +18,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::channels::{
-    check_all_in_realm, format_person_list, full_record, require_channel, seal_ops,
-    store_change_notice, validate_persons,
+    check_all_in_realm, format_person_list, full_record, seal_ops, store_change_notice,
+    validate_persons,
 };
 use super::post;
 use crate::engine::DaemonEngine;
+use crate::people::chats::local_names::unambiguous_channel;
 use crate::store::rooms::RoomKey;
 use crate::store::{channel_members, channel_removals, channels};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -123,7 +124,7 @@ pub(crate) fn repair(
     Repair { name, add, remove, .. }: &Repair,
 ) -> CallResult<RoomKey> {
     let own = engine.signer()?.me.clone();
-    let old = require_channel(cx, name)?.record;
+    let old = unambiguous_channel(engine, cx, name)?.record;
     if !remove.is_empty() && old.creator != own.person && own.role != Role::Admin {
         return Err(CallError::refused(
             Code::Forbidden,

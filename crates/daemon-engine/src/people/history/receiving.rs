@@ -106,7 +106,10 @@ fn add_channel(
         return Ok(());
     }
     let used_names = channels::local_names(cx.tx)?;
-    let local = channel::local_name(&name, |name| used_names.contains(name));
+    let former_names =
+        if creator == *own { Vec::new() } else { channels::former_names(cx.tx, &id)? };
+    let local =
+        channel::local_name(&name, |name| used_names.contains(name) || former_names.contains(name));
     let (Ok(local), true) = (local, used_names.len() < CHANNELS) else { return Ok(()) };
 
     let persons =

@@ -290,6 +290,7 @@ fn channel_with_a_taken_name_gets_a_local_name_but_sends_the_original() {
     let list = room(&mut bench, ALICE, "channel:ops-2");
     assert_eq!((&list["name"], &list["id"]), (&json!("ops"), &theirs["id"]));
     assert_eq!(texts(&mut bench, ALICE, "channel:ops-2"), ["bob created #ops-2"]);
+    bench.call(ALICE, CONN, "channel.rename", json!({"name": "ops-2", "to": "ops-2"})).unwrap();
     say(&mut bench, ALICE, "channel:ops-2", "to bob").unwrap();
     assert_eq!(texts(&mut bench, BOB, OPS).last().unwrap(), "to bob");
     let (_, _, payload) = said(&bench, ALICE).pop().unwrap();

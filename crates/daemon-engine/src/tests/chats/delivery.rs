@@ -20,8 +20,12 @@ fn state(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> (Value, Valu
 
 /// Delivers a device's receipt for its newest copy, as that device would send it.
 fn answers(bench: &mut DaemonEngineFixture, by: usize, stage: &str, code: Option<&str>) {
+    // A refusal makes the sender ask for a card, which is no copy.
     let label = super::TEAM[by].1;
-    let (_, env, _) = said(bench, ALICE).into_iter().rfind(|(to, _, _)| to == label).unwrap();
+    let (_, env, _) = said(bench, ALICE)
+        .into_iter()
+        .rfind(|(to, _, payload)| to == label && payload["conv"]["kind"] != "card")
+        .unwrap();
     let mut forged = receipt(env["id"].as_str().unwrap(), stage);
     if let Some(code) = code {
         forged.payload["code"] = json!(code);
@@ -59,9 +63,9 @@ fn a_line_is_refused_once_every_copy_to_some_person_failed_and_names_them() {
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);
     bench.relay.holds_back = true;
     say(&mut bench, ALICE, "channel:ops", "hello").unwrap();
-    answers(&mut bench, BOB, "rejected", Some("forbidden"));
+    answers(&mut bench, BOB, "rejected", Some("refused"));
     assert_eq!(state(&mut bench, ALICE, "channel:ops"), (json!("sent"), Value::Null));
-    answers(&mut bench, BOB_PHONE, "rejected", Some("forbidden"));
+    answers(&mut bench, BOB_PHONE, "rejected", Some("refused"));
     assert_eq!(state(&mut bench, ALICE, "channel:ops"), (json!("refused"), json!(["bob"])));
     answers(&mut bench, CAROL, "rejected", Some("refused"));
     let refused = (json!("refused"), json!(["bob", "carol"]));
@@ -138,10 +142,11 @@ fn a_line_that_nobody_took_in_time_expires_once() {
     let mut bench = bench();
     bench.relay.holds_back = true;
     say(&mut bench, ALICE, "dm:bob", "hello").unwrap();
-    bench.now.wall = bench.now.wall.plus(TTL_MS + CLOCK_SKEW_MS + 1);
+    let envelope = said(&bench, ALICE).into_iter().find(|(to, _, _)| to == "desk").unwrap().1;
+    bench.now.wall = bench.now.wall.plus(13 * TTL_MS + CLOCK_SKEW_MS + 1);
     bench.advance(180_000);
     assert_eq!(state(&mut bench, ALICE, "dm:bob"), (json!("refused"), json!(["bob"])));
-    answers(&mut bench, BOB, "delivered", None);
+    bench.deliver_forged(BOB, ALICE, receipt(envelope["id"].as_str().unwrap(), "delivered"));
     assert_eq!(state(&mut bench, ALICE, "dm:bob").0, "refused");
 }
 
@@ -169,12 +174,12 @@ fn undelivered_channel_change_adds_a_local_notice_that_is_never_sent() {
     bench.relay.holds_back = true;
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);
     let before = said(&bench, ALICE).len();
-    answers(&mut bench, BOB, "rejected", Some("rate_limited"));
+    answers(&mut bench, BOB, "rejected", Some("internal"));
     assert_eq!(texts(&mut bench, ALICE, "channel:ops"), ["alice created #ops"]);
-    answers(&mut bench, BOB_PHONE, "rejected", Some("rate_limited"));
+    answers(&mut bench, BOB_PHONE, "rejected", Some("internal"));
     answers(&mut bench, CAROL, "delivered", None);
     let lines = lines(&mut bench, ALICE, "channel:ops");
-    assert_eq!(lines[1]["text"], "#ops reached no device of bob: rate_limited");
+    assert_eq!(lines[1]["text"], "#ops reached no device of bob: internal");
     assert_eq!((&lines[1]["notice"], lines.len()), (&json!(true), 2));
     assert!(lines[1].get("state").is_none());
     assert_eq!(said(&bench, ALICE).len(), before);
@@ -190,7 +195,7 @@ fn re_adding_a_former_member_too_soon_reports_the_waiting_period() {
     answers(&mut bench, BOB_PHONE, "rejected", Some("forbidden"));
     assert_eq!(
         texts(&mut bench, ALICE, "channel:ops")[1],
-        "#ops reached no device of bob: forbidden (a former member can be added again after eight days)"
+        "#ops reached no device of bob: forbidden (before version 0.5.0, a former member can be added again only after eight days)"
     );
 }
 

@@ -307,6 +307,9 @@ fn devices_that_are_never_online_together_converge_after_nine_days() {
     bench.advance(1_000);
     say(&mut bench, BOB, "one");
     say(&mut bench, DESK, "two");
+    // Bob would send his message again.
+    bench.settle();
+    bench.kill(BOB);
     bench.skip(9 * DAY);
     bench.advance(300_000);
 

@@ -19,7 +19,7 @@ fn a_line_goes_to_every_machine_of_the_other_person_and_to_none_of_ones_own() {
         assert!(env["to"].get("agent").is_none() && env["from"].get("agent").is_none(), "{env}");
         let message = json!({
             "messageId": sent["id"], "role": "ROLE_USER", "parts": [{"text": "hello"}]});
-        assert_eq!(*payload, json!({"kind": "message", "message": message}));
+        assert_eq!(*payload, json!({"kind": "message", "message": message, "at": bench.now.wall}));
     }
     for at in [BOB, BOB_PHONE] {
         assert_eq!(texts(&mut bench, at, "dm:alice"), ["hello"]);

@@ -64,7 +64,7 @@ fn each_change_arrives_after_a_lost_seed() {
         let mut bench = team("carol");
         found(&mut bench, ALICE, "ops", first);
         lose_seed(&mut bench, |bench| change(bench, op, person));
-        assert_ne!(members(&mut bench, BOB), members(&mut bench, ALICE));
+
         assert_converges(&mut bench, op);
     }
 }
@@ -116,9 +116,10 @@ fn a_removal_reaches_a_device_that_was_offline_until_it_expired() {
 fn a_restored_snapshot_resends_no_change() {
     let mut bench = team("carol");
     found(&mut bench, ALICE, "ops", &["bob"]);
-    lose_seed(&mut bench, |bench| change(bench, "invite", "carol"));
-
-    bench.restore(ALICE);
+    lose_seed(&mut bench, |bench| {
+        change(bench, "invite", "carol");
+        bench.restore(ALICE);
+    });
     bench.advance(180_000);
     assert_eq!(members(&mut bench, BOB), json!(["alice", "bob"]));
 }

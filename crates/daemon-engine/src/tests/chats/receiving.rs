@@ -59,8 +59,11 @@ fn duplicate_message_id_is_stored_once_and_still_acknowledged() {
     assert_eq!(arrives(&mut bench, BOB, ALICE, None, line(1, "second")), "delivered");
     assert_eq!(arrives(&mut bench, CAROL, ALICE, None, line(1, "third")), "delivered");
     assert_eq!(texts(&mut bench, ALICE, "dm:bob"), ["first"]);
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines"), 1);
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM notices"), 1);
+
+    // Another author's message is no duplicate, but its repetition is.
+    assert_eq!(arrives(&mut bench, CAROL, ALICE, None, line(1, "third")), "delivered");
+    assert_eq!(texts(&mut bench, ALICE, "dm:carol"), ["third"]);
+    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM notices"), 2);
 }
 
 #[test]
@@ -79,14 +82,21 @@ fn chat_text_joins_its_parts_and_is_truncated_on_a_character_boundary() {
 }
 
 #[test]
-fn future_dated_chat_message_gets_its_arrival_time() {
+fn a_chat_messages_time_stays_near_its_envelopes() {
     let mut bench = bench();
-    let forged = super::personal(super::SealedType::Message, line(1, "early"));
-    let env = bench.forge(BOB, ALICE, forged);
-    bench.now.wall = bench.now.wall.minus(60_000);
-    bench.deliver(ALICE, &env);
-    assert_eq!(lines(&mut bench, ALICE, "dm:bob")[0]["at"], json!(bench.now.wall.0));
-    arrives(&mut bench, CAROL, ALICE, None, line(2, "late"));
+    let now = bench.now.wall.0;
+    let cases = [
+        (json!(0), now - 90 * 86_400_000),
+        (json!(now + 5), now + 5),
+        (json!("soon"), now + 6),
+        (json!(2 * now), now + 600_000),
+    ];
+    for (number, (stated, expected)) in (1..).zip(cases) {
+        let mut payload = line(number, "hello");
+        payload["at"] = stated;
+        arrives(&mut bench, BOB, ALICE, None, payload);
+        assert_eq!(lines(&mut bench, ALICE, "dm:bob").pop().unwrap()["at"], expected);
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use messaging_core::roster::Op;
 use serde_json::{Value, json};
 
-use super::{CONN, DaemonEngineFixture, found, room, say, texts};
+use super::{ALICE, ALICE_PAD, BOB, CAROL, CONN, DaemonEngineFixture, found, room, say, texts};
 use crate::tests::roster::entry;
 
 const PEOPLE: [(&str, &str); 4] = [("alice", "pc"), ("bob", "pc"), ("carol", "pc"), ("dave", "pc")];
@@ -129,4 +129,26 @@ fn only_a_choice_about_that_person_undoes_a_removal() {
         assert_eq!(list["conversations"][0]["removed"], json!(["carol"]));
     }
     assert_eq!(repair(&mut bench, 3, &["carol"], &[]).unwrap()[..2], [4, 4]);
+}
+
+#[test]
+fn a_name_means_one_channel() {
+    let mut bench = super::bench();
+    found(&mut bench, CAROL, "dev", &["alice"]);
+    found(&mut bench, BOB, "dev", &["alice"]);
+    for room in ["channel:dev", "channel:dev-2"] {
+        assert_eq!(say(&mut bench, ALICE, room, "hi").unwrap_err(), "invalid_state");
+    }
+
+    bench.call(ALICE, CONN, "channel.rename", json!({"name": "dev-2", "to": "dev"})).unwrap_err();
+    bench.call(ALICE, CONN, "channel.rename", json!({"name": "dev-2", "to": "bobs"})).unwrap();
+    say(&mut bench, ALICE, "channel:dev", "hi").unwrap();
+    assert_eq!(texts(&mut bench, CAROL, "channel:dev")[1], "hi");
+    assert_eq!(say(&mut bench, ALICE_PAD, "channel:dev", "hi").unwrap_err(), "invalid_state");
+
+    for at in [ALICE, CAROL] {
+        bench.call(at, CONN, "channel.leave", json!({"name": "dev"})).unwrap();
+    }
+    found(&mut bench, CAROL, "dev", &["alice"]);
+    assert_eq!(say(&mut bench, ALICE, "channel:dev", "hi").unwrap_err(), "not_found");
 }

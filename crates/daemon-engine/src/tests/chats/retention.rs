@@ -104,5 +104,7 @@ fn expired_direct_messages_alert_their_sender_once() {
     }
     bench.settle();
     after_days(&mut bench, 8);
+    assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id = 'a_unconfirmed_bob'"), 1);
+    after_days(&mut bench, 83);
     assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id = 'a_expired_bob'"), 1);
 }

@@ -124,6 +124,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "daemon restart",
             "daemon stop",
             "daemon uninstall",
+            "delete",
             "deny",
             "device add",
             "device approver add",
@@ -204,6 +205,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "web pair",
             "web remove",
             "workers scope",
+            "withdraw",
         ],
     ),
     (

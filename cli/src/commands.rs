@@ -12,6 +12,7 @@ mod completions;
 mod config;
 mod contact;
 mod daemon;
+mod delete;
 mod demo;
 mod device;
 mod dm;
@@ -56,6 +57,7 @@ mod uninstall;
 mod version;
 mod watch;
 mod web;
+mod withdraw;
 mod workers;
 
 use std::ffi::OsString;
@@ -103,6 +105,8 @@ pub(crate) enum CliCommand {
     Sent(sent::SentArgs),
     Chat(chat::ChatArgs),
     Dm(dm::DmArgs),
+    Withdraw(withdraw::WithdrawArgs),
+    Delete(delete::DeleteArgs),
     Search(search::SearchArgs),
     Notices(notices::NoticesArgs),
     #[command(subcommand)]
@@ -166,7 +170,7 @@ pub(crate) enum CliCommand {
 impl CliCommand {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 67] = [
+    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 69] = [
         ("init", init::InitArgs::augment_args),
         ("uninstall", uninstall::UninstallArgs::augment_args),
         ("status", status::StatusArgs::augment_args),
@@ -193,6 +197,8 @@ impl CliCommand {
         ("sent", sent::SentArgs::augment_args),
         ("chat", chat::ChatArgs::augment_args),
         ("dm", dm::DmArgs::augment_args),
+        ("withdraw", withdraw::WithdrawArgs::augment_args),
+        ("delete", delete::DeleteArgs::augment_args),
         ("search", search::SearchArgs::augment_args),
         ("notices", notices::NoticesArgs::augment_args),
         ("task", task::TaskCommand::augment_subcommands),
@@ -269,6 +275,8 @@ impl CliCommand {
             Self::Reply(command) => command.run(context).await,
             Self::Chat(command) => command.run(context).await,
             Self::Dm(command) => command.run(context).await,
+            Self::Withdraw(command) => command.run(context).await,
+            Self::Delete(command) => command.run(context).await,
             Self::Search(command) => command.run(context).await,
             Self::Notices(command) => command.run(context).await,
             Self::Sent(command) => command.run(context).await,

@@ -47,7 +47,7 @@ const GROUPS: [(&str, &[&str]); 11] = [
         &["log", "wait", "stop", "allow", "deny", "diff", "check", "merge", "pr", "discard"],
     ),
     ("Workers", &["spawn", "attach", "workers", "offer", "away", "group"]),
-    ("Chat", &["chat", "dm", "channel", "search", "notices"]),
+    ("Chat", &["chat", "dm", "channel", "search", "notices", "withdraw", "delete"]),
     ("People and permissions", &["request", "grant", "share", "contact", "people", "team"]),
     ("Other networks", &["tau", "scp"]),
     ("Key directory accounts", &["login", "link", "approve", "replace", "erase"]),

@@ -8,6 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, Reference, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::current::call;
+use messaging_ipc::deletion::{FindMessages, FoundMessage};
 use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::latest::{Approval, ListRequests};
 use messaging_ipc::params::conv::FindLines;
@@ -112,6 +113,32 @@ impl MailboxItemRef {
                 single_id_with_suffix(end, lines.iter().map(|line| line.id))
             }
         }
+    }
+
+    /// Finds the chat message, or any agent's mail or task, that the reference names.
+    ///
+    /// Errors: `not_found`; usage for `last` or an ambiguous suffix.
+    pub(crate) async fn find_any_message(
+        &self,
+        link: &DaemonLink<'_>,
+    ) -> Result<FoundMessage, CliError> {
+        const REMEDY: &str =
+            "get the id from `messaging chat NAME --ids`, `messaging sent` or `messaging inbox`.";
+        let end = match &self.0 {
+            Reference::Whole(id) => id.as_str(),
+            Reference::End(end) => end.as_str(),
+            Reference::Last => {
+                return Err(CliError::usage("this command needs the message's id", REMEDY));
+            }
+        };
+
+        let params = FindMessages::new(Str::new(end.to_owned())?);
+        let found = link.call::<call::MessageFind>(&params).await?.messages;
+        let Some(first) = found.first() else {
+            return Err(CliError::new(Code::NotFound, format!("no message's id ends in {end}"))
+                .with_remedy(REMEDY));
+        };
+        single_id_with_suffix(end, found.iter().map(|message| message.id)).map(|_| first.clone())
     }
 
     /// Resolves the reference to a task. `last` is the most recently updated one.

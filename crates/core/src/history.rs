@@ -11,6 +11,7 @@ use crate::envelope::{Class, SealedType};
 use crate::ids::Ulid;
 use crate::meaning::{self, Ends};
 use crate::payload::{MessagePayload, Payload};
+use crate::withdrawal::withdrawal_conv;
 
 /// Builds the payload of a signal.
 #[must_use]
@@ -33,22 +34,28 @@ pub fn signal_data(payload: &Value) -> Option<&Value> {
     part.get("data")
 }
 
+/// Whether a payload is a signal of linked devices or a withdrawal.
+pub(crate) fn is_signal(payload: &Value) -> bool {
+    signal_data(payload).is_some() || withdrawal_conv(payload).is_some()
+}
+
 /// Like [`Payload::read`], but also accepts a signal.
 pub(crate) fn read_payload(kind: SealedType, raw: &Value) -> Result<Payload, Failure> {
-    if signal_data(raw).is_none() {
+    if !is_signal(raw) {
         return Payload::read(kind, raw);
     }
     Payload::read(kind, &json!({"kind": raw.get("kind"), "message": raw.get("message")}))
 }
 
-/// Like [`meaning::check`], but also accepts a signal between two daemons of one person.
+/// Like [`meaning::check`], but also accepts a signal between two daemons. Only a withdrawal may go to another person.
 pub(crate) fn check_message(
     ends: Ends<'_>,
     payload: &MessagePayload,
     raw: &Value,
 ) -> Result<(), Failure> {
     let is_between_daemons = ends.from.agent.is_none() && ends.to.agent.is_none();
-    if signal_data(raw).is_some() && !(is_between_daemons && ends.class == Class::Own) {
+    let has_valid_class = signal_data(raw).is_none() || ends.class == Class::Own;
+    if is_signal(raw) && !(is_between_daemons && has_valid_class) {
         return Err(Failure::invalid("conv"));
     }
     meaning::check(ends, payload, raw).map(drop)

@@ -109,6 +109,7 @@ pub mod url;
 pub mod verify;
 pub mod version;
 pub mod window;
+pub mod withdrawal;
 #[cfg(test)]
 mod work;
 pub mod xwing;

@@ -7,6 +7,7 @@ pub(crate) mod agent_history;
 pub(crate) mod archive;
 pub(crate) mod excluded_mail;
 pub(crate) mod guard;
+pub(crate) mod mail_deletion;
 pub(crate) mod news;
 pub(crate) mod offers;
 pub(crate) mod presence;

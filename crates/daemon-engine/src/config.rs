@@ -88,6 +88,8 @@ pub struct DaemonConfig {
     pub max_file_bytes: u64,
     /// `files.localBytes`: the maximum total size of the stored files kept in the home.
     pub local_file_bytes: u64,
+    /// `files.keepBytes`: the maximum total size of the chats' small files that the home keeps; 0 keeps none.
+    pub keep_file_bytes: u64,
     /// The settings of the judge, which reviews mail to and from other persons. `None` turns it
     /// off.
     pub judge: Option<MailJudgeConfig>,

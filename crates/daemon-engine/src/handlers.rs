@@ -18,6 +18,7 @@ mod contact;
 mod contacts;
 mod conv;
 mod daemon;
+mod deletion;
 mod device;
 mod directory;
 mod dispatch;

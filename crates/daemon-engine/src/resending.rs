@@ -82,6 +82,7 @@ pub(crate) fn on_receipt(
     let row = unconfirmed::get(cx.tx, &receipt.reference)?.filter(|row| row.device == *from);
     let Some(row) = row else { return Ok(()) };
     outbox::mark_relayed(engine, cx, &row.envelope)?;
+    chats::withdrawal::on_receipt(engine, cx, &row, receipt)?;
 
     // A device that confirms first tries is still working through its backlog.
     let wait = if row.tries == 0 && !is_undecrypted(receipt.code) { QUIET_MS } else { 1 };

@@ -21,6 +21,7 @@ mod columns;
 pub(crate) mod contacts;
 pub(crate) mod copies;
 pub(crate) mod edits;
+pub(crate) mod erasure;
 pub(crate) mod evidence;
 pub(crate) mod exposures;
 pub(crate) mod grants;
@@ -58,8 +59,10 @@ pub(crate) mod stopped_calls;
 pub(crate) mod suggestions;
 pub(crate) mod sweep;
 pub(crate) mod tasks;
+pub(crate) mod tombstones;
 pub(crate) mod unconfirmed;
 pub(crate) mod used_grants;
+pub(crate) mod withdrawals;
 pub(crate) mod workers;
 
 pub use schema::LAYOUT;

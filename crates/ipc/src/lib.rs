@@ -31,6 +31,7 @@
 pub mod agent_list;
 pub mod call;
 pub mod current;
+pub mod deletion;
 pub mod error;
 pub mod event;
 pub mod exposure;

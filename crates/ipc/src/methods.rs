@@ -301,6 +301,10 @@ mod tests {
                 "grant.agents.set",
                 "grant.agents.list",
                 "guard.exposure",
+                "message.find",
+                "message.withdraw",
+                "message.delete",
+                "conv.clear",
                 "channel.rename",
             ]
         );

@@ -103,7 +103,9 @@ fn example(method: Method) -> Value {
         WebSetPush => {
             json!({"name": "phone", "subscription": {"endpoint": "e", "p256dh": "p", "auth": "a"}})
         }
-        ConvFind => json!({"idSuffix": "5FAV"}),
+        ConvFind | MessageFind => json!({"idSuffix": "5FAV"}),
+        MessageWithdraw | MessageDelete => json!({"id": "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D"}),
+        ConvClear => json!({"conversation": "dm:bob"}),
         ChannelRename => json!({"name": "ops-2", "to": "bob-ops"}),
         ChannelRepair => json!({"name": "ops", "add": ["bob"], "remove": []}),
         AgentsDescribe => json!({"agent": "shop", "about": "The API"}),

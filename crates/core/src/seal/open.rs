@@ -38,9 +38,7 @@ impl Opened {
     #[must_use]
     pub fn meaning<'a>(&'a self, checked: &'a Checked) -> Option<Meaning<'a>> {
         match (&self.payload, checked.envelope().sealed()) {
-            (Payload::Message(message), Some(sealed))
-                if history::signal_data(&self.raw).is_none() =>
-            {
+            (Payload::Message(message), Some(sealed)) if !history::is_signal(&self.raw) => {
                 meaning::check(envelope_endpoints(checked, sealed), message, &self.raw).ok()
             }
             _ => None,

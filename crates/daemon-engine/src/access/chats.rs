@@ -9,6 +9,7 @@ use messaging_store::StoreError;
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::store::lines::ChatMessageRow;
 use crate::store::rooms::RoomKey;
+use crate::store::tombstones::{self, Tombstone};
 use crate::store::{channel_removals, channels};
 
 /// A message on its way into one of the person's chats.
@@ -21,7 +22,9 @@ impl Flow for StoringChatMessage {
     fn check(self, rules: &AccessRules<'_>) -> AccessResult<ChatMessageRow, Code> {
         let row = self.0;
         if let Some(source) = &row.copied_from {
-            return Ok(if rules.is_linked(&source.device)? {
+            let is_gone = tombstones::get(rules.view, &row.id, &row.person)?
+                .is_some_and(|tombstone| tombstone == Tombstone::Deleted || !row.notice);
+            return Ok(if rules.is_linked(&source.device)? && !is_gone {
                 Ok(row)
             } else {
                 Err(Code::Forbidden)
@@ -59,6 +62,11 @@ fn predates_removal(
 }
 
 impl Permit<'_, ChatMessageRow> {
+    /// Turns the message into a note, which then stands only where its author may write.
+    pub(crate) fn mark_as_note(&mut self) {
+        self.allowed.notice = true;
+    }
+
     /// Gives the message its place in the order of arrival.
     pub(crate) fn set_seq(&mut self, seq: u64, is_read: bool) {
         self.allowed.seq = seq;

@@ -72,6 +72,7 @@ impl<'a> ConfigReader<'a> {
             enforces_guard: self.read_keyword(key::GUARD_MODE) != "advise",
             max_file_bytes: self.read_limit(key::MAX_FILE_BYTES).unwrap_or(file::MAX_BYTES),
             local_file_bytes: self.read_limit(key::LOCAL_FILE_BYTES).unwrap_or(u64::MAX),
+            keep_file_bytes: self.read_number(key::KEEP_FILE_BYTES),
             judge: self.value_at_path("judge").map(|_| MailJudgeConfig {
                 argv: self.read_command(key::JUDGE_ARGV),
                 enforces: self.read_keyword(key::JUDGE_MODE) == "enforce",

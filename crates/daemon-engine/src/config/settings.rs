@@ -155,6 +155,8 @@ settings! {
     MAX_FILE_BYTES = "files.maxBytes", "2147483648", optional_limit(" of bytes", file::MAX_BYTES);
     /// The most that `files/` in the home may hold.
     LOCAL_FILE_BYTES = "files.localBytes", "21474836480", optional_limit(" of bytes", u64::MAX);
+    /// How much space your chats' [small files](../users/files.md) may take in the home. One person's files may take a quarter of it.
+    KEEP_FILE_BYTES = "files.keepBytes", "1073741824", Number { unit: " of bytes", min: 0, max: u64::MAX, zero: Some("to keep none") };
     /// The command of the [judge](../teams/judge.md) of mail to and from other people. Without one, a
     /// [flag](../teams/judge.md#read-the-flags) that suggests prompt injection means `hold`. The judge is off until the file
     /// has a `judge` object; setting any of its keys creates one.

@@ -14,6 +14,7 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::seal::Opened;
 use messaging_core::stage::Stage;
 use messaging_core::verify::Verified;
+use messaging_core::withdrawal::withdrawal_conv;
 use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION, TypedIn};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
@@ -27,6 +28,7 @@ use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
+use crate::people::chats::withdrawal;
 use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, sync};
@@ -34,7 +36,7 @@ use crate::people::{approvers, history, notices};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice, RealmState};
 use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{awaited, contacts, held, suggestions, workers};
+use crate::store::{awaited, contacts, held, suggestions, tombstones, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -105,6 +107,17 @@ fn store_by_kind(
             task::on_artifact_update(engine, cx, envelope, update, &opened.raw)
         }
         Payload::TaskCancel(cancel) => task::on_cancel(engine, cx, envelope, cancel),
+        Payload::Message(_)
+            if tombstones::get(cx.tx, &envelope.id, &envelope.from.person)?.is_some() =>
+        {
+            line::send_delivered_receipt(engine, cx, envelope)
+        }
+        Payload::Message(_) if withdrawal_conv(&opened.raw).is_some() => {
+            match withdrawal::receive(engine, cx, envelope, &opened.raw)? {
+                Ok(()) => line::send_delivered_receipt(engine, cx, envelope),
+                Err(code) => Ok(Err(code)),
+            }
+        }
         Payload::Message(_) if signal_data(&opened.raw).is_some() => {
             history::receive(engine, cx, &envelope.from.device, &opened.raw).map(Ok)
         }

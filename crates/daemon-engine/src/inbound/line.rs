@@ -23,7 +23,7 @@ use crate::engine::DaemonEngine;
 use crate::people::chats::{self, MemberListHint, NewChatMessage, order};
 use crate::realm::RealmDevice;
 use crate::store::rooms::RoomKey;
-use crate::store::{channels, lines};
+use crate::store::{channels, lines, tombstones};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
@@ -57,6 +57,10 @@ pub(super) fn receive(
 
     let at = stated_at.map_or_else(|| order::estimate_time(cx.tx, &room, envelope.ts), Ok)?;
     let id = chats::local_id(cx.tx, id, &sender.person, &room)?;
+    if tombstones::get(cx.tx, &id, &sender.person)?.is_some() {
+        return send_delivered_receipt(engine, cx, envelope);
+    }
+
     let permit = match build_chat_message(&own, envelope, &sender, payload, (id, room, at))
         .permit(engine, cx)?
     {
@@ -98,6 +102,10 @@ fn receive_change(
         decide_consent(engine, cx.tx, &sender.person, &Arrived::Change, cx.wall())?
     {
         return Ok(Err(code));
+    }
+
+    if tombstones::get(cx.tx, &id, &sender.person)?.is_some() {
+        return send_delivered_receipt(engine, cx, envelope);
     }
 
     let id = match lines::get(cx.tx, &id)? {
@@ -158,7 +166,7 @@ fn direction(own: &PersonId, from: &PersonId, room: &RoomKey, agent: bool) -> Di
     if from != own || (to_oneself && agent) { Direction::In } else { Direction::Out }
 }
 
-fn send_delivered_receipt(
+pub(super) fn send_delivered_receipt(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,

@@ -281,6 +281,10 @@ pub(super) fn verify_envelope(
 }
 
 fn channel_op(opened: &Opened, checked: &Checked) -> Option<BacklogOp> {
+    if let Some(at) = crate::people::chats::withdrawal::post_time(&opened.raw) {
+        return Some(BacklogOp { at, is_post: true });
+    }
+
     let Meaning::Channel(conv) = opened.meaning(checked)? else { return None };
     let sent_at = checked.envelope().ts;
     Some(BacklogOp {

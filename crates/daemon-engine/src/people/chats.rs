@@ -6,6 +6,7 @@
 
 mod changes;
 mod channels;
+pub(crate) mod deletion;
 mod delivery;
 mod fold;
 pub(crate) mod local_names;
@@ -18,6 +19,7 @@ mod repair;
 pub(crate) mod resend;
 mod retention;
 mod view;
+pub(crate) mod withdrawal;
 
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
@@ -39,6 +41,7 @@ use crate::engine::DaemonEngine;
 use crate::people::notices;
 use crate::store::lines::{self, ChatMessageRow, ChatTable};
 use crate::store::rooms::RoomKey;
+use crate::store::tombstones;
 use crate::turn::ctx::TurnContext;
 
 pub(crate) use channels::{
@@ -125,9 +128,18 @@ pub(crate) fn local_id(
     author: &PersonId,
     room: &RoomKey,
 ) -> Result<Ulid, StoreError> {
-    while lines::get(view, &id)?.is_some_and(|other| other.person != *author || other.room != *room)
-    {
-        id = derive_id(&json!([id, author, room.to_string()]))?;
+    let is_authors = |id: &Ulid| -> Result<bool, StoreError> {
+        Ok(lines::get(view, id)?.is_some_and(|row| row.person == *author && row.room == *room)
+            || tombstones::get(view, id, author)?.is_some())
+    };
+
+    while !is_authors(&id)? {
+        let derived = derive_id(&json!([id, author, room.to_string()]))?;
+        // The other message may have been deleted since.
+        if lines::get(view, &id)?.is_none() && !is_authors(&derived)? {
+            break;
+        }
+        id = derived;
     }
     Ok(id)
 }

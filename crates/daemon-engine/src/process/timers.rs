@@ -12,7 +12,7 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{grants, holds, signers};
 use crate::people::{chats, history, notices};
-use crate::store::{seen, suggestions, sweep};
+use crate::store::{kv, mail_index, seen, suggestions, sweep};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 
@@ -28,7 +28,7 @@ pub(crate) struct SweepTimers {
     postponed: bool,
     /// Whether deleted rows are still in the write-ahead log.
     swept: bool,
-    /// Whether a reader blocked the checkpoint, which is then retried next minute.
+    /// Whether a checkpoint is due next minute, for example because a reader blocked the last.
     unfolded: bool,
     /// Whether the warning about a large write-ahead log was logged.
     told_large: bool,
@@ -58,6 +58,11 @@ impl SweepTimers {
         self.minute = now;
     }
 
+    /// Removes what a deleted message has left in the indexes and the write-ahead log, without waiting for the next minute.
+    pub(crate) fn on_message_erased(&mut self, now: Mono) {
+        self.leavings = Some(now);
+    }
+
     fn record_batch(&mut self, cx: &mut TurnContext<'_, '_>, batch: sweep::SweepBatchResult) {
         if batch.more {
             self.retention = cx.mono().plus(SLICE_MS);
@@ -65,6 +70,7 @@ impl SweepTimers {
         if batch.rows > 0 {
             // Checkpoint only after the sweep's last batch.
             self.swept |= !batch.more;
+            self.unfolded = true;
             cx.log(LogEvent::SweepDone { rows: batch.rows as u64 });
         }
     }
@@ -117,9 +123,13 @@ pub(crate) fn run_due(
     if engine.timers.leavings.is_some_and(|due| due <= now) {
         let more = chats::purge_deleted_messages(cx)?
             | (may_expire && seen::delete_expired(cx.tx, cx.wall())?);
+        let has_scrubbed = mail_index::scrub_next_batch(cx.tx)?;
+        engine.timers.swept |= kv::take(cx.tx, kv::ERASED)?.is_some() || has_scrubbed;
+
+        // New entries would restart the scrubbing.
         let has_more_work = more
             | chats::index_file_names(cx.tx)?
-            | crate::agents::archive::index_next_batch(cx.tx)?;
+            | (has_scrubbed || crate::agents::archive::index_next_batch(cx.tx)?);
         engine.timers.leavings = has_more_work.then_some(now.plus(STEP_MS));
     }
 

@@ -51,6 +51,8 @@ pub(crate) const OFFLINE_SINCE: &str = "link.offline_since";
 pub(crate) const RETURNED_AT: &str = "link.returned_at";
 /// The sequence number up to which the names of chat messages' files are in the search index.
 pub(crate) const CHAT_FILES_SEQ: &str = "chat.files_seq";
+/// Set while the write-ahead log may hold a deleted message.
+pub(crate) const ERASED: &str = "store.erased";
 /// The sequence number of the last card that this device signed.
 pub(crate) const CARD_SEQ: &str = "card.seq";
 /// The history position of the last change to the person's devices that they were notified of.

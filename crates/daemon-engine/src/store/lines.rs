@@ -25,8 +25,8 @@ use super::rooms::RoomKey;
 use crate::access::Permit;
 
 pub(crate) use deletion::{
-    ChatUsage, deleted_from, dms_with_deletions, forget_left, forget_old, forget_room, oldest_time,
-    trim_to_limits, usage,
+    ChatUsage, deleted_from, dms_with_deletions, erase, forget_left, forget_old, forget_room,
+    oldest_time, trim_to_limits, usage,
 };
 pub(crate) use pages::{
     ChatPageStart, ChatSelection, changed_after, count_copies, for_each_change, has_copies,

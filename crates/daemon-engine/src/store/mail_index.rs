@@ -68,6 +68,25 @@ pub(crate) fn prune_deleted(tx: &mut StoreTx<'_>, limit: u32) -> Result<usize, S
     Ok(max_removed)
 }
 
+/// Rewrites some pages of each index that still has the words of a deleted message. Returns whether any had.
+///
+/// These indexes cannot use `secure-delete`, because they do not know a deleted row's text. FTS5 lists
+/// such rows in records with ids from 2^53, until a merge drops them.
+pub(crate) fn scrub_next_batch(tx: &mut StoreTx<'_>) -> Result<bool, StoreError> {
+    let mut has_scrubbed = false;
+    for table in TABLES {
+        let sql = format!("SELECT 1 FROM {table}_found_data WHERE id >= 1 << 53 LIMIT 1");
+        if tx.row(&sql, (), |_| Ok(()))?.is_some() {
+            tx.execute(
+                &format!("INSERT INTO {table}_found ({table}_found, rank) VALUES ('merge', -1000)"),
+                (),
+            )?;
+            has_scrubbed = true;
+        }
+    }
+    Ok(has_scrubbed)
+}
+
 /// Lists the ids of the messages that may contain every lowercase word. `None` if the index does
 /// not narrow the search.
 pub(crate) fn candidates(

@@ -257,7 +257,8 @@ const SCHEMA_10: SchemaMigration = SchemaMigration {
     ],
 };
 
-/// Adds who has left each channel and when, which chat messages came late, and what no receipt has confirmed.
+/// Adds who has left each channel and when, which chat messages came late, what no receipt has confirmed,
+/// and which messages were deleted, withdrawn or kept.
 const SCHEMA_11: SchemaMigration = SchemaMigration {
     schema: 11,
     steps: &[
@@ -268,6 +269,7 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         ),
         MigrationStep::Column { table: "channel_disputes", name: "removed", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Create(UNCONFIRMED),
+        MigrationStep::Create(DELETIONS),
         MigrationStep::Column { table: "channels", name: "chosen", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Create("CREATE TABLE IF NOT EXISTS former_channel_names (name TEXT PRIMARY KEY, channel TEXT NOT NULL) STRICT"),
         MigrationStep::Column { table: "lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
@@ -275,6 +277,18 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "channels_left", name: "at", decl: "INTEGER" },
     ],
 };
+
+const DELETIONS: &str = "
+CREATE TABLE IF NOT EXISTS tombstones (
+  id TEXT NOT NULL, person TEXT NOT NULL, kind TEXT NOT NULL, until INTEGER, PRIMARY KEY (id, person)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS tombstones_until ON tombstones(until) WHERE until IS NOT NULL;
+CREATE INDEX IF NOT EXISTS tombstones_unknown ON tombstones(person, until) WHERE kind = 'unknown';
+CREATE TABLE IF NOT EXISTS withdrawals (
+  id TEXT NOT NULL, device TEXT NOT NULL, person TEXT NOT NULL, label TEXT NOT NULL, confirmed INTEGER NOT NULL DEFAULT 0,
+  code TEXT, PRIMARY KEY (id, device)
+) STRICT, WITHOUT ROWID;
+";
 
 const UNCONFIRMED: &str = "
 CREATE TABLE IF NOT EXISTS unconfirmed (

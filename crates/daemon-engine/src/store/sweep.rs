@@ -85,7 +85,11 @@ pub(crate) fn run(
             "DELETE FROM stopped_calls WHERE rowid IN (SELECT rowid FROM stopped_calls WHERE exp <= ?1 LIMIT ?2)",
             now,
         ),
-        // Keep an extra day, so that setting the clock back cannot make one of today's grants valid
+        (
+"DELETE FROM tombstones WHERE (id, person) IN (SELECT id, person FROM tombstones WHERE until <= ?1 LIMIT ?2)",
+now,
+),
+// Keep an extra day, so that setting the clock back cannot make one of today's grants valid
         // again.
         (
             "DELETE FROM spent WHERE rowid IN (SELECT rowid FROM spent WHERE exp <= ?1 LIMIT ?2)",

@@ -369,6 +369,14 @@ macro_rules! for_each_method {
                 $crate::params::Nothing => $crate::agent_list::AgentLists, grant::list_agents, "ours, §6.9";
             GuardExposure "guard.exposure" [Agent] Local Free Grant Any Anyone
                 $crate::exposure::ReportExposure => $crate::exposure::ExposureApprovals, exposure::report, "ours, §11";
+            MessageFind "message.find" [Human] View Free Grant Any Kept
+                $crate::deletion::FindMessages => $crate::deletion::FoundMessages, deletion::find, "ours, §6.8";
+            MessageWithdraw "message.withdraw" [Human] Local Free Grant Any Device
+                $crate::deletion::OneMessage => $crate::deletion::Withdrawal, deletion::withdraw, "ours, §6.8";
+            MessageDelete "message.delete" [Human] Local Free Grant Any Kept
+                $crate::deletion::OneMessage => $crate::deletion::Deletion, deletion::delete, "ours, §6.8";
+            ConvClear "conv.clear" [Human] Local Free Grant Any Kept
+                $crate::deletion::ClearChat => $crate::deletion::Deletion, deletion::clear, "ours, §6.8";
             ChannelRename "channel.rename" [Human] Local Free Grant Any Device
                 $crate::params::channel::RenameChannel => $crate::results::conv::ChannelChanged, channel::rename, "ours, §6.8";
         }

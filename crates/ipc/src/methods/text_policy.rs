@@ -113,7 +113,7 @@ impl Method {
             | Self::TeamCreatePinned | Self::TeamPairPinned | Self::TeamSetPinnedRelay
             | Self::TeamReloadHost | Self::TauReload | Self::GuestRegister | Self::SessionReset
             | Self::SessionReportLoop | Self::ConvFind | Self::ChannelRepair | Self::ChannelRename | Self::HistoryList
-            | Self::HistorySet
+            | Self::HistorySet | Self::MessageFind | Self::MessageWithdraw | Self::MessageDelete | Self::ConvClear
             | Self::ShareRemove | Self::ShareList | Self::GrantAgentsSet | Self::GrantAgentsList => (Skip, Absent),
         }
     }

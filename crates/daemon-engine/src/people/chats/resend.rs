@@ -166,6 +166,9 @@ fn seal_change(
     Ok(all)
 }
 
-fn stored_payload(view: &StoreReader<'_>, row: &UnconfirmedRow) -> Result<Value, StoreError> {
+pub(super) fn stored_payload(
+    view: &StoreReader<'_>,
+    row: &UnconfirmedRow,
+) -> Result<Value, StoreError> {
     serde_json::from_str(&unconfirmed::content(view, &row.envelope)?).or(Err(StoreError::Corrupt))
 }

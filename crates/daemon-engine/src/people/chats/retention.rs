@@ -70,7 +70,7 @@ pub(crate) fn apply_retention(
     };
 
     let before = cx.wall().minus(u64::from(stored.max(running)) * DAY_MS);
-    let rows = lines::forget_old(cx.tx, before, BATCH)?;
+    let rows = lines::forget_old(cx.tx, before, BATCH, cx.now.wall)?;
     Ok(SweepBatchResult { rows, more: rows == BATCH })
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn enforce_limit(
 ) -> Result<(), StoreError> {
     let sender =
         row.copied_from.as_ref().map_or(row.person.as_str(), |source| source.device.as_str());
-    let usage = lines::trim_to_limits(cx.tx, row.table(), sender, SENDER_LIMIT)?;
+    let usage = lines::trim_to_limits(cx.tx, row.table(), sender, SENDER_LIMIT, cx.now.wall)?;
     let warning =
         ChatUsage { messages: SENDER_LIMIT.messages / 10 * 9, bytes: SENDER_LIMIT.bytes / 10 * 9 };
     if !usage.exceeds(warning) {

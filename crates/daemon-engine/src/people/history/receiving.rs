@@ -26,7 +26,7 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
 use crate::people::approvers::other_own_device;
-use crate::people::chats::{self, ChannelNameCache};
+use crate::people::chats::{self, ChannelNameCache, withdrawal};
 use crate::realm::RealmDevice;
 use crate::store::channels::{self, ChannelRow};
 use crate::store::lines::{self, ChatMessageRow, ChatTable, ReadScope};
@@ -134,7 +134,14 @@ fn store_page(
 
     for entry in page {
         let is_read = entry.read;
-        let Some(copy) = to_row(entry, sender, now) else { continue };
+        let Some(mut copy) = to_row(entry, sender, now) else { continue };
+        // A direct chat has no other kind of note.
+        if copy.notice && matches!(copy.room, RoomKey::Dm(_)) {
+            if !copy.text.ends_with(withdrawal::NOTE) {
+                continue;
+            }
+            copy.text = withdrawal::note_text(&engine.realm, &copy.person);
+        }
         if names.resolve_room(cx.tx, &copy.room)?.is_none() {
             continue;
         }
@@ -202,9 +209,7 @@ fn to_row(
     let is_own = line.person == sender.person;
     let room = match line.conversation {
         Room::Channel(_) => RoomKey::Channel(channel?),
-        Room::Dm(person) if (is_own || line.person == person) && line.notice.is_none() => {
-            RoomKey::Dm(person)
-        }
+        Room::Dm(person) if is_own || line.person == person => RoomKey::Dm(person),
         Room::Dm(_) => return None,
     };
     let text = utf16_cut(line.text.as_untrusted(), CHAT_CHARS);

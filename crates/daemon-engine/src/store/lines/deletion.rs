@@ -9,9 +9,11 @@ use messaging_ipc::latest::DeletedMessages;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::json;
 
-use super::ChatTable;
+use super::{ChatMessageRow, ChatTable};
 use crate::store::columns::{ColumnReader, ColumnResult, to_db_integer};
+use crate::store::kv;
 use crate::store::rooms::RoomKey;
+use crate::store::tombstones::{self, Tombstone};
 
 /// The number and the total size of some messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,6 +40,8 @@ fn forget(tx: &mut StoreTx<'_>, table: ChatTable, seqs: &[u64]) -> Result<usize,
     if seqs.is_empty() {
         return Ok(0);
     }
+    kv::set(tx, kv::ERASED, "1")?;
+
     let name = table.name();
     let rows = format!("FROM {name} WHERE {LISTED}");
     let seqs = json!(seqs).to_string();
@@ -56,11 +60,32 @@ fn forget(tx: &mut StoreTx<'_>, table: ChatTable, seqs: &[u64]) -> Result<usize,
     run(format!("DELETE {rows}"))
 }
 
-/// Like [`forget`], and adds the messages to their rooms' counts of deleted ones.
+/// Deletes a message and its copy for good.
+pub(crate) fn erase(
+    tx: &mut StoreTx<'_>,
+    row: &ChatMessageRow,
+    tombstone: Tombstone,
+) -> Result<(), StoreError> {
+    for table in ChatTable::BOTH {
+        let sql = format!("SELECT seq FROM {} WHERE id = ?1 AND +person = ?2", table.name());
+        let seqs = tx.rows(&sql, params![row.id.as_str(), row.person.as_str()], read_seq)?;
+        forget(tx, *table, &seqs)?;
+    }
+
+    // An agent would otherwise be shown the note that takes the message's id.
+    tx.execute(
+        "DELETE FROM news WHERE id = ?1 AND kind = 'line' AND offered = 0",
+        params![row.id.as_str()],
+    )?;
+    tombstones::put(tx, &row.id, &row.person, tombstone)
+}
+
+/// Like [`forget`], but leaves tombstones, and adds the messages to their rooms' counts of deleted ones.
 fn count_and_forget(
     tx: &mut StoreTx<'_>,
     table: ChatTable,
     seqs: &[u64],
+    now: Ms,
 ) -> Result<usize, StoreError> {
     let cursor = match table {
         ChatTable::Originals => {
@@ -78,6 +103,11 @@ fn count_and_forget(
     );
 
     tx.execute(&sql, params![json!(seqs).to_string()])?;
+
+    let sql = format!(
+"INSERT INTO tombstones (id, person, kind, until) SELECT id, person, 'deleted', ?2 FROM {} WHERE {LISTED} AND {}
+         ON CONFLICT DO UPDATE SET kind = 'deleted', until = max(until, ?2)", table.name(), table.visible());
+    tx.execute(&sql, params![json!(seqs).to_string(), now.plus(tombstones::LIFETIME_MS).as_i64()])?;
     forget(tx, table, seqs)
 }
 
@@ -155,6 +185,7 @@ pub(crate) fn forget_old(
     tx: &mut StoreTx<'_>,
     before: Ms,
     limit: usize,
+    now: Ms,
 ) -> Result<usize, StoreError> {
     let mut deleted_count = 0;
     // Copies go first, or one would reappear when its original is deleted.
@@ -165,7 +196,7 @@ pub(crate) fn forget_old(
         );
         let rest = to_db_integer((limit - deleted_count) as u64);
         let seqs = tx.rows(&sql, params![before.as_i64(), rest], read_seq)?;
-        deleted_count += count_and_forget(tx, table, &seqs)?;
+        deleted_count += count_and_forget(tx, table, &seqs, now)?;
     }
     Ok(deleted_count)
 }
@@ -198,6 +229,7 @@ pub(crate) fn trim_to_limits(
     table: ChatTable,
     sender: &str,
     limit: ChatUsage,
+    now: Ms,
 ) -> Result<ChatUsage, StoreError> {
     let mut left = usage(tx, table, sender)?;
     if !left.exceeds(limit) {
@@ -214,6 +246,6 @@ pub(crate) fn trim_to_limits(
         Ok(left.exceeds(limit))
     })?;
 
-    count_and_forget(tx, table, &seqs)?;
+    count_and_forget(tx, table, &seqs, now)?;
     Ok(left)
 }

@@ -176,6 +176,7 @@ fn a_person_past_the_cap_loses_their_oldest_lines() {
                 lines::ChatTable::Originals,
                 "bob",
                 lines::ChatUsage { messages, bytes },
+                crate::tests::fixture::START.wall,
             )
         };
         assert_eq!(trim(5, 40)?.messages, 5, "at the cap");

@@ -1,0 +1,100 @@
+//! Deletes agents' mail and ended tasks from this device.
+//! Spec: §6.8 "Withdrawing and deleting"
+
+use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
+use messaging_core::stage::Stage;
+use messaging_ipc::shapes::TaskRole;
+use messaging_store::StoreError;
+
+use crate::agents::stages;
+use crate::clients::subscriptions;
+use crate::engine::DaemonEngine;
+use crate::store::sent::{self, SentRow};
+use crate::store::tombstones::{self, Tombstone};
+use crate::store::{erasure, inbox, tasks};
+use crate::transport::{outbox, receipts};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+
+/// Deletes received or sent mail, and returns whether there was any. The sender of unseen mail is told that it was declined.
+pub(crate) fn delete_mail(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+) -> Result<bool, StoreError> {
+    let item = inbox::by_id(cx.tx, id)?;
+    if let Some(item) = &item {
+        if item.stage == Stage::Delivered && item.task_id.is_none() {
+            receipts::reject(engine, cx, &item.from_device, *id, Code::Declined)?;
+        }
+        erase_received(engine, cx, id)?;
+        tombstones::put(cx.tx, id, &item.from_person, Tombstone::Deleted)?;
+    }
+
+    let Some(mail) = sent::get(cx.tx, id)? else { return Ok(item.is_some()) };
+    if mail.stage == Stage::Accepted {
+        stages::advance(engine, cx, id, Stage::Rejected, Some(Code::Forbidden))?;
+    }
+    erase_sent_text(engine, cx, &mail)?;
+    erasure::erase_sent(cx.tx, id).map(|()| true)
+}
+
+/// Deletes an ended task with its messages.
+pub(crate) fn delete_task(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+) -> CallResult<()> {
+    for role in [TaskRole::Requester, TaskRole::Executor] {
+        if tasks::get(cx.tx, id, role)?.is_some_and(|task| !task.state.is_terminal()) {
+            return Err(CallError::refused(
+                Code::InvalidState,
+                "this task has not ended; cancel it first",
+            ));
+        }
+    }
+    if erasure::has_worker(cx.tx, id)? {
+        return Err(CallError::refused(
+            Code::InvalidState,
+            "a worker's task stays as long as the record of that worker",
+        ));
+    }
+
+    for message in erasure::messages_of_task(cx.tx, id)? {
+        delete_mail(engine, cx, &message)?;
+    }
+    engine.timers.on_message_erased(cx.mono());
+    Ok(erasure::erase_task(cx.tx, id)?)
+}
+
+/// Removes mail from its inbox or from the waiting requests, and updates the views.
+pub(crate) fn erase_received(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+) -> Result<(), StoreError> {
+    if let Some(item) = inbox::by_id(cx.tx, id)? {
+        cx.mark_session_changed(item.session);
+        subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
+    }
+
+    engine.timers.on_message_erased(cx.mono());
+    erasure::erase_received(cx.tx, id)
+}
+
+/// Stops sending mail, removes its text, and updates the views.
+pub(crate) fn erase_sent_text(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    mail: &SentRow,
+) -> Result<(), StoreError> {
+    outbox::withdraw(&mut engine.outbox, cx, &mail.id)?;
+    // Later mail may have waited behind it.
+    engine.outbox.on_row_added();
+    if let Some(agent) = &mail.session_name {
+        subscriptions::emit_agent_event(&engine.ipc, cx, agent);
+    }
+
+    engine.timers.on_message_erased(cx.mono());
+    erasure::erase_sent_text(cx.tx, &mail.id)
+}

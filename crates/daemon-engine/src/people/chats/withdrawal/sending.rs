@@ -1,0 +1,161 @@
+//! Withdraws one of the person's messages, and records each device's answer.
+//! Spec: §6.8 "Withdrawing and deleting"
+//!
+//! The signal also goes out for a message that is still in the outbox, because only the relay's
+//! acknowledgement may have been lost.
+
+use std::collections::BTreeSet;
+
+use messaging_core::code::Code;
+use messaging_core::ids::{MachineId, PersonId, Ulid};
+use messaging_core::receipt::Receipt;
+use messaging_core::stage::Stage;
+use messaging_store::{StoreError, StoreReader};
+use serde_json::json;
+
+use super::{ChatPlace, WithdrawalSignal, receiving, replace_with_note};
+use crate::agents::{mail_deletion, stages};
+use crate::engine::DaemonEngine;
+use crate::people::chats::{post, resend};
+use crate::realm::{EnvelopeRecipient, RealmDevice};
+use crate::store::lines::ChatMessageRow;
+use crate::store::rooms::RoomKey;
+use crate::store::sent::{self, SentRow};
+use crate::store::unconfirmed::{UnconfirmedKind, UnconfirmedRow};
+use crate::store::{channels, copies, withdrawals};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+
+/// Replaces the person's chat message with a note, and asks its readers' devices to do the same.
+pub(crate) fn withdraw_chat_message(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    me: &RealmDevice,
+    row: &ChatMessageRow,
+) -> CallResult<()> {
+    // A derived id has the time zero, and other devices may not know it.
+    if row.id.as_str().starts_with("0000000000") {
+        return Err(CallError::refused(
+            Code::InvalidState,
+            "only the device that sent this message can withdraw it",
+        ));
+    }
+
+    let targets = post::recipient_devices(engine, &readers(cx.tx, row)?);
+    let place = ChatPlace { room: row.room.to_string(), at: row.at, thread: row.thread };
+    send(engine, cx, &WithdrawalSignal { message: row.id, chat: Some(place) }, targets)?;
+
+    replace_with_note(engine, cx, row, me)?;
+    withdrawals::insert(cx.tx, &row.id, &me.machine, &me.person, &me.label)?;
+    Ok(withdrawals::set_answer(cx.tx, &row.id, &me.machine, None)?)
+}
+
+/// Returns the people whose devices may have a message. Only the device that sent it knows who joined later.
+fn readers(view: &StoreReader<'_>, row: &ChatMessageRow) -> Result<BTreeSet<PersonId>, StoreError> {
+    let mut persons = match &row.room {
+        RoomKey::Dm(person) => vec![person.clone()],
+        RoomKey::Channel(id) => {
+            channels::get(view, id)?.map(|channel| channel.record.persons).unwrap_or_default()
+        }
+    };
+    let copies = copies::for_chat_message(view, &row.id)?;
+    persons.retain(|person| copies.is_empty() || copies.iter().any(|copy| copy.person == *person));
+    Ok(persons.into_iter().chain([row.person.clone()]).collect())
+}
+
+/// Takes back mail. If an agent is known to have seen it, this only records that it is too late.
+pub(crate) fn withdraw_mail(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    me: &RealmDevice,
+    mail: &SentRow,
+) -> CallResult<()> {
+    if mail.stage == Stage::Rejected {
+        return Err(CallError::refused(
+            Code::InvalidState,
+            "this message was refused, so there is nothing to withdraw",
+        ));
+    }
+
+    let id = &mail.id;
+    let was_seen = matches!(mail.stage, Stage::HandedToAgent | Stage::Read | Stage::Replied);
+    if was_seen || mail.to_device == me.machine {
+        let refusal = if was_seen {
+            Some(Code::Expired)
+        } else {
+            receiving::remove_mail(engine, cx, me, id, cx.wall())?.err()
+        };
+        withdrawals::insert(cx.tx, id, &mail.to_device, &mail.to_person, &mail.to_label)?;
+        record_answer(engine, cx, id, &mail.to_device, refusal)?;
+        if refusal.is_some() {
+            return Ok(());
+        }
+    } else {
+        let to = EnvelopeRecipient {
+            person: mail.to_person.clone(),
+            device: mail.to_device,
+            label: mail.to_label.clone(),
+            agent: None,
+        };
+        send(engine, cx, &WithdrawalSignal { message: *id, chat: None }, vec![to])?;
+    }
+
+    mail_deletion::erase_sent_text(engine, cx, mail)?;
+    if mail.stage == Stage::Accepted {
+        end_delivery(engine, cx, id)?;
+    }
+    Ok(())
+}
+
+fn send(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    signal: &WithdrawalSignal,
+    targets: Vec<EnvelopeRecipient>,
+) -> CallResult<()> {
+    let now = cx.wall();
+    let payload = post::payload((&cx.ulid(), now), "withdraw", None, Some(json!(signal)));
+    let copies = post::seal(engine, cx, None, None, &payload, targets)?;
+
+    for to in copies.iter().map(|copy| &copy.to) {
+        withdrawals::insert(cx.tx, &signal.message, &to.device, &to.person, &to.label)?;
+    }
+    resend::track_change(cx.tx, &copies, &payload, now)?;
+    Ok(post::send_unrecorded(engine, cx, copies)?)
+}
+
+/// Records a device's receipt, if the envelope was a withdrawal.
+pub(crate) fn on_receipt(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    row: &UnconfirmedRow,
+    receipt: &Receipt,
+) -> Result<(), StoreError> {
+    if row.kind == UnconfirmedKind::Change
+        && let Some(signal) = WithdrawalSignal::read(&resend::stored_payload(cx.tx, row)?)
+    {
+        record_answer(engine, cx, &signal.message, &row.device, receipt.code)?;
+    }
+    Ok(())
+}
+
+fn record_answer(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+    device: &MachineId,
+    refusal: Option<Code>,
+) -> Result<(), StoreError> {
+    if refusal.is_none() && sent::get(cx.tx, id)?.is_some() {
+        end_delivery(engine, cx, id)?;
+    }
+    withdrawals::set_answer(cx.tx, id, device, refusal)
+}
+
+/// Ends withdrawn mail like mail that the person's rules have stopped, so that nobody waits for its answer.
+fn end_delivery(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+) -> Result<(), StoreError> {
+    stages::advance(engine, cx, id, Stage::Rejected, Some(Code::Forbidden))
+}

@@ -259,6 +259,7 @@ pub(crate) fn on_presence_received(
     }
     store(cx, envelope.ts, &envelope.from, body)?;
     engine.resends.on_device_active(cx, *device, envelope.ts)?;
+    crate::transport::outbox::on_device_back(&mut engine.outbox, cx, &envelope.from)?;
     if engine.own_device().is_some_and(|own| own.person == envelope.from.person) {
         engine.presence.changed |=
             superseded_sessions(engine, cx.tx)? != engine.presence.superseded;

@@ -217,21 +217,38 @@ pub(crate) fn by_id(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<OutboxRo
 
 /// Calls `see` for each row that may be sent now, oldest first, until it returns `false`.
 ///
-/// A row waits behind an older deferred row for the same device, so that mail keeps its order.
+/// A row waits behind a deferred row for the same device, and behind one in `held`, so that mail
+/// keeps its order. A device for which `gets_one` is true gets only its first row.
 pub(crate) fn for_each_due(
     view: &StoreReader<'_>,
     now: Ms,
+    mut held: Vec<(MachineId, i64)>,
+    gets_one: impl Fn(&MachineId) -> bool,
     mut see: impl FnMut(OutboxRow) -> bool,
 ) -> Result<(), StoreError> {
-    view.for_each_row(
-        &format!(
-            "SELECT {COLUMNS} FROM outbox AS o WHERE o.next_at <= ?1 AND NOT EXISTS (
-               SELECT 1 FROM outbox AS b WHERE b.to_device = o.to_device AND b.seq < o.seq AND b.next_at > ?1)
-             ORDER BY o.seq"
-        ),
-        params![now.as_i64()],
-        |row| Ok(see(read(row)?)),
-    )
+    let sql = "SELECT to_device, min(seq) FROM outbox INDEXED BY outbox_deferred WHERE next_at > 0 AND next_at > ?1 GROUP BY to_device";
+    held.extend(view.rows(sql, params![now.as_i64()], read_device_and_seq)?);
+
+    let sql = format!("SELECT {COLUMNS} FROM outbox NOT INDEXED WHERE exp > ?1 ORDER BY seq");
+    view.for_each_row(&sql, params![now.as_i64()], |row| {
+        // Thousands of rows may wait for an absent device, so those are not parsed.
+        let seq: i64 = row.get(0)?;
+        let device = row.get_ref(2)?.as_str()?;
+        if held.iter().any(|(other, first)| other.as_str() == device && *first <= seq) {
+            return Ok(true);
+        }
+
+        let row = read(row)?;
+        if gets_one(&row.to_device) {
+            held.push((row.to_device, row.seq));
+        }
+        Ok(see(row))
+    })
+}
+
+fn read_device_and_seq(row: &Row<'_>) -> ColumnResult<(MachineId, i64)> {
+    let mut columns = ColumnReader::of(row);
+    Ok((columns.parse_text()?, columns.row_id()?))
 }
 
 /// Returns the text of the envelope at `seq`.
@@ -242,7 +259,7 @@ pub(crate) fn envelope(view: &StoreReader<'_>, seq: i64) -> Result<Option<String
 /// Returns when the next deferred row may be sent.
 pub(crate) fn next_retry(view: &StoreReader<'_>, now: Ms) -> Result<Option<Ms>, StoreError> {
     let next_retry_at = view.row(
-        "SELECT min(next_at) FROM outbox WHERE next_at > ?1",
+        "SELECT min(next_at) FROM outbox WHERE next_at > 0 AND next_at > ?1",
         params![now.as_i64()],
         |row| ColumnReader::of(row).ms_or_none(),
     )?;
@@ -375,7 +392,7 @@ pub(crate) fn has_put_off(view: &StoreReader<'_>, code: Code, now: Ms) -> Result
 
 /// Whether any row is deferred past `latest`.
 pub(crate) fn any_deferred_past(view: &StoreReader<'_>, latest: Ms) -> Result<bool, StoreError> {
-    let sql = "SELECT 1 FROM outbox WHERE next_at > ?1 LIMIT 1";
+    let sql = "SELECT 1 FROM outbox WHERE next_at > 0 AND next_at > ?1 LIMIT 1";
     Ok(view.row(sql, params![latest.as_i64()], |_| Ok(()))?.is_some())
 }
 
@@ -396,7 +413,7 @@ pub(crate) fn delete(tx: &mut StoreTx<'_>, seq: i64) -> Result<(), StoreError> {
 /// Returns the expired rows, oldest first.
 pub(crate) fn expired(view: &StoreReader<'_>, now: Ms) -> Result<Vec<OutboxRow>, StoreError> {
     view.rows(
-        &format!("SELECT {COLUMNS} FROM outbox WHERE exp <= ?1 ORDER BY seq"),
+        &format!("SELECT {COLUMNS} FROM outbox INDEXED BY outbox_exp WHERE exp <= ?1 ORDER BY seq"),
         params![now.as_i64()],
         read,
     )
@@ -411,10 +428,7 @@ pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<OutboxRow>, StoreError> 
 pub(crate) fn first_posts(view: &StoreReader<'_>) -> Result<Vec<(MachineId, i64)>, StoreError> {
     let sql = "SELECT to_device, min(outbox.seq) FROM outbox CROSS JOIN line_copies ON envelope_id = outbox.id
                CROSS JOIN lines ON lines.id = line_id WHERE room_kind = 'channel' AND NOT notice GROUP BY to_device";
-    view.rows(sql, (), |row| {
-        let mut columns = ColumnReader::of(row);
-        Ok((columns.parse_text()?, columns.row_id()?))
-    })
+    view.rows(sql, (), read_device_and_seq)
 }
 
 /// Queues a kept envelope again. Its row has no keys, so nothing can renew it.

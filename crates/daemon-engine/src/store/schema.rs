@@ -269,7 +269,9 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         ),
         MigrationStep::Column { table: "channel_disputes", name: "removed", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Create(UNCONFIRMED),
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS outbox_deferred ON outbox(next_at) WHERE next_at > 0"),
         MigrationStep::Create(DELETIONS),
+        MigrationStep::Create(KEPT_MAIL),
         MigrationStep::Column { table: "channels", name: "chosen", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Create("CREATE TABLE IF NOT EXISTS former_channel_names (name TEXT PRIMARY KEY, channel TEXT NOT NULL) STRICT"),
         MigrationStep::Column { table: "lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
@@ -277,6 +279,15 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "channels_left", name: "at", decl: "INTEGER" },
     ],
 };
+
+const KEPT_MAIL: &str = "
+CREATE TABLE IF NOT EXISTS kept_mail (
+  source TEXT NOT NULL, id TEXT NOT NULL, person TEXT NOT NULL, bytes INTEGER NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (source, id)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS kept_mail_person ON kept_mail(person, at, bytes);
+INSERT OR IGNORE INTO kv SELECT 'mail.upgraded', '1' FROM kv
+  WHERE key = 'schema' AND CAST(value AS INTEGER) < 11 AND EXISTS (SELECT 1 FROM kv WHERE key = 'identity.machine');
+";
 
 const DELETIONS: &str = "
 CREATE TABLE IF NOT EXISTS tombstones (

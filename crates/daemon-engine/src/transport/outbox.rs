@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 
 use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
-use messaging_core::ids::{PersonId, Ulid};
+use messaging_core::envelope::End;
+use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
@@ -106,6 +107,18 @@ pub(crate) fn on_lookup_done(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     release_deferred(outbox, cx, Code::DirectoryUnavailable)
+}
+
+/// Retries the mail that waits for a device's full queue, because that device is back.
+pub(crate) fn on_device_back(
+    outbox: &mut OutboxSendState,
+    cx: &mut TurnContext<'_, '_>,
+    from: &End,
+) -> Result<(), StoreError> {
+    if outbox.delays.0.get(&from.device) == Some(&Delay::RecipientFull) {
+        retry_after_peer_reply(outbox, cx, &from.person)?;
+    }
+    Ok(())
 }
 
 /// Retries the mail to a person after they have written to this device, because their message lifts
@@ -247,11 +260,11 @@ fn next_rows_to_send(
         if !link.is_caught_up() {
             held_rows.extend(outbox::first_posts(cx.tx)?);
         }
-        outbox::for_each_due(cx.tx, now, |row| {
-            // Later mail to a device waits too, so that it keeps its order.
-            let is_held =
-                held_rows.iter().any(|(device, seq)| *device == row.to_device && *seq <= row.seq);
-            if row.exp > now && !is_held && !outbox.in_flight.contains_key(&row.id) {
+        // One envelope is enough to learn whether a full queue has room again.
+        let is_full =
+            |device: &MachineId| outbox.delays.0.get(device) == Some(&Delay::RecipientFull);
+        outbox::for_each_due(cx.tx, now, held_rows, is_full, |row| {
+            if !outbox.in_flight.contains_key(&row.id) {
                 rows.push(row);
             }
             rows.len() < free_slots
@@ -346,6 +359,10 @@ pub(crate) fn on_nack(
             // Cap the wait, because later mail to the same device waits behind this envelope,
             // whatever the code.
             let wait = wait.min(LONGEST_WAIT_MS);
+            // Only its return empties an absent device's queue, and that ends this wait.
+            let is_absent =
+                cause == Delay::RecipientFull && !engine.realm.is_online(&row.to_device);
+            let wait = if is_absent && row.attempts > 8 { LONGEST_WAIT_MS } else { wait };
             outbox::defer(cx.tx, row.seq, nack.code, cx.wall().plus(wait))?;
             if row.code == Some(nack.code) {
                 Ok(())

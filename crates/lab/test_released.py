@@ -171,6 +171,42 @@ def test_a_released_daemon_exchanges_post_quantum_mail_with_this_one(lab, progra
     assert until(lambda: carol.got("from-today"))
 
 
+@pytest.mark.parametrize("released", ["sender", "receiver"])
+def test_nothing_arrives_twice_after_the_relay_has_lost_the_receipts(lab, programs, released):
+    alice, bob = lab.alice, lab.bob
+    carol = join_carol(lab, programs)
+    sender, receiver = (carol, bob) if released == "sender" else (alice, carol)
+    receiver.welcome(sender.name)
+    bob.welcome("carol")
+    carol.run("inbox")
+    assert sender.knows(f"{receiver.name}/cli")
+
+    def chat(person, other):
+        return person.cli("chat", other.name)["lines"]
+
+    receiver.cli("daemon", "stop", "--yes")
+    sender.cli("send", receiver.name, "chat once")
+    queue(sender, receiver, "mail once")
+    sender.cli("daemon", "stop", "--yes")
+    assert until(lambda: receiver.got("mail once") and chat(receiver, sender))
+    receiver.flush(bob if receiver is carol else alice)
+    receiver.cli("daemon", "stop", "--yes")
+
+    lab.relay.kill()
+    lab.relay.wait()
+    with contextlib.closing(sqlite3.connect(lab.database)) as database:
+        database.executescript("DELETE FROM queue; DELETE FROM seen")
+    lab.start_relay()
+    receiver.cli("daemon", "start")
+    assert chat(sender, receiver)[0]["state"] == "sent"
+    if sender is alice:
+        assert until(lambda: chat(sender, receiver)[0]["state"] == "delivered", 100)
+    sender.flush(receiver)
+
+    assert [line["text"] for line in chat(receiver, sender)].count("chat once") == 1
+    assert [item["preview"] for item in receiver.cli("inbox")["items"]].count("mail once") == 1
+
+
 HERE = pathlib.Path(__file__).parent
 COMMANDS = re.findall(r"^(\w.*?)(?: => (\w+))?$", (HERE / "every_command.txt").read_text(), re.MULTILINE)
 ENDING_COMMANDS = ["daemon stop", "daemon restart", "uninstall"]
@@ -383,3 +419,26 @@ def test_a_released_directory_stays_post_quantum_through_an_upgrade_and_a_downgr
             lab.start_relay()
             exchange(lab.alice, carol, text)
             assert classical(lab.alice) == []
+
+
+@pytest.mark.parametrize("programs", ["c68df36a"], indirect=True)
+def test_a_released_daemon_keeps_a_withdrawn_message_and_opens_a_home_with_deletions(lab, programs):
+    alice = lab.alice
+    carol = join_carol(lab, programs)
+    carol.mail("alice/cli", "quince")
+    assert alice.got("quince")
+    sent = alice.cli("send", "carol", "wrong")["id"]
+
+    assert until(lambda: "carol@old: runs an older version" in alice.run("withdraw", sent, "--yes").stdout)
+    assert alice.run("withdraw", sent).returncode == 1
+    assert [line["text"] for line in carol.cli("chat", "alice")["lines"]] == ["wrong"]
+
+    # A start indexes the mail, so that deleting it rewrites the index.
+    alice.cli("daemon", "restart", "--yes")
+    alice.cli("delete", alice.cli("inbox", "--all")["items"][0]["id"], "--yes")
+    alice.cli("daemon", "stop", "--yes")
+    switch(alice, programs)
+    alice.cli("daemon", "start")
+    assert [line["text"] for line in alice.cli("chat", "carol")["lines"]] == ["alice withdrew a message"]
+    carol.mail("alice/cli", "quince again")
+    assert until(lambda: "quince again" in alice.run("mail", "search", "quince").stdout)

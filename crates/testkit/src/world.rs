@@ -10,6 +10,7 @@ mod files;
 mod homes;
 mod host;
 mod invariants;
+mod mail_loss;
 mod misbehavior;
 mod persons;
 mod records;

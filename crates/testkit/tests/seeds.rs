@@ -197,3 +197,13 @@ fn access_rules_hold_wherever_a_message_waits() {
     let failed = violations(runs.iter().map(|run| &run.report));
     assert!(failed.is_empty(), "{failed}again: simulate --access --seed N --trace");
 }
+
+#[test]
+fn devices_that_were_away_read_the_same_in_teams_and_directories() {
+    let reports = run(0..8, |seed| messaging_testkit::delivery::run(seed, None));
+    for report in &reports {
+        assert_eq!(report.violations, [""; 0], "simulate --delivery --seed {}", report.seed);
+    }
+    assert!(reports.iter().map(|report| report.lines).sum::<usize>() > 80);
+    assert!(reports.iter().map(|report| report.arrived).sum::<usize>() > 20);
+}

@@ -22,6 +22,8 @@ use crate::turn::ctx::TurnContext;
 pub(super) struct BacklogOp {
     pub(super) at: Ms,
     pub(super) is_post: bool,
+    /// Whether it takes somebody out. That is not tried twice, because it would then follow a later invitation.
+    pub(super) is_removal: bool,
 }
 
 /// Sends the next ping, applies what has arrived, or ends the catching up.

@@ -261,7 +261,7 @@ pub(super) fn verify_envelope(
 
     let stored = deliver::store_envelope(engine, cx, &verified, &opened_envelope)?;
     if let (EnvelopeSource::Backlog, Err(Code::NotFound | Code::Forbidden), Some(op)) =
-        (via, stored, backlog_op)
+        (via, stored, backlog_op.filter(|op| !op.is_removal))
     {
         return Ok(EnvelopeVerifyOutcome::InBacklog { env: checked.into_raw(), op });
     }
@@ -282,7 +282,7 @@ pub(super) fn verify_envelope(
 
 fn channel_op(opened: &Opened, checked: &Checked) -> Option<BacklogOp> {
     if let Some(at) = crate::people::chats::withdrawal::post_time(&opened.raw) {
-        return Some(BacklogOp { at, is_post: true });
+        return Some(BacklogOp { at, is_post: true, is_removal: false });
     }
 
     let Meaning::Channel(conv) = opened.meaning(checked)? else { return None };
@@ -290,6 +290,7 @@ fn channel_op(opened: &Opened, checked: &Checked) -> Option<BacklogOp> {
     Some(BacklogOp {
         at: order::stated_time(&opened.raw, sent_at).unwrap_or(sent_at),
         is_post: conv.op == ChannelOp::Post,
+        is_removal: matches!(conv.op, ChannelOp::Remove { .. } | ChannelOp::Leave),
     })
 }
 

@@ -27,6 +27,8 @@ pub struct SimDaemon {
     pub files: SimHomeFiles,
     /// The number of attempts to connect to the relay.
     pub dials: u32,
+    /// The size of all frames that it has sent.
+    pub sent_bytes: usize,
     /// Whether its frames are lost, because its connection has died unnoticed.
     is_link_dead: bool,
     link: Option<(LinkId, NetworkLink)>,
@@ -47,6 +49,7 @@ impl SimDaemon {
             host: SimHost::new(SqlStore::open_in_memory(&LAYOUT, &[]).ok(), clock),
             files: SimHomeFiles::default(),
             dials: 0,
+            sent_bytes: 0,
             is_link_dead: false,
             link: None,
             clients: BTreeMap::new(),
@@ -408,6 +411,9 @@ impl SimWorld {
             }
             DaemonEffect::ReadChatRetention
             | DaemonEffect::ReadProtectedFolders
+            | DaemonEffect::KeepFiles(_)
+            | DaemonEffect::DeleteKeptFile(_)
+            | DaemonEffect::RenewKeptFile(_)
             | DaemonEffect::CheckFolders(_)
             | DaemonEffect::StayAwake(_)
             | DaemonEffect::Exit => {}
@@ -436,6 +442,7 @@ impl SimWorld {
         }
         self.note(|| format!("machine {machine} says on {over}: {}", truncate_for_trace(&text)));
         self.tap_frame(machine, &text);
+        self.daemons[machine].sent_bytes += text.len();
         self.check_key(machine, &text);
         self.check_seal(machine, &text);
         self.record(&text);

@@ -65,6 +65,12 @@ impl InvariantChecker {
             self.violation(format!("machine {machine} sent {id} without padding"));
         }
 
+        // An envelope that is repeated unchanged was checked on its first try.
+        let sql = "SELECT 1 FROM unconfirmed WHERE envelope_id = ?1 AND kind = 'sealed'";
+        if rows.row(sql, [id.as_str()], |_| Ok(())) == Ok(Some(())) {
+            return;
+        }
+
         let recipient = last_keys(env, "to", rows);
         let stated = self.stated_kind(id, rows);
         let due = recipient.first().copied().or(stated).unwrap_or(SealingKeyKind::Classical);

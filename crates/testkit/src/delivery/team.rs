@@ -1,0 +1,171 @@
+//! Four people with one device and one agent each, in a team or a key directory.
+
+use std::collections::BTreeMap;
+
+use messaging_daemon_engine::{ClientProcessAncestry, ProcessId, SocketTier};
+use serde_json::{Value, json};
+
+use crate::network::SimLinkLatency;
+use crate::world::{RELAY_URL, SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld};
+
+pub(super) const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
+
+/// The key of each device's agent, which is called `shop`.
+pub(super) const AGENT_KEY: &str = "the-session-key-of-the-agent-shop";
+
+/// A world whose devices are switched on and off, and called one after the other.
+pub(super) struct SimTeam {
+    pub(super) world: SimWorld,
+    /// Each device's person.
+    pub(super) persons: Vec<String>,
+    pub(super) violations: Vec<String>,
+    /// The person's and the agent's connection to each running device.
+    clients: BTreeMap<usize, [SimClientId; 2]>,
+}
+
+impl SimTeam {
+    pub(super) fn new(seed: u64, is_directory: bool, clock_offsets: &[i64]) -> Self {
+        let world = if is_directory { SimWorld::hosted(seed) } else { SimWorld::new(seed) };
+        let mut team =
+            Self { world, persons: Vec::new(), violations: Vec::new(), clients: BTreeMap::new() };
+        let mut team_id = json!("garden");
+
+        for (name, &offset) in NAMES.into_iter().zip(clock_offsets) {
+            let device =
+                if is_directory { team.world.add_hosted(0) } else { team.world.add_machine(0) };
+            team.world.network_mut().set_quality(device, SimLinkLatency { delay: 1, worst: 50 });
+            team.switch_on(device);
+            let person = if is_directory {
+                team.sign_in(device, name)
+            } else {
+                team.join(device, name, &mut team_id)
+            };
+            team.persons.push(person);
+            team.advance(20_000);
+            team.switch_off(device);
+            team.world.set_clock(SimProcessId::Daemon(device), offset);
+            team.switch_on(device);
+            team.advance(2_000);
+        }
+        team
+    }
+
+    fn join(&mut self, device: usize, name: &str, team_id: &mut Value) -> String {
+        let params = json!({"relay": RELAY_URL, "team": team_id, "person": name, "label": "pc"});
+        if device == 0 {
+            *team_id = self.must(device, "team.create", params)["team"].take();
+        } else {
+            let mut member = self.must(device, "team.pair", params);
+            member.as_object_mut().and_then(|fields| fields.remove("card"));
+            self.must(0, "team.add", member);
+            self.must(device, "team.claim", json!({}));
+        }
+        name.to_owned()
+    }
+
+    fn sign_in(&mut self, device: usize, name: &str) -> String {
+        let id = self.must(device, "device.status", json!({}))["device"]
+            .as_str()
+            .and_then(|id| id.parse().ok());
+        let now = self.world.true_time();
+        let token = self.world.outside_mut().zip(id).and_then(|(outside, id)| {
+            outside.accounts.host_token(name, &id, now).into_iter().next()
+        });
+        self.must(device, "device.bind", json!({"token": token}));
+        self.must(device, "device.status", json!({}))["person"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned()
+    }
+
+    pub(super) fn running(&self) -> Vec<usize> {
+        self.clients.keys().copied().collect()
+    }
+
+    /// Starts a device and its agent, and the relay if that is down.
+    pub(super) fn switch_on(&mut self, device: usize) {
+        for process in [SimProcessId::Relay, SimProcessId::Daemon(device)] {
+            if !self.world.is_up(process) {
+                self.world.start(process, 0);
+            }
+            self.advance(500);
+        }
+
+        let terminal = ClientProcessAncestry {
+            has_terminal: true,
+            is_typed: true,
+            host: Some(ProcessId { pid: 2, start: 1 }),
+            ..Default::default()
+        };
+        let person = self.world.connect_as(device, SocketTier::Admin, terminal);
+        let agent = self.world.connect(device, SocketTier::Agent);
+        self.clients.extend(person.zip(agent).map(|clients| (device, clients.into())));
+        self.must(
+            device,
+            "session.register",
+            json!({"key": AGENT_KEY, "agent": "codex", "name": "shop", "channels": ["ops"]}),
+        );
+    }
+
+    pub(super) fn switch_off(&mut self, device: usize) {
+        self.clients.remove(&device);
+        self.kill(SimProcessId::Daemon(device));
+    }
+
+    /// Lets time pass while every process is off, which costs nothing to simulate.
+    pub(super) fn pause(&mut self, duration: u64) {
+        self.running().into_iter().for_each(|device| self.switch_off(device));
+        self.kill(SimProcessId::Relay);
+        self.advance(duration);
+    }
+
+    fn kill(&mut self, process: SimProcessId) {
+        self.world.crash(process, SimCrashPlan { inputs: 0, effects: 0, silent: false });
+        // A process with queued input dies only in its next turn.
+        self.advance(20);
+    }
+
+    pub(super) fn advance(&mut self, duration: u64) {
+        let until = self.world.now() + duration;
+        while self.world.next(until).is_some() {}
+    }
+
+    /// Calls a method as the agent if the parameters have its key, or else as the person. Returns the response.
+    pub(super) fn call(&mut self, device: usize, method: &str, params: Value) -> Value {
+        let id = self.world.steps();
+        if let Some(&[person, agent]) = self.clients.get(&device) {
+            let client = if params["key"].is_null() { person } else { agent };
+            self.world.client_send(
+                client,
+                json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params})
+                    .to_string()
+                    .into_bytes(),
+            );
+        }
+
+        let until = self.world.now() + 60_000;
+        while let Some(observation) = self.world.next(until) {
+            if let SimObservation::Line(_, line) = observation
+                && let Ok(response) = serde_json::from_str::<Value>(&line)
+                && response["id"] == id
+            {
+                return response;
+            }
+        }
+        Value::Null
+    }
+
+    /// Calls a method that has to succeed, and returns its result.
+    pub(super) fn must(&mut self, device: usize, method: &str, params: Value) -> Value {
+        let mut response = self.call(device, method, params);
+        if response["result"].is_null() {
+            self.violations.push(format!("refused: {method} on device {device}: {response}"));
+        }
+        response["result"].take()
+    }
+
+    /// Runs a query that counts rows on a device.
+    pub(super) fn count(&self, device: usize, sql: &str) -> Option<i64> {
+        self.world.daemons().get(device)?.rows()?.row(sql, (), |row| row.get(0)).ok()?
+    }
+}

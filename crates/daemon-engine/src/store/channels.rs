@@ -32,8 +32,9 @@ fn read(row: &Row<'_>) -> ColumnResult<ChannelRow> {
     Ok(ChannelRow { record, local: columns.parse_text()?, created_at: columns.ms()? })
 }
 
-/// Adds a channel.
+/// Adds a channel, which this person may have left before.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChannelRow) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM channels_left WHERE id = ?1", params![row.record.id.as_str()])?;
     tx.execute(
         "INSERT INTO channels (id, name, creator, persons, local_name, created_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
         params![

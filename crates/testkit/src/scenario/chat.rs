@@ -73,6 +73,8 @@ impl ChatScenarioState {
             | "directory_unavailable"
             | "jelly_unavailable"
             | "unknown_device" => line.fate = SimChatOutcome::Refused,
+            // Two people have given their channels the same name.
+            "invalid_state" => line.fate = SimChatOutcome::Refused,
             "directory_inconsistent" | "binding_invalid" if watch.lies => {
                 line.fate = SimChatOutcome::Refused
             }

@@ -34,7 +34,7 @@ use crate::connector::OutboundConnector;
 use crate::engine_thread::{DaemonEngineThread, EngineInbox};
 use crate::environment::DaemonEnvironment;
 use crate::exit::DaemonStartError;
-use crate::files::{self, FileSpool, FileTransferState};
+use crate::files::{self, FileSpool, FileTransferState, KeptFileFolder};
 use crate::home::DaemonHome;
 use crate::host::{self, SupervisingHostConfig};
 use crate::ipc::{IpcListener, IpcServerState};
@@ -148,6 +148,10 @@ impl DaemonInstance {
         let deployment = config.deployment;
         let notify = config.notify.clone();
         let spool = FileSpool { folder: home.root().join("files"), limit: config.local_file_bytes };
+        let kept = KeptFileFolder {
+            folder: home.root().join("chat-files"),
+            limit: config.keep_file_bytes,
+        };
         let max_bytes = config.max_file_bytes;
         let refuses_secrets = config.refuse_secrets;
         let own_keys =
@@ -164,8 +168,9 @@ impl DaemonInstance {
             version: release(),
         };
         let store = SqlStore::open(&home.store_path(), &LAYOUT, &[]).map_err(store_error)?;
-        let (engine, first) = DaemonEngine::start(store, start_params, clock.now(), SystemRandom)
-            .map_err(engine_error)?;
+        let (mut engine, first) =
+            DaemonEngine::start(store, start_params, clock.now(), SystemRandom)
+                .map_err(engine_error)?;
 
         let reactor = EngineThreadRuntime::new()
             .map_err(|error| DaemonStartError::System { what: "threads", error })?;
@@ -182,11 +187,15 @@ impl DaemonInstance {
         let (stop_seen, stopping) = watch::channel(false);
         let (health, health_seen) = watch::channel(engine.machine().health());
 
+        engine.machine_mut().start_keeping_files(kept.list());
         let file_access = watch::Sender::new(None);
         let relay_file_client =
             files::RelayFileClient::new(connector.clone(), file_access.subscribe());
         let files = FileTransferState {
             spool,
+            kept,
+            wanted: watch::Sender::default(),
+            renewals: watch::Sender::default(),
             relay: relay_file_client,
             inbox: inbox.downgrade(),
             max_bytes,
@@ -199,6 +208,7 @@ impl DaemonInstance {
         let waker =
             WakeAttemptRunner::new(Handle::current(), inbox.clone(), environment, home_path);
         let services = RunningServices::default();
+        let files = Arc::new(files);
         let engine_thread = DaemonEngineThread {
             notifier: NotificationDispatcher::start(
                 notify,
@@ -233,6 +243,7 @@ impl DaemonInstance {
             folder_requests: watch::Sender::new(()),
             inhibitor: None,
             file_access,
+            files: Arc::clone(&files),
         };
         engine_thread.publish_file_access();
 
@@ -243,7 +254,7 @@ impl DaemonInstance {
             reactor,
             inbox,
             listeners,
-            files: (Arc::new(files), files_socket),
+            files: (files, files_socket),
             link_commands,
             connector,
             clock,

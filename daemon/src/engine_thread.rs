@@ -22,7 +22,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::timeout;
 
-use crate::files::RelayFileCredentials;
+use crate::files::{FileTransferState, RelayFileCredentials};
 use crate::home::DaemonHome;
 use crate::idle_sleep::SleepInhibitor;
 use crate::ipc::LineQueue;
@@ -161,6 +161,7 @@ pub(crate) struct DaemonEngineThread {
     pub(crate) inhibitor: Option<SleepInhibitor>,
     /// The relay address and credentials for file transfers.
     pub(crate) file_access: watch::Sender<Option<RelayFileCredentials>>,
+    pub(crate) files: Arc<FileTransferState>,
 }
 
 impl DaemonEngineThread {
@@ -356,6 +357,11 @@ impl DaemonEngineThread {
                 if let Ok((stored, _)) = config::load(&self.home) {
                     own.push_back(DaemonInput::ChatRetentionRead(stored.retention.chats));
                 }
+            }
+            DaemonEffect::KeepFiles(wanted) => drop(self.files.wanted.send_replace(wanted)),
+            DaemonEffect::DeleteKeptFile(id) => self.files.kept.remove(id),
+            DaemonEffect::RenewKeptFile(id) => {
+                self.files.renewals.send_if_modified(|ids| ids.insert(id));
             }
             DaemonEffect::CheckFolders(folders) => self.waker.check_folders(folders),
             DaemonEffect::CheckKeeper { task, keeper, command } => {

@@ -5,17 +5,21 @@
 //!
 //! `serve` answers clients, and runs each one's cryptography on its own thread. `spool` keeps
 //! ciphertext on disk. `upload` sends it to the relay through `relay`, and resumes after a restart.
+//! `keeping` fills the folder `kept` with the chats' small files.
 
+mod keeping;
+mod kept;
 mod relay;
 mod serve;
 mod spool;
 mod upload;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use messaging_core::file::FileId;
+use messaging_daemon_engine::FileToKeep;
 use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_ipc::files::Reply;
 use messaging_runtime::local::{self, LocalListener};
@@ -24,6 +28,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::daemon::wait_for_flag;
 use crate::engine_thread::WeakEngineInbox;
 
+pub(crate) use kept::KeptFileFolder;
 pub(crate) use relay::{RelayFileClient, RelayFileCredentials};
 pub(crate) use spool::FileSpool;
 
@@ -33,6 +38,11 @@ const CLIENTS: usize = 32;
 /// The state shared by all transfers.
 pub(crate) struct FileTransferState {
     pub(crate) spool: FileSpool,
+    pub(crate) kept: KeptFileFolder,
+    /// The files that the engine wants kept, and that are not yet.
+    pub(crate) wanted: watch::Sender<Vec<FileToKeep>>,
+    /// The kept files to upload again.
+    pub(crate) renewals: watch::Sender<BTreeSet<FileId>>,
     pub(crate) relay: RelayFileClient,
     pub(crate) inbox: WeakEngineInbox,
     pub(crate) max_bytes: u64,
@@ -56,6 +66,11 @@ impl FileTransferState {
             }
         }
 
+        // Dropping the set ends its tasks.
+        let mut tasks = tokio::task::JoinSet::new();
+        tasks.spawn(Arc::clone(&self).download_wanted_files());
+        tasks.spawn(Arc::clone(&self).renew_requested_files());
+
         let client_permits = Arc::new(Semaphore::new(CLIENTS));
         let mut hourly_ticker = tokio::time::interval(Duration::from_secs(3_600));
         let accept = async || {
@@ -68,7 +83,10 @@ impl FileTransferState {
         loop {
             tokio::select! {
                 () = wait_for_flag(&mut stopping) => return,
-                _ = hourly_ticker.tick() => self.spool.sweep(std::time::SystemTime::now()),
+                _ = hourly_ticker.tick() => {
+                    self.spool.sweep(SystemTime::now());
+                    self.kept.sweep(SystemTime::now());
+                }
                 accepted = accept() => match accepted {
                     Some((permit, stream)) => {
                         let files = Arc::clone(&self);

@@ -110,7 +110,7 @@ fn strip_nested_home<'a>(names: &'a [&'a str]) -> Option<&'a [&'a str]> {
 fn is_own_folder(names: &[&str]) -> bool {
     match strip_nested_home(names).unwrap_or(names) {
         []
-        | ["archive" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
+        | ["archive" | "chat-files" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
         | ["scp" | "setup" | "tau" | "web"]
         | ["harness", "guards" | "logs" | "merges" | "providers" | "workers" | "worktrees"]
         | ["harness", "workers", "open" | "branch" | "closed" | "windows"]
@@ -150,8 +150,9 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         }
         [name] => is_own_database(name) || (nested_home_path.is_some() && is_temporary(name)),
         ["cli", name] => name.ends_with(".key") && is_session_key(path),
-        ["files", name] => name.split_once('.').is_some_and(|(id, state)| {
-            FileId::parse(id).is_some() && matches!(state, "part" | "up" | "local")
+        ["files" | "chat-files", name] => name.split_once('.').is_some_and(|(id, state)| {
+            FileId::parse(id).is_some()
+                && matches!(state, "part" | "up" | "local" | "kept" | "sent")
         }),
         ["harness", names @ ..] => is_own_harness_file(path, names),
         ["relay", "relay.db-files", _, _] => true,

@@ -85,16 +85,19 @@ pub(super) fn take_daemon_lock(home: &Path) -> Result<File, CliError> {
 pub(super) fn archive(home: &Path) -> io::Result<PathBuf> {
     let partial_dir = home.join("archive").join("partial");
     delete_working_folder(home, &["archive", "partial"])?;
-    disk::create_private_folders(&partial_dir.join("cli"))?;
+    let folders = ["cli", "chat-files"];
     let mut names: Vec<PathBuf> = FILES.map(PathBuf::from).into();
-    if let Ok(mailboxes) = fs::read_dir(home.join("cli")) {
-        names.extend(mailboxes.flatten().map(|key| Path::new("cli").join(key.file_name())));
+    for folder in folders {
+        disk::create_private_folders(&partial_dir.join(folder))?;
+        let entries = fs::read_dir(home.join(folder)).into_iter().flatten().flatten();
+        names.extend(entries.map(|entry| Path::new(folder).join(entry.file_name())));
     }
+
     for name in names.iter().filter(|name| home.join(name).is_file()) {
         fs::copy(home.join(name), partial_dir.join(name))?;
         disk::sync(&partial_dir.join(name))?;
     }
-    disk::sync(&partial_dir.join("cli"))?;
+    folders.iter().try_for_each(|folder| disk::sync(&partial_dir.join(folder)))?;
     disk::sync(&partial_dir)?;
     move_to_archive(home, &partial_dir)
 }

@@ -4,6 +4,8 @@
 mod boot;
 mod components;
 
+use messaging_core::ids::{Hash, RelayUrl};
+use messaging_core::keys::SigningKey;
 use messaging_core::loop_guard::LoopGuard;
 use messaging_core::random::Random;
 use messaging_core::time::{Mono, Ms, Now};
@@ -41,6 +43,7 @@ use crate::people::browsers::PhonePageState;
 use crate::people::chats::ChatRateLimits;
 use crate::people::consent::ConsentState;
 use crate::people::history::HistorySchedule;
+use crate::people::kept_files::{self, KeptFileState};
 use crate::people::notices;
 use crate::process::lifecycle::{self, DaemonLifecycle};
 use crate::process::snapshot::{self, HomeSnapshotState};
@@ -101,6 +104,7 @@ pub struct DaemonEngine {
     pub(crate) approvals: PermissionPrompts,
     pub(crate) approvers: SharedPromptState,
     pub(crate) history: HistorySchedule,
+    pub(crate) kept_files: KeptFileState,
     pub(crate) resends: ResendSchedule,
     pub(crate) page: PhonePageState,
     pub(crate) warnings: CollisionWarnings,
@@ -205,6 +209,7 @@ impl DaemonEngine {
             approvals: PermissionPrompts::default(),
             approvers: SharedPromptState::default(),
             history: HistorySchedule::default(),
+            kept_files: KeptFileState::default(),
             resends: ResendSchedule::default(),
             page: PhonePageState::default(),
             warnings: CollisionWarnings::default(),
@@ -220,19 +225,13 @@ impl DaemonEngine {
 
     /// Returns the relay, the realm and the key for requests about stored files, while this device is a member with a relay.
     #[must_use]
-    pub fn file_relay_credentials(
-        &self,
-    ) -> Option<(
-        &messaging_core::ids::RelayUrl,
-        &messaging_core::ids::Hash,
-        &messaging_core::keys::SigningKey,
-    )> {
+    pub fn file_relay_credentials(&self) -> Option<(&RelayUrl, &Hash, &SigningKey)> {
         Some((self.relay()?, self.realm.id()?, &self.active_member().ok()?.keys.identity.signing))
     }
 
     /// Returns the pinned key hash of the team's relay.
     #[must_use]
-    pub const fn relay_key(&self) -> Option<messaging_core::ids::Hash> {
+    pub const fn relay_key(&self) -> Option<Hash> {
         self.config.relay_key
     }
 
@@ -315,6 +314,10 @@ impl DaemonEngine {
             DaemonInput::UploadFailed { id, why } => {
                 notices::alert_upload_failed(self, cx, id, &why)
             }
+            DaemonInput::FileKept(id, size) => {
+                self.kept_files.add(vec![(id, size)]);
+                Ok(())
+            }
             DaemonInput::Woke => {
                 cx.log(LogEvent::DaemonWoke {});
                 lifecycle::on_system_resume(self, cx);
@@ -385,6 +388,7 @@ impl StateMachine for DaemonEngine {
             | DaemonInput::FolderMissing(_)
             | DaemonInput::KeeperLost { .. }
             | DaemonInput::UploadFailed { .. }
+            | DaemonInput::FileKept(..)
             | DaemonInput::Answered { .. }
             | DaemonInput::Woke
             | DaemonInput::Snapshotted { .. }
@@ -518,13 +522,16 @@ impl StateMachine for DaemonEngine {
         let committed = matches!(settled.outcome, BatchOutcome::Committed(_));
         wake::dispatch_due_wakes(self, &settled.rows, settled.now, committed, out);
 
+        let wrote =
+            matches!(settled.outcome, BatchOutcome::Committed(commit) if commit.changed > 0);
+        kept_files::after_batch(self, &settled.rows, settled.now, wrote, out);
+
         if self.changes.is_watched() {
-            let wrote =
-                matches!(settled.outcome, BatchOutcome::Committed(commit) if commit.changed > 0);
             let health = self.health();
             let is_damaged = self.is_damaged();
             let activity_version = self.activities.version()
                 + self.approvals.version()
+                + self.kept_files.version
                 + self.approvers.remote.version();
             let now = VolatileState {
                 health,

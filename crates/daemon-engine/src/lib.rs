@@ -41,6 +41,7 @@ mod turn;
 
 pub use agents::wake;
 pub use engine::{DaemonEngine, DaemonInputOrigin, EngineStartError, EngineStartParams};
+pub use people::kept_files::MAX_KEPT_FILE_BYTES;
 pub use people::notices::TURNED_OFF;
 pub use process::restore::OfferKeys;
 pub use realm::host::SupervisingHost;
@@ -49,7 +50,7 @@ pub use store::LAYOUT;
 pub use store::kv::SNAPSHOT_EDITS;
 pub use transport::link::TWIN;
 pub use turn::input::{
-    ClientProcessAncestry, CompletedSnapshot, ConnId, DaemonEffect, DaemonInput,
+    ClientProcessAncestry, CompletedSnapshot, ConnId, DaemonEffect, DaemonInput, FileToKeep,
     JUDGE_OUTPUT_BYTES, LinkId, MailJudgeId, NotificationKind, ProcessId, RelayLinkError,
     SaveToken, SocketTier, SupervisedService, UserNotification,
 };

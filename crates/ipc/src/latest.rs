@@ -32,7 +32,7 @@ pub use crate::params::worker::start::Start;
 pub use cause::Cause;
 pub use chat::{
     ChatExcerpt, ChatLine, ChatPage, ConvPage, ConversationView, Conversations, CopySource,
-    DeletedMessages, Held, HeldPage, Hits,
+    DeletedMessages, FileExpiry, Held, HeldPage, Hits,
 };
 pub use delay::Delay;
 pub use guard::{AnsweredCall, GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage};

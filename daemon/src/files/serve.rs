@@ -170,7 +170,7 @@ impl FileSocketConnection<'_> {
         from: u32,
     ) -> Result<Reply, Error> {
         let cipher = FileCipher::new(id, key, layout);
-        let local_file = self.files.spool.open(id);
+        let local_file = self.files.spool.open(id).or_else(|| self.files.kept.open(id));
         let mut prefetches = VecDeque::new();
         for segment in from..layout.segments() {
             let mut bytes = match &local_file {

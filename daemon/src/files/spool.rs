@@ -5,7 +5,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
@@ -15,11 +15,11 @@ use messaging_core::limits::TTL_MS;
 use messaging_ipc::files::Error;
 use messaging_runtime::files;
 
-const PART: &str = "part";
+pub(super) const PART: &str = "part";
 const UP: &str = "up";
 const LOCAL: &str = "local";
 /// The bytes of disk space that stored files must leave free for the database.
-const RESERVE: u64 = 64 << 20;
+pub(super) const RESERVE: u64 = 64 << 20;
 /// How long a file is kept, which is the lifetime of its message.
 pub(super) const KEPT: Duration = Duration::from_millis(TTL_MS);
 
@@ -97,6 +97,11 @@ impl FileSpool {
         }
     }
 
+    /// Deletes a file that needs no upload.
+    pub(super) fn remove_local(&self, id: FileId) {
+        let _ = fs::remove_file(self.path(id, LOCAL));
+    }
+
     /// Lists the files that the last run left, each with whether it is complete. Complete files are
     /// uploaded, and the others discarded.
     pub(super) fn leftovers(&self) -> Vec<(FileId, bool)> {
@@ -116,16 +121,25 @@ impl FileSpool {
     }
 
     fn entries(&self) -> impl Iterator<Item = (FileId, String, fs::Metadata)> {
-        fs::read_dir(&self.folder).into_iter().flatten().flatten().filter_map(|entry| {
-            let name = entry.file_name();
-            let (id, state) = name.to_str()?.split_once('.')?;
-            Some((FileId::parse(id)?, state.to_owned(), entry.metadata().ok()?))
-        })
+        list_files(&self.folder)
+    }
+
+    pub(super) fn upload_path(&self, id: FileId) -> PathBuf {
+        self.path(id, UP)
     }
 
     fn path(&self, id: FileId, state: &str) -> PathBuf {
         self.folder.join(format!("{id}.{state}"))
     }
+}
+
+/// Lists the files of a folder that are named `ID.STATE`.
+pub(super) fn list_files(folder: &Path) -> impl Iterator<Item = (FileId, String, fs::Metadata)> {
+    fs::read_dir(folder).into_iter().flatten().flatten().filter_map(|entry| {
+        let name = entry.file_name();
+        let (id, state) = name.to_str()?.split_once('.')?;
+        Some((FileId::parse(id)?, state.to_owned(), entry.metadata().ok()?))
+    })
 }
 
 /// Reads one segment of ciphertext. The result is short if the file is truncated.

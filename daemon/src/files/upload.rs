@@ -48,7 +48,11 @@ impl FileTransferState {
                     }
                     files.uploads.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
                     state.send_replace(Reply::Done);
-                    let _ = tokio::task::spawn_blocking(move || files.spool.remove(id)).await;
+                    let _ = tokio::task::spawn_blocking(move || {
+                        let _ = files.kept.hold_upload(id, &files.spool.upload_path(id));
+                        files.spool.remove(id);
+                    })
+                    .await;
                 }
             }
         });

@@ -136,7 +136,9 @@ pub(super) const PARTS: &[EngineComponent] = &[
     },
     EngineComponent {
         run_due: resending::run_due,
-        deadline: |engine| engine.resends.deadline().filter(|_| resending::can_resend(engine)),
+        deadline: |engine| {
+            if resending::can_resend(engine) { engine.resends.deadline() } else { None }
+        },
         forget: noop_forget_reply,
         store_failed: noop_on_store_failure,
     },
@@ -155,6 +157,13 @@ pub(super) const PARTS: &[EngineComponent] = &[
     EngineComponent {
         run_due: presence::run_due,
         deadline: |engine| if can_send_mail(engine) { engine.presence.deadline() } else { None },
+        forget: noop_forget_reply,
+        store_failed: noop_on_store_failure,
+    },
+    // Kept files follow the committed rows, in `settle`.
+    EngineComponent {
+        run_due: |_, _| Ok(()),
+        deadline: |engine| engine.kept_files.deadline(),
         forget: noop_forget_reply,
         store_failed: noop_on_store_failure,
     },

@@ -56,7 +56,11 @@ pub(super) fn line(
     let row = lines::get_in(cx.tx, tables, &params.id)?.ok_or_else(not_found_error)?;
     let room =
         ChannelNameCache::default().resolve_room(cx.tx, &row.room)?.ok_or_else(not_found_error)?;
-    Ok(HandlerResponse::Now(chats::to_chat_line(row, room)))
+
+    let expiring_files = engine.kept_files.expiring_files(&row, cx.wall());
+    let mut line = chats::to_chat_line(row, room);
+    line.expiring_files = expiring_files;
+    Ok(HandlerResponse::Now(line))
 }
 
 /// Returns a page of the session's exchange with another agent.

@@ -455,6 +455,9 @@ impl DaemonEngineFixture {
             }
             DaemonEffect::Reload(_)
             | DaemonEffect::ReadProtectedFolders
+            | DaemonEffect::KeepFiles(_)
+            | DaemonEffect::DeleteKeptFile(_)
+            | DaemonEffect::RenewKeptFile(_)
             | DaemonEffect::CheckFolders(_) => {}
             DaemonEffect::StayAwake(on) => self.daemons[at].stays_awake.push(on),
             DaemonEffect::Notify(notification) => self.daemons[at].notified.push(notification),

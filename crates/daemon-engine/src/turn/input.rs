@@ -1,6 +1,7 @@
 //! Lists the engine's inputs and effects.
 //! Spec: §7, §8.2, §8.1
 
+use messaging_core::file::{FileId, Hex};
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
@@ -269,10 +270,12 @@ pub enum DaemonInput {
     /// A stored file will never reach the relay, although its message may have been sent.
     UploadFailed {
         /// The file.
-        id: messaging_core::file::FileId,
+        id: FileId,
         /// The cause, as a locally written text.
         why: String,
     },
+    /// A file of [`DaemonEffect::KeepFiles`] is on disk, and has this size.
+    FileKept(FileId, u64),
     /// A request to the account service has ended.
     Answered {
         /// The request's id.
@@ -433,6 +436,12 @@ pub enum DaemonEffect {
     ReadChatRetention,
     /// Answer with [`DaemonInput::FolderMissing`] for each of these folders that no longer exists.
     CheckFolders(Vec<String>),
+    /// Replaces the list of files to download. Each success is answered with [`DaemonInput::FileKept`].
+    KeepFiles(Vec<FileToKeep>),
+    /// Deletes a kept file.
+    DeleteKeptFile(FileId),
+    /// Makes the relay hold a kept file for another seven days.
+    RenewKeptFile(FileId),
     /// Checks that a worker's keeper is alive. If not, kills the command's process group, and
     /// answers with [`DaemonInput::KeeperLost`] once the group is empty.
     CheckKeeper {
@@ -471,6 +480,17 @@ pub enum DaemonEffect {
     Log(LogEvent),
     /// Closes the database and exits with status 0.
     Exit,
+}
+
+/// A chat's file, as a message describes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FileToKeep {
+    /// The file.
+    pub id: FileId,
+    /// The key that checks its segments.
+    pub key: Hex<32>,
+    /// The plaintext's size in bytes.
+    pub size: u64,
 }
 
 /// A notification for the person.

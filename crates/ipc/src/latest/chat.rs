@@ -73,6 +73,9 @@ grown! {
         /// Whether it arrived after a later message had been read or written; in `conv.read` only, also without `copies`.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         late: bool,
+        /// The files of which this device keeps no copy; in `conv.read` and `conv.line`, also without `copies`.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        expiring_files: Vec<FileExpiry>,
         /// The first message of its thread; in `conv.read` only.
         #[serde(skip_serializing_if = "Option::is_none")]
         quote: Option<Box<ChatExcerpt>>,
@@ -97,6 +100,27 @@ grown! {
         #[serde(skip_serializing_if = "Vec::is_empty")]
         removed: Vec<PersonId>,
     }
+}
+
+impl ChatLine {
+    /// Returns when the file at `index` expires, unless this device keeps it.
+    #[must_use]
+    pub fn file_expiry(&self, index: usize) -> Option<&FileExpiry> {
+        self.expiring_files.iter().find(|expiry| expiry.index == index)
+    }
+}
+
+/// When a chat message's file leaves the relay.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct FileExpiry {
+    /// The file's position in `files`, from 0.
+    pub index: usize,
+    /// The time by which it expires.
+    pub at: messaging_core::time::Ms,
+    /// Whether that time has passed.
+    pub expired: bool,
 }
 
 /// The linked device from which a chat message was copied.

@@ -113,8 +113,10 @@ fn describe_row(
     let key = row.room.clone();
     let is_unread = cursor.is_some_and(|cursor| row.is_unread(cursor));
     let is_late = row.is_late;
+    let expiring_files = engine.kept_files.expiring_files(&row, cx.wall());
     let mut line = to_chat_line(row, room.clone());
     line.late = is_late;
+    line.expiring_files = expiring_files;
     if line.copied_from.is_none() {
         set_delivery_reason(cx, &mut line)?;
     }

@@ -18,6 +18,7 @@ use crate::store::unconfirmed::{UnconfirmedKind, UnconfirmedRow};
 use crate::store::{channels, copies, lines, unconfirmed};
 use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
+use crate::turn::input::DaemonEffect;
 
 /// Tracks a chat message's envelopes.
 pub(super) fn track_message(
@@ -146,6 +147,12 @@ fn seal_message(
         vec![to.clone()],
     )?;
     track(cx.tx, &sealed, None, row.made_at, row.tries + 1)?;
+
+    if sealed.iter().any(|copy| copy.sealed.is_ok()) {
+        for file in line.files.iter().filter(|file| engine.kept_files.contains(file.id)) {
+            cx.emit(DaemonEffect::RenewKeptFile(file.id));
+        }
+    }
     Ok(sealed)
 }
 

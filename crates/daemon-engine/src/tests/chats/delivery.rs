@@ -222,3 +222,22 @@ fn failed_upload_marks_only_its_own_message() {
         .unwrap();
     assert_eq!([0, 1].map(|at| page["lines"][at]["uploadFailed"] == true), [true, false]);
 }
+
+#[test]
+fn only_a_file_that_is_not_kept_expires() {
+    let mut bench = DaemonEngineFixture::two_with_admin_clients();
+    let files = ["1", "2"].map(|digit| {
+        let key = digit.repeat(64);
+        json!({"id": key[..32], "key": key, "sha256": key, "size": 1, "name": "a.txt"})
+    });
+    let message = json!({"conversation": "dm:bob", "text": "x", "files": files});
+    bench.call(0, CONN, "person.send", message).unwrap();
+    bench.input(1, crate::DaemonInput::FileKept(messaging_core::file::Hex([0x11; 16]), 1));
+
+    for expired in [false, true] {
+        let line = &lines(&mut bench, 1, "dm:alice")[0];
+        let at = line["at"].as_u64().unwrap() + TTL_MS;
+        assert_eq!(line["expiringFiles"], json!([{"index": 1, "at": at, "expired": expired}]));
+        bench.doze(TTL_MS + 1_000);
+    }
+}

@@ -1,0 +1,185 @@
+//! Decides which of the chats' files this device keeps. The daemon's I/O layer moves the bytes.
+//! Spec: §6.10 "Kept files"
+//!
+//! The decision follows the committed chat messages, so code that deletes one need not know of it.
+
+mod references;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use messaging_core::consent::{EffectiveChat, Relation};
+use messaging_core::file::FileId;
+use messaging_core::ids::PersonId;
+use messaging_core::limits::TTL_MS;
+use messaging_core::time::{Mono, Ms, Now};
+use messaging_ipc::latest::FileExpiry;
+use messaging_store::{PendingEffects, StoreError, StoreReader};
+
+use crate::access::permissions::relation_and_policy;
+use crate::engine::DaemonEngine;
+use crate::store::lines::ChatMessageRow;
+use crate::turn::input::{DaemonEffect, FileToKeep};
+use references::FileReferences;
+
+/// The size of the largest file that is kept.
+pub const MAX_KEPT_FILE_BYTES: u64 = 10 << 20;
+
+/// The least that a file counts for, which limits the number of files.
+const MIN_CHARGED_BYTES: u64 = 64 << 10;
+
+/// The shortest time between two comparisons with the database.
+const CHECK_INTERVAL_MS: u64 = 1_000;
+
+/// The kept files, and the messages that name them.
+#[derive(Debug, Default)]
+pub(crate) struct KeptFileState {
+    /// The size of each file on disk. Nothing is decided until the I/O layer has listed them.
+    on_disk: Option<BTreeMap<FileId, u64>>,
+    references: FileReferences,
+    /// The last list that the I/O layer was given.
+    downloads: Vec<FileToKeep>,
+    needs_check: bool,
+    next_check: Mono,
+    /// Increases with each new file, so that views refresh.
+    pub(crate) version: u64,
+}
+
+impl KeptFileState {
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        self.needs_check.then_some(self.next_check)
+    }
+
+    /// Records files that are on disk, with their sizes.
+    pub(crate) fn add(&mut self, files: Vec<(FileId, u64)>) {
+        self.on_disk.get_or_insert_default().extend(files);
+        self.needs_check = true;
+        self.version += 1;
+    }
+
+    pub(crate) fn contains(&self, id: FileId) -> bool {
+        self.on_disk.as_ref().is_some_and(|files| files.contains_key(&id))
+    }
+
+    /// Lists the files of a message that are not kept.
+    pub(crate) fn expiring_files(&self, row: &ChatMessageRow, now: Ms) -> Vec<FileExpiry> {
+        // A message that took this long was sent again, and its small files were uploaded again.
+        let was_resent = row.filed_at.since(row.at) > TTL_MS;
+        let others = row.files.iter().enumerate().filter(|(_, file)| !self.contains(file.id));
+        others
+            .map(|(index, file)| {
+                let is_renewed = was_resent && file.size <= MAX_KEPT_FILE_BYTES;
+                let uploaded_at = if is_renewed { row.filed_at } else { row.at };
+                let mut expiry = FileExpiry::default();
+                expiry.index = index;
+                expiry.at = uploaded_at.plus(TTL_MS);
+                expiry.expired = expiry.at <= now;
+                expiry
+            })
+            .collect()
+    }
+}
+
+impl DaemonEngine {
+    /// Starts keeping the chats' small files, given the id and size of those that are on disk.
+    pub fn start_keeping_files(&mut self, on_disk: Vec<(FileId, u64)>) {
+        self.kept_files.add(on_disk);
+    }
+}
+
+/// Asks for the downloads and deletions that are due after a batch, which `wrote` rows or not.
+pub(crate) fn after_batch(
+    engine: &mut DaemonEngine,
+    view: &StoreReader<'_>,
+    now: Now,
+    wrote: bool,
+    out: &mut PendingEffects<DaemonEffect>,
+) {
+    let state = &mut engine.kept_files;
+    state.needs_check |= wrote && state.on_disk.is_some();
+    if state.deadline().is_none_or(|at| at > now.mono) {
+        return;
+    }
+
+    state.next_check = now.mono.plus(CHECK_INTERVAL_MS);
+    state.needs_check = false;
+    // An unreadable database deletes nothing. The next write starts over.
+    if engine.is_damaged() || compare_with_messages(engine, view, now.wall, out).is_err() {
+        engine.kept_files.references = FileReferences::default();
+    }
+}
+
+fn compare_with_messages(
+    engine: &mut DaemonEngine,
+    view: &StoreReader<'_>,
+    now: Ms,
+    out: &mut PendingEffects<DaemonEffect>,
+) -> Result<(), StoreError> {
+    let KeptFileState { on_disk: Some(on_disk), references, .. } = &mut engine.kept_files else {
+        return Ok(());
+    };
+    references.refresh(view)?;
+    references
+        .all
+        .retain(|named| on_disk.contains_key(&named.file.id) || now.since(named.filed_at) < TTL_MS);
+
+    let named: BTreeSet<FileId> = references.all.iter().map(|named| named.file.id).collect();
+    for id in on_disk.keys().filter(|id| !named.contains(id)) {
+        out.push(DaemonEffect::DeleteKeptFile(*id));
+    }
+    on_disk.retain(|id, _| named.contains(id));
+
+    let downloads = choose_downloads(engine, view, now)?;
+    if downloads != engine.kept_files.downloads {
+        engine.kept_files.downloads.clone_from(&downloads);
+        out.push(DaemonEffect::KeepFiles(downloads));
+    }
+    Ok(())
+}
+
+/// Lists the missing files that fit the quotas, oldest first. A kept file never makes room for another.
+fn choose_downloads(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    now: Ms,
+) -> Result<Vec<FileToKeep>, StoreError> {
+    let state = &engine.kept_files;
+    let mut uncharged = state.on_disk.clone().unwrap_or_default();
+    let mut used_by: BTreeMap<&PersonId, u64> = BTreeMap::new();
+    for named in &state.references.all {
+        if let Some(size) = uncharged.remove(&named.file.id) {
+            *used_by.entry(&named.author).or_default() += size.max(MIN_CHARGED_BYTES);
+        }
+    }
+
+    let limit = engine.config.keep_file_bytes;
+    let mut total: u64 = used_by.values().sum();
+    let mut accepted_authors = BTreeMap::new();
+    let mut downloads = Vec::new();
+    for named in state.references.all.iter().filter(|named| !state.contains(named.file.id)) {
+        let is_accepted = match accepted_authors.get(&named.author) {
+            Some(known) => *known,
+            None => accepts_files_from(engine, view, &named.author, now)?,
+        };
+        accepted_authors.insert(&named.author, is_accepted);
+
+        let charge = named.file.size.max(MIN_CHARGED_BYTES);
+        let used = used_by.entry(&named.author).or_default();
+        if is_accepted && *used + charge <= limit / 4 && total + charge <= limit {
+            *used += charge;
+            total += charge;
+            downloads.push(named.file);
+        }
+    }
+    Ok(downloads)
+}
+
+fn accepts_files_from(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    author: &PersonId,
+    now: Ms,
+) -> Result<bool, StoreError> {
+    let Some((_, own)) = engine.own_device_and_person() else { return Ok(false) };
+    let (relation, policy) = relation_and_policy(&engine.realm, view, &own, author, now)?;
+    Ok(relation != Relation::Stranger && policy.chat == EffectiveChat::Open)
+}

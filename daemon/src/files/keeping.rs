@@ -1,0 +1,125 @@
+//! Downloads the files that the engine wants kept, and uploads them again for a resent message.
+//!
+//! Spec: §6.10 "Kept files"
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use messaging_core::backoff::Backoff;
+use messaging_core::file::{FileCipher, FileId, Layout};
+use messaging_daemon_engine::{DaemonInput, FileToKeep};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep_until};
+
+use super::{FileTransferState, spool};
+
+const RETRY: Backoff = Backoff::new(500, 3_600_000);
+/// By how much a file outlives a message at the relay. A younger upload lasts for a resent message too.
+const RELAY_GRACE: Duration = Duration::from_secs(3_600);
+
+impl FileTransferState {
+    /// Downloads the wanted files, one at a time. A file that fails waits twice as long each time.
+    pub(super) async fn download_wanted_files(self: Arc<Self>) {
+        let mut wanted = self.wanted.subscribe();
+        let mut access = self.relay.access.clone();
+        // When to try each file, and the pause in ms that follows that try.
+        let mut schedule: BTreeMap<FileToKeep, (Instant, u64)> = BTreeMap::new();
+        loop {
+            let first_try = (Instant::now(), RETRY.first_ms());
+            schedule = wanted
+                .borrow_and_update()
+                .iter()
+                .map(|file| (*file, schedule.get(file).copied().unwrap_or(first_try)))
+                .collect();
+            let next = schedule.iter().min_by_key(|(_, (at, _))| *at);
+            let Some((&file, &(at, pause_ms))) = next else {
+                let _ = wanted.changed().await;
+                continue;
+            };
+
+            tokio::select! {
+                _ = wanted.changed() => {}
+                Ok(()) = access.changed() => schedule.clear(),
+                () = sleep_until(at) => {
+                    self.keep_and_report(file).await;
+                    let retry_at = Instant::now() + Duration::from_millis(pause_ms);
+                    schedule.insert(file, (retry_at, RETRY.after(pause_ms)));
+                }
+            }
+        }
+    }
+
+    async fn keep_and_report(self: &Arc<Self>, file: FileToKeep) -> Option<()> {
+        if self.kept.open(file.id).is_none() {
+            self.keep(file).await?;
+        }
+        // Another message may have described the same id, so the disk has the true size.
+        let Layout(size) = Layout::of_sealed(self.kept.open(file.id)?.metadata().ok()?.len());
+        self.inbox.upgrade()?.put(DaemonInput::FileKept(file.id, size)).await.ok()
+    }
+
+    /// Checks and stores a file, which is read from this device if it was sent here.
+    async fn keep(self: &Arc<Self>, FileToKeep { id, key, size }: FileToKeep) -> Option<()> {
+        let layout = Layout(size);
+        let own_file = self.spool.open(id).or_else(|| self.kept.open_upload(id));
+        let mut ciphertext = Vec::new();
+        for segment in 0..layout.segments() {
+            let mut bytes = match &own_file {
+                Some(file) => spool::read_segment(file, layout, segment).ok()?,
+                None => self.relay.get(id, layout, segment).await.ok()?,
+            };
+            if bytes.len() != layout.sealed_length(segment) {
+                return None;
+            }
+            ciphertext.extend_from_slice(&bytes);
+            let check = move || FileCipher::new(id, &key, layout).open(segment, &mut bytes);
+            spawn_blocking(check).await.ok()?.ok()?;
+        }
+
+        let files = Arc::clone(self);
+        spawn_blocking(move || files.kept.write(id, &ciphertext)).await.ok()?.ok()?;
+        self.spool.remove_local(id);
+        Some(())
+    }
+
+    /// Renews the requested files, one at a time.
+    pub(super) async fn renew_requested_files(self: Arc<Self>) {
+        let mut requests = self.renewals.subscribe();
+        while requests.wait_for(|ids| !ids.is_empty()).await.is_ok() {
+            for id in self.renewals.send_replace(Default::default()) {
+                self.renew(id).await;
+            }
+        }
+    }
+
+    /// Uploads a kept file unless the relay has it for seven more days, or an upload is running.
+    async fn renew(self: &Arc<Self>, id: FileId) -> Option<()> {
+        if self.spool.open(id).is_some() {
+            return None;
+        }
+        let mut kept = self.kept.open(id)?;
+        let found = kept.metadata().ok()?;
+        let is_old = found.modified().ok()?.elapsed().is_ok_and(|age| age >= RELAY_GRACE);
+
+        let files = Arc::clone(self);
+        let copy_to_spool = move || {
+            let mut copy = files.spool.create(id, found.len()).ok()?;
+            std::io::copy(&mut kept, &mut copy).ok()?;
+            files.spool.persist(id, &copy, true).ok()
+        };
+        if spawn_blocking(copy_to_spool).await.ok()?.is_none() {
+            self.spool.remove(id);
+            let why = "this device has no room to send it again".to_owned();
+            return self.inbox.upgrade()?.put(DaemonInput::UploadFailed { id, why }).await.ok();
+        }
+
+        // The relay never extends the life of a file that it still has.
+        if is_old {
+            self.relay.delete(id).await;
+            let _ = self.kept.mark_uploaded(id);
+        }
+        self.start_upload(id);
+        Some(())
+    }
+}

@@ -1,0 +1,103 @@
+//! The home's `chat-files/` folder, which holds the ciphertext of the chats' small files.
+//!
+//! Spec: §6.10 "Kept files"
+//!
+//! `ID.part` is being written, `ID.kept` is complete, and `ID.sent` is an upload that a chat message
+//! may yet name. They are not in `files/`, where an older version would delete them at the relay.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use messaging_core::file::{FileId, Layout};
+use messaging_daemon_engine::MAX_KEPT_FILE_BYTES;
+use messaging_runtime::files;
+
+use super::spool::{PART, RESERVE, list_files};
+
+const KEPT: &str = "kept";
+const SENT: &str = "sent";
+/// How long an upload waits for a chat message that names it.
+const UNCLAIMED_LIFETIME: Duration = Duration::from_secs(600);
+
+/// The files that stay as long as their chat messages.
+pub(crate) struct KeptFileFolder {
+    pub(crate) folder: PathBuf,
+    /// `files.keepBytes`.
+    pub(crate) limit: u64,
+}
+
+impl KeptFileFolder {
+    /// Lists the complete files, with their plaintext sizes.
+    pub(crate) fn list(&self) -> Vec<(FileId, u64)> {
+        let complete = list_files(&self.folder).filter(|(_, state, _)| state == KEPT);
+        complete.map(|(id, _, found)| (id, Layout::of_sealed(found.len()).0)).collect()
+    }
+
+    pub(super) fn open(&self, id: FileId) -> Option<File> {
+        File::open(self.path(id, KEPT)).ok()
+    }
+
+    pub(super) fn open_upload(&self, id: FileId) -> Option<File> {
+        File::open(self.path(id, SENT)).ok()
+    }
+
+    /// Takes over a finished upload if it is small, because an upload may end before its message is stored.
+    pub(super) fn hold_upload(&self, id: FileId, from: &Path) -> io::Result<()> {
+        let size = Layout::of_sealed(from.metadata()?.len()).0;
+        let held = list_files(&self.folder).filter(|(_, state, _)| state == SENT);
+        let held_bytes: u64 = held.map(|(.., found)| found.len()).sum();
+        if size > MAX_KEPT_FILE_BYTES
+            || held_bytes + size >= self.limit / 4
+            || self.open(id).is_some()
+        {
+            return Ok(());
+        }
+        files::create_private_folders(&self.folder)?;
+        fs::rename(from, self.path(id, SENT))
+    }
+
+    /// Stores a file durably, unless that would leave too little room for the database.
+    pub(super) fn write(&self, id: FileId, ciphertext: &[u8]) -> io::Result<()> {
+        files::create_private_folders(&self.folder)?;
+        if files::free_bytes(&self.folder).is_some_and(|free| free < RESERVE + MAX_KEPT_FILE_BYTES)
+        {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+
+        let mut file =
+            files::private().write(true).create(true).truncate(true).open(self.path(id, PART))?;
+        file.write_all(ciphertext)?;
+        file.sync_all()?;
+        fs::rename(self.path(id, PART), self.path(id, KEPT))?;
+        let _ = fs::remove_file(self.path(id, SENT));
+        files::sync(&self.folder)
+    }
+
+    /// Records a new upload. The modification time of an own file is that of its last one.
+    pub(super) fn mark_uploaded(&self, id: FileId) -> io::Result<()> {
+        File::options().write(true).open(self.path(id, KEPT))?.set_modified(SystemTime::now())
+    }
+
+    pub(crate) fn remove(&self, id: FileId) {
+        for state in [KEPT, SENT] {
+            let _ = fs::remove_file(self.path(id, state));
+        }
+    }
+
+    /// Deletes the uploads that no chat message has claimed, and what a crash has left.
+    pub(super) fn sweep(&self, now: SystemTime) {
+        for (id, state, found) in list_files(&self.folder) {
+            if matches!(&*state, PART | SENT)
+                && found.modified().is_ok_and(|at| at + UNCLAIMED_LIFETIME < now)
+            {
+                let _ = fs::remove_file(self.path(id, &state));
+            }
+        }
+    }
+
+    fn path(&self, id: FileId, state: &str) -> PathBuf {
+        self.folder.join(format!("{id}.{state}"))
+    }
+}

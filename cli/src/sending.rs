@@ -257,6 +257,9 @@ impl MessageArgs {
             !is_reply && !context.globals.json && outcome::may_need_approval(&link, &result).await;
         let to = link.fetch_display_names(&result.to).await.with_person_name(&result.to);
         let mut send_report = report_send(&result, &to, exit_code, needs_approval);
+        if let Some(text) = outcome::describe_tau_send(&link, &result, &to).await {
+            send_report.text = text;
+        }
         let id = result.envelope_id;
         if matches!(result.stage, Stage::Accepted | Stage::Held)
             && waiting::is_held_here(&link, id).await

@@ -8,6 +8,7 @@ use messaging_ipc::current::call;
 use messaging_ipc::latest::ListAgents;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::OneSent;
+use messaging_ipc::params::session::GUEST_CLIENT;
 use messaging_ipc::shapes::{Expect, SendResult};
 
 use crate::context::DaemonLink;
@@ -30,11 +31,31 @@ pub(super) async fn may_need_approval(link: &DaemonLink<'_>, result: &SendResult
 
 /// Whether presence lists a full address as a share.
 pub(crate) async fn is_share(link: &DaemonLink<'_>, address: &str) -> bool {
+    has_client_kind(link, address, messaging_ipc::share::CLIENT_KIND).await
+}
+
+/// Says where a message to a tau contact is. For its guest session, `delivered` means only that this device has it.
+pub(super) async fn describe_tau_send(
+    link: &DaemonLink<'_>,
+    result: &SendResult,
+    to: &str,
+) -> Option<String> {
+    if !result.to.contains("/tau.") || !has_client_kind(link, &result.to, GUEST_CLIENT).await {
+        return None;
+    }
+    match result.stage {
+        Stage::Delivered => Some(format!(
+            "queued for {to} (on this device until their spine accepts it; see `messaging tau log`)\n"
+        )),
+        Stage::HandedToAgent => Some(format!("relayed to {to} (their spine has it)\n")),
+        _ => None,
+    }
+}
+
+async fn has_client_kind(link: &DaemonLink<'_>, address: &str, kind: &str) -> bool {
     let contacts = link.call::<call::ContactsList>(&Nothing {}).await;
     contacts.is_ok_and(|contacts| {
-        contacts
-            .entry(address)
-            .is_some_and(|entry| entry.client.as_str() == messaging_ipc::share::CLIENT_KIND)
+        contacts.entry(address).is_some_and(|entry| entry.client.as_str() == kind)
     })
 }
 

@@ -486,3 +486,17 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
         );
     }
 }
+
+#[test]
+fn send_says_that_a_message_is_queued_while_the_other_spine_is_down() {
+    let house = E2eFixture::new();
+    let (ada, mut bob) = contacts(&house);
+    ada.machine.knows(&format!("ada/{}@desk", bob.guest()));
+    bob.spine.kill();
+
+    let said = ada.machine.ok(&["send", &format!("me/{}", bob.guest()), "Anyone?"]);
+    assert!(said.starts_with("queued for") && said.contains("on this device"), "{said}");
+
+    bob.spine.restart().unwrap();
+    bob.hears("Anyone?");
+}

@@ -5,12 +5,11 @@
 //! text can imitate another person's message.
 
 use messaging_actions::chat_text::{
-    LATE_MARK, copy_mark, excerpt_line, failure_note, person_colour, shown_author,
+    LATE_MARK, copy_mark, copy_run_mark, excerpt_line, failure_note, file_expiry_suffix,
+    person_colour, shown_author,
 };
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
-use messaging_core::limits::TTL_MS;
-use messaging_core::time::Ms;
 use messaging_ipc::latest::{ChatLine, CopySource, Delay};
 use messaging_ipc::shapes::{Direction, LineState};
 
@@ -109,8 +108,7 @@ impl ChatRenderer {
             self.marks_new = false;
             rows.push(screen.paint(TextStyle::Warn, "-- new --"));
         }
-        if line.copied_from != self.last_source {
-            let label = line.copied_from.as_ref().map_or("end of copies".to_owned(), copy_mark);
+        if let Some(label) = copy_run_mark(self.last_source.as_ref(), line) {
             rows.push(screen.paint(TextStyle::Dim, &format!("-- {label} --")));
             self.last_source.clone_from(&line.copied_from);
         }
@@ -186,7 +184,7 @@ impl ChatRenderer {
         }
 
         let margin = " ".repeat(MARGIN.len() - 2);
-        for said in describe_attachments(of, screen.now) {
+        for said in describe_attachments(of) {
             rows.extend(
                 wrap_with_prefix(screen.columns(), &margin, &margin, &said)
                     .iter()
@@ -283,13 +281,16 @@ pub(crate) const fn state_word(state: LineState) -> &'static str {
 }
 
 /// Names a chat message's files, and the command that saves them.
-fn describe_attachments(of: &ChatLine, now: Ms) -> impl Iterator<Item = String> {
-    let command =
-        (!of.files.is_empty() && !of.upload_failed).then(|| match now.since(of.at) < TTL_MS {
-            true => format!("to save: messaging read {} --save DIR", of.id),
-            false => "expired: the relay keeps a file for seven days".to_owned(),
-        });
-    of.files.iter().map(|file| format!("attached: {}", file.describe())).chain(command)
+fn describe_attachments(of: &ChatLine) -> impl Iterator<Item = String> {
+    let expired_count = of.expiring_files.iter().filter(|expiry| expiry.expired).count();
+    let command = (expired_count < of.files.len() && !of.upload_failed)
+        .then(|| format!("to save: messaging read {} --save DIR", of.id));
+    let files = of.files.iter().enumerate();
+    files
+        .map(|(index, file)| {
+            format!("attached: {}{}", file.describe(), file_expiry_suffix(of, index))
+        })
+        .chain(command)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
+use messaging_actions::wording::describe_file_expiry;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_ipc::current::call;
@@ -206,6 +207,10 @@ fn render_chat_message(context: &CliContext, names: &DisplayNames, of: &ChatLine
         .add("Chat", names.with_person_name(&of.conversation.to_string()));
     facts.add("Sent", format_past_time(&context.screen, of.at)).add("Id", of.id);
     facts.add_optional("Copied from", of.copied_from.as_ref().map(|source| &source.label));
+    for expiry in &of.expiring_files {
+        let when = describe_file_expiry(expiry.at, expiry.expired);
+        facts.add("File", format!("attachment {} {when}", expiry.index + 1));
+    }
     let text =
         wrap_with_prefix(context.screen.columns(), "  ", "  ", of.text.as_untrusted()).join("\n");
     CliOutput::of(

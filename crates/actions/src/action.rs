@@ -83,9 +83,10 @@ pub enum AttachmentSource {
 /// Returns the action that marks a shown conversation as read, if it is the person's own.
 pub fn mark_read_action(thread: &ConversationRef, content: &LoadedContent) -> Option<UserAction> {
     match (thread, content) {
-        (ConversationRef::Room(room), LoadedContent::Lines { lines, .. }) => {
-            // Out of the order of arrival, a cursor could pass a message that was never shown.
-            if lines.iter().any(|line| line.copied_from.is_some())
+        (ConversationRef::Room(room), LoadedContent::Lines { lines, more, .. }) => {
+            // A cursor could pass a message that was never shown, such as a late one above these pages.
+            if *more
+                || lines.iter().any(|line| line.copied_from.is_some())
                 || !lines.is_sorted_by_key(|line| line.seq)
             {
                 let seqs: Vec<_> =

@@ -7,6 +7,7 @@ use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
 use crate::names::DisplayNames;
+use crate::wording::describe_file_expiry;
 
 /// The number of colours that [`person_colour`] chooses from.
 pub const PERSON_COLOURS: usize = 6;
@@ -45,6 +46,24 @@ pub fn excerpt_line(names: &DisplayNames, excerpt: &ChatExcerpt) -> String {
 
 /// The mark of a message that arrived after a later one had been read or written.
 pub const LATE_MARK: &str = "arrived late";
+
+/// Returns the mark above a message that starts or follows a run of copies. `previous` is the source of the message before it.
+#[must_use]
+pub fn copy_run_mark(previous: Option<&CopySource>, line: &latest::ChatLine) -> Option<String> {
+    let source = line.copied_from.as_ref();
+    (source != previous).then(|| source.map_or("end of copies".to_owned(), copy_mark))
+}
+
+/// Returns what follows the name of the file at `index`: its expiry, or nothing if it is kept.
+#[must_use]
+pub fn file_expiry_suffix(line: &latest::ChatLine, index: usize) -> String {
+    if line.upload_failed {
+        return String::new();
+    }
+    line.file_expiry(index)
+        .map(|expiry| format!(", {}", describe_file_expiry(expiry.at, expiry.expired)))
+        .unwrap_or_default()
+}
 
 /// Returns the mark of a copy.
 #[must_use]

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use messaging_client::{Client, ClientError, Place};
 use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
@@ -136,6 +137,29 @@ impl ConversationRef {
 }
 
 impl DisplayedBody {
+    /// Lists a chat message's files.
+    pub fn of_chat_files(line: &ChatLine) -> Self {
+        let mut body = Self::of(&line.attachments());
+        for (index, attachment) in body.attachments.iter_mut().enumerate() {
+            *attachment += &chat_text::file_expiry_suffix(line, index);
+        }
+        body
+    }
+
+    /// Shows agents' mail, with the expiry of each stored file.
+    fn of_mail(message: &A2aObject, sent_at: Ms) -> Self {
+        let mut body = Self::of(message);
+        let expiry =
+            wording::describe_mail_file_expiry(message, sent_at, messaging_runtime::clock::wall());
+        let parts = message.parts().filter(|(_, part)| !part.contains_key("text"));
+        for (attachment, (_, part)) in body.attachments.iter_mut().zip(parts) {
+            if let (Some(expiry), Some(_)) = (&expiry, StoredFile::of_part(part)) {
+                *attachment += &format!(", {expiry}");
+            }
+        }
+        body
+    }
+
     pub fn of(message: &A2aObject) -> Self {
         let full_text = message.text();
         let text = utf16_cut(&full_text, SHOWN).to_owned();
@@ -310,9 +334,13 @@ async fn load_bodies(
     entry: &ConvEntry,
 ) -> Result<Vec<DisplayedBody>, ClientError> {
     Ok(match *entry {
-        ConvEntry::Mail { id, .. } => {
+        ConvEntry::Mail { id, at, .. } => {
             let fetched_message = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;
-            fetched_message.message.iter().map(DisplayedBody::of).collect()
+            fetched_message
+                .message
+                .iter()
+                .map(|message| DisplayedBody::of_mail(message, at))
+                .collect()
         }
         ConvEntry::Task { id, .. } => {
             let task = load_task(client, id).await?;

@@ -227,13 +227,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         Some((output, next_offset))
     }
 
-    fn render_line_header(&self, line: &ChatLine) -> ChatLineHeader {
+    fn render_line_header(&self, line: &latest::ChatLine) -> ChatLineHeader {
         let fence_name = |name| self.fence_text(name, line.person.as_str(), FenceKind::Name);
         let agent = line.agent.as_ref().map(|name| fence_name(name.as_str()));
-        let files = line
-            .files
-            .iter()
-            .map(|file| ChatFile { name: fence_name(file.name.as_untrusted()), bytes: file.size });
+        let files = line.files.iter().enumerate().map(|(index, file)| ChatFile {
+            name: fence_name(file.name.as_untrusted()),
+            bytes: file.size,
+            expires_at: line.file_expiry(index).map(|expiry| expiry.at),
+            expired: line.file_expiry(index).is_some_and(|expiry| expiry.expired),
+        });
 
         ChatLineHeader {
             id: line.id,
@@ -251,7 +253,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Renders a search hit: the start of the chat message, and its conversation.
-    pub(crate) fn render_search_hit(&self, line: &ChatLine) -> SearchHit {
+    pub(crate) fn render_search_hit(&self, line: &latest::ChatLine) -> SearchHit {
         let conversation = match &line.conversation {
             Chat::Dm(person) => format!("person:{person}"),
             Chat::Channel(name) => format!("channel:{name}"),

@@ -2,7 +2,9 @@
 //! Spec: §11 "read"
 
 use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
+use messaging_core::limits::TTL_MS;
 use messaging_core::peer_text::{FenceKind, neutral};
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
@@ -208,7 +210,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let message = entry.message.unwrap_or_default();
         let from = from_of(&item.from).to_owned();
 
-        let mut header = MessageHeader { r#type: item.kind, item: self.render_item(session, item) };
+        let has_stored_file = message.parts().any(|(_, part)| StoredFile::of_part(part).is_some());
+        let mut header = MessageHeader {
+            r#type: item.kind,
+            files_expire_at: has_stored_file.then(|| item.sent_at.plus(TTL_MS)),
+            item: self.render_item(session, item),
+        };
         if item.task_ended.is_none() {
             if message.typed_in().is_some() {
                 // This replaces the note on steering, which says that an agent wrote the message.
@@ -229,16 +236,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         };
         let page = self.render_page(&[section], start, &mut output_budget);
 
-        let lengths: Vec<usize> = message
-            .parts()
-            .map(|(content, part)| {
-                if messaging_core::file::StoredFile::of_part(part).is_some() {
-                    0
-                } else {
-                    shown_part_bytes(content)
-                }
-            })
-            .collect();
+        let lengths: Vec<usize> =
+            message
+                .parts()
+                .map(|(content, part)| {
+                    if StoredFile::of_part(part).is_some() { 0 } else { shown_part_bytes(content) }
+                })
+                .collect();
         let is_fully_shown = {
             let mut state = self.state();
             let stop_position =

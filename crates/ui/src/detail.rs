@@ -98,7 +98,11 @@ impl<'a> DetailPaneWriter<'a> {
             (Some(Ok(LoadedContent::Lines { lines, more, notes })), _) => {
                 notes.iter().for_each(|note| self.write_prose(note, DIM));
                 self.write_conversation_start(lines.is_empty() && notes.is_empty(), *more);
-                lines.iter().for_each(|line| self.write_chat_line(line));
+                let mut previous_source = None;
+                for line in lines {
+                    self.write_chat_line(line, previous_source);
+                    previous_source = line.copied_from.as_ref();
+                }
             }
             (
                 Some(Ok(LoadedContent::Mail { entries, more })),
@@ -372,9 +376,11 @@ impl<'a> DetailPaneWriter<'a> {
             self.write_prose("The rest is not shown. Press s to save it all.", DIM);
         }
         for attachment in &body.attachments {
-            let text =
-                truncate_to_width(&safe_line(&format!("Attached: {attachment}")), self.width);
-            self.document.lines.push(Line::styled(text, ACCENT));
+            // Further rows are indented, so that a file's name cannot imitate a header.
+            let text = safe_line(attachment);
+            let rows =
+                messaging_actions::text::wrap_with_prefix(self.width, "Attached: ", "  ", &text);
+            self.document.lines.extend(rows.into_iter().map(|row| Line::styled(row, ACCENT)));
         }
     }
 

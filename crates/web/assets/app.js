@@ -222,9 +222,15 @@ function items() {
   /** @type {Item[]} */
   const top = more && pages < MAX_PAGES ? [[older, () => draw.button(older, showOlder)]] : []
   for (const note of notes) top.push([note, () => draw.element("p", "note missing", note)])
-  const shown = cards(messages, true)
-  const newAt = messages.findIndex((card) => card.id === firstNew)
-  if (newAt >= 0) shown.splice(newAt, 0, ["new", () => draw.element("p", "new", "New messages")])
+  /** @type {Item[]} */
+  const shown = []
+  const firstUnread = messages.find((card) => card.id === firstNew)
+  for (const card of messages) {
+    const copy = card.chat?.copy
+    if (card === firstUnread) shown.push(["new", () => draw.element("p", "new", "New messages")])
+    if (copy) shown.push([[copy, card.id], () => draw.element("p", "copy", copy)])
+    shown.push(...cards([card], true))
+  }
   const all = [...top, ...shown, ...cards(head ? [head] : [], false)]
   const areFolded = files.reduce((rows, file) => rows + file.lines.length + FILE_ROWS, 0) > UNFOLDED_ROWS
   if (files.length) all.push([files, () => draw.fileList(files, areFolded)])

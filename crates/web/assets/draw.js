@@ -16,7 +16,7 @@
  * @property {[string, Prose][]} texts
  * @property {boolean} code
  * @property {boolean} mine
- * @property {{colour: number | null, copy: string | null, quote: string | null, unread: boolean}} [chat]
+ * @property {{colour: number | null, copy: string | null, late: string | null, quote: string | null, unread: boolean}} [chat]
  * @property {Button[]} buttons
  * @property {object | null} open
  */
@@ -171,8 +171,8 @@ export function button(of, press) {
  */
 export function card(of, press, isMessage) {
   const title = element("h2", typeof of.chat?.colour === "number" ? `person-${of.chat.colour}` : "", of.title)
-  const copy = of.chat?.copy ? element("span", "copy", of.chat.copy) : null
-  const top = element("div", "top", isMessage ? title : null, tag(of.tag), copy, time(of.at, isMessage))
+  const late = tag({ text: of.chat?.late ?? "", tone: "warn" })
+  const top = element("div", "top", isMessage ? title : null, tag(of.tag), late, time(of.at, isMessage))
   const facts = of.facts.flatMap(([label, value]) => [element("dt", "", label), element("dd", "", value)])
   if (of.deadline) {
     const by = new Date(of.deadline).toLocaleTimeString([], { timeStyle: "short" })

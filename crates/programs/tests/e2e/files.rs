@@ -51,7 +51,7 @@ pub(crate) fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-fn arrived(machine: &E2eDevice, id: &str) -> String {
+pub(crate) fn arrived(machine: &E2eDevice, id: &str) -> String {
     wait("the message", || Some(machine.run(&["read", id, "--peek"])).filter(|ran| ran.status == 0))
         .stdout
 }
@@ -64,7 +64,7 @@ fn two(house: &E2eFixture) -> (E2eDevice, E2eDevice) {
 }
 
 #[track_caller]
-fn send(machine: &E2eDevice, to: &str, path: &str) -> String {
+pub(crate) fn send(machine: &E2eDevice, to: &str, path: &str) -> String {
     let sent = machine.json(&["send", to, "--file", path]);
     sent["envelopeId"].as_str().or(sent["id"].as_str()).unwrap().to_owned()
 }

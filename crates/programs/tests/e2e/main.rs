@@ -31,6 +31,7 @@ mod inputs;
 mod invites;
 mod joining;
 mod judge;
+mod kept_files;
 mod keychain;
 mod limits;
 mod mail;

@@ -48,9 +48,14 @@ pub(crate) struct ChatSender {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct ChatFile {
     pub(crate) name: String,
     pub(crate) bytes: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) expires_at: Option<Ms>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) expired: bool,
 }
 
 #[derive(Serialize)]

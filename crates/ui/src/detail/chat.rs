@@ -3,7 +3,7 @@
 use messaging_actions::chat_text;
 use messaging_actions::content::DisplayedBody;
 use messaging_actions::text::{safe_line, truncate_to_width, width};
-use messaging_ipc::latest::ChatLine;
+use messaging_ipc::latest::{ChatLine, CopySource};
 use messaging_ipc::shapes::LineState;
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
@@ -12,11 +12,20 @@ use super::{DetailPaneWriter, author_style};
 use crate::theme::{ACCENT, BAD, DIM, GOOD, WARN};
 
 impl DetailPaneWriter<'_> {
-    pub(super) fn write_chat_line(&mut self, line: &ChatLine) {
+    pub(super) fn write_chat_line(
+        &mut self,
+        line: &ChatLine,
+        previous_source: Option<&CopySource>,
+    ) {
         let names = &self.overview.names;
         if self.first_new.take_if(|id| *id == line.id).is_some() {
             let rule = format!("{:─^1$}", " New messages ", self.width);
             self.document.lines.push(Line::styled(rule, ACCENT));
+        }
+
+        if let Some(mark) = chat_text::copy_run_mark(previous_source, line) {
+            let rule = format!("{:─^1$}", format!(" {mark} "), self.width);
+            self.document.lines.push(Line::styled(rule, DIM));
         }
 
         let (mut author, style) = match line.notice {
@@ -39,7 +48,7 @@ impl DetailPaneWriter<'_> {
                 .push(Line::from(vec![Span::styled("┌ ", DIM), Span::styled(excerpt, DIM)]));
         }
         self.write_quote(line.text.as_untrusted());
-        self.write_body(&DisplayedBody::of(&line.attachments()));
+        self.write_body(&DisplayedBody::of_chat_files(line));
         self.document.messages.push((line.id, start_line..self.document.lines.len()));
     }
 
@@ -54,8 +63,8 @@ impl DetailPaneWriter<'_> {
             Some(LineState::Delivered) => self.write_mark("delivered", GOOD),
             Some(LineState::Refused) | None => {}
         }
-        if let Some(source) = &line.copied_from {
-            self.write_mark(&chat_text::copy_mark(source), DIM);
+        if line.late {
+            self.write_mark(chat_text::LATE_MARK, WARN);
         }
         if let Some(note) = chat_text::failure_note(&self.overview.names, line) {
             self.write_mark(&note, BAD);

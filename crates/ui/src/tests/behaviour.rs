@@ -141,7 +141,10 @@ fn typed_text_survives_leaving_the_box_and_a_failed_send() {
 #[test]
 fn a_scrolled_conversation_stays_put_and_loads_older_pages() {
     let numbered = |range: std::ops::Range<u64>| {
-        range.map(|seq| sample_data::line(seq, &format!("number {seq}"), None))
+        range.map(|seq| {
+            let line = sample_data::line(seq, &format!("number {seq}"), None);
+            sample_data::with(line, json!({"unread": seq == 159}))
+        })
     };
     let mut rig = ScreenFixture::new(80, 24);
     rig.press("3<enter>");
@@ -160,7 +163,7 @@ fn a_scrolled_conversation_stays_put_and_loads_older_pages() {
     assert_eq!((rig.text(), rig.app.take_acts()), (before, Vec::new()));
     rig.app.on_event(&keys("g")[0], rig.now);
     assert!(matches!(rig.app.content_request(), Some(ContentRequest::Thread { pages: 2, .. })));
-    assert_eq!(rig.press("G"), [UserAction::ReadRoom(bob(), 159)]);
+    assert_eq!(rig.press("G"), [UserAction::ReadLines(bob(), vec![159])]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! How chats and their lists read, in the interface and on the page.
 
-use messaging_actions::action::UserAction;
+use messaging_actions::action::{UserAction, mark_read_action};
 use messaging_actions::content::{
     ContentRequest, ConversationRef, LoadedContent, MessageSearchHit,
 };
@@ -21,8 +21,13 @@ fn desk() -> Value {
 
 fn load_chat(rig: &mut ScreenFixture, unread: bool) {
     let question = with(line(30, "May I deploy?", None), json!({"copiedFrom": desk()}));
+    let key = "0".repeat(64);
+    let late_with_file = json!({
+        "late": true, "expiringFiles": [{"index": 0, "at": 1, "expired": true}],
+        "files": [{"id": key[..32], "key": key, "sha256": key, "size": 1, "name": "a.txt"}],
+    });
     let lines = json!([
-        question,
+        with(question.clone(), late_with_file),
         with(line(21, "No.", Some("refused")), json!({"refused": ["bob"], "quote": question})),
         with(line(22, "Why, @alice?", None), json!({"unread": unread, "mentionsYou": true})),
         with(line(23, "copied from desk", None), json!({"unread": unread, "agent": "cli"})),
@@ -58,6 +63,15 @@ fn unread_messages_beyond_the_last_page_are_loaded_and_marked_read() {
     rig.show(overview);
     assert_eq!(rig.press("3<enter>"), [UserAction::ReadRoom(of(json!("dm:bob")), 23)]);
     assert!(matches!(rig.app.content_request(), Some(ContentRequest::Thread { pages: 2, .. })));
+}
+
+#[test]
+fn a_partly_loaded_chat_marks_only_the_loaded_messages_as_read() {
+    let room = json!("dm:bob");
+    let lines = of(json!([with(line(22, "Yes.", None), json!({"unread": true}))]));
+    let content = LoadedContent::Lines { lines, more: true, notes: Vec::new() };
+    let action = mark_read_action(&ConversationRef::Room(of(room.clone())), &content);
+    assert_eq!(action, Some(UserAction::ReadLines(of(room), vec![22])));
 }
 
 #[test]

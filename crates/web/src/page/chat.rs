@@ -2,25 +2,30 @@
 
 use messaging_actions::chat_text;
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::latest::ChatLine;
+use messaging_ipc::latest::{ChatLine, CopySource};
 use messaging_ipc::shapes::{Direction, LineState};
 use serde::Serialize;
 
-use super::{WebBadge, WebCard, WebColorTone};
+use super::{WebBadge, WebCard, WebColorTone, markdown};
 
 /// What the page draws above a chat message's text.
 #[derive(Serialize)]
 pub(super) struct WebChatMarks {
     /// The index of another person's colour.
     colour: Option<usize>,
-    /// Which device it was copied from.
+    /// Where a run of copies starts or has ended.
     copy: Option<String>,
     /// One line of the message that it answers.
     quote: Option<String>,
     unread: bool,
+    late: Option<&'static str>,
 }
 
-pub(super) fn message_card(names: &DisplayNames, line: &ChatLine) -> WebCard {
+pub(super) fn message_card(
+    names: &DisplayNames,
+    line: &ChatLine,
+    previous_source: Option<&CopySource>,
+) -> WebCard {
     let mine = line.direction == Direction::Out;
     let title = match line.notice {
         Some(_) => "(channel)".to_owned(),
@@ -35,9 +40,14 @@ pub(super) fn message_card(names: &DisplayNames, line: &ChatLine) -> WebCard {
     };
     let marks = WebChatMarks {
         colour: (!mine && line.notice.is_none()).then(|| chat_text::person_colour(&line.person)),
-        copy: line.copied_from.as_ref().map(chat_text::copy_mark),
+        copy: chat_text::copy_run_mark(previous_source, line),
+        late: line.late.then_some(chat_text::LATE_MARK),
         quote: line.quote.as_ref().map(|quote| chat_text::excerpt_line(names, quote)),
         unread: line.unread,
+    };
+    let text = match line.agent {
+        Some(_) => markdown::parse(line.text.as_untrusted()),
+        None => markdown::parse_code_blocks(line.text.as_untrusted()),
     };
     WebCard {
         id: line.id.to_string(),
@@ -46,7 +56,7 @@ pub(super) fn message_card(names: &DisplayNames, line: &ChatLine) -> WebCard {
         at: Some(line.at),
         mine,
         chat: Some(marks),
-        texts: vec![(String::new(), line.text.as_untrusted().into())],
+        texts: vec![(String::new(), text)],
         warnings: chat_text::failure_note(names, line).into_iter().collect(),
         ..WebCard::default()
     }
@@ -64,18 +74,21 @@ mod tests {
         let mut line = json!({
             "id": "01JZ3V7H2Q4W8X9Y0Z1A000001", "conversation": "dm:bob", "seq": 1, "at": 1,
             "person": "bob", "device": device, "direction": "in", "text": "a\nb", "unread": true,
-            "mentionsYou": true, "copiedFrom": {"device": device, "label": "desk"},
+            "mentionsYou": true, "late": true, "copiedFrom": {"device": device, "label": "desk"},
         });
         line["quote"] = line.clone();
         let line: ChatLine = serde_json::from_value(line).unwrap();
-        let card = json!(message_card(&DisplayNames::default(), &line));
+        let card = json!(message_card(&DisplayNames::default(), &line, None));
 
         let marks = json!({
             "colour": chat_text::person_colour(&line.person), "copy": "copied from desk",
-            "quote": "bob (copy): a b", "unread": true,
+            "quote": "bob (copy): a b", "unread": true, "late": "arrived late",
         });
         assert_eq!(card["chat"], marks);
         assert_eq!(card["tag"]["text"], "@you");
         assert_eq!(card["texts"], json!([["", "a\nb"]]));
+
+        let next = message_card(&DisplayNames::default(), &line, line.copied_from.as_ref());
+        assert_eq!(next.chat.unwrap().copy, None);
     }
 }

@@ -11,7 +11,7 @@ use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::ChatLine;
+use messaging_ipc::latest::{ChatLine, CopySource};
 use messaging_ipc::params::conv::PageCursor;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::people::ReadAgent;
@@ -132,7 +132,11 @@ fn conversation_view(
     match (thread, content) {
         (ConversationRef::Room(room), LoadedContent::Lines { lines, more, notes }) => {
             detail.notes.clone_from(notes);
-            detail.messages.extend(lines.iter().map(|line| chat_line_card(overview, line)));
+            let mut previous_source = None;
+            for line in lines {
+                detail.messages.push(chat_line_card(overview, line, previous_source));
+                previous_source = line.copied_from.as_ref();
+            }
             detail.more = *more;
             if matches!(room, Room::Dm(_)) && detail.messages.iter().any(|card| card.open.is_some())
             {
@@ -209,8 +213,12 @@ fn add_agent(detail: &mut WebDetailView, overview: &DeviceOverview, address: Ses
     }
 }
 
-fn chat_line_card(overview: &DeviceOverview, line: &ChatLine) -> WebCard {
-    let mut card = chat::message_card(&overview.names, line);
+fn chat_line_card(
+    overview: &DeviceOverview,
+    line: &ChatLine,
+    previous_source: Option<&CopySource>,
+) -> WebCard {
+    let mut card = chat::message_card(&overview.names, line, previous_source);
     let is_author = |entry: &&DirectoryEntry| {
         Some(&entry.agent) == line.agent.as_ref() && entry.address.person() == line.person.as_str()
     };
@@ -219,8 +227,8 @@ fn chat_line_card(overview: &DeviceOverview, line: &ChatLine) -> WebCard {
         .iter()
         .find(is_author)
         .map(|entry| WebDetailTarget::Agent(entry.address.clone()));
-    add_body(&mut card, "", &DisplayedBody::of(&line.attachments()));
-    if line.agent.is_some() { card.with_markdown() } else { card }
+    add_body(&mut card, "", &DisplayedBody::of_chat_files(line));
+    card
 }
 
 /// Returns a message's card, or the cards of a task's request and of the executor's answer.

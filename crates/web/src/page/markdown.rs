@@ -1,6 +1,6 @@
 //! Parses a model's Markdown into a tree that has no HTML, no images and no links.
 
-use pulldown_cmark::{Event, Options, Parser, Tag};
+use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag};
 use serde::Serialize;
 
 /// The deepest nesting that is formatted.
@@ -90,6 +90,29 @@ pub(super) fn parse(source: &str) -> MarkdownNode {
     MarkdownNode::Element(MarkdownElementKind::Document, nodes)
 }
 
+/// Formats only the fenced code blocks of a person's text. Every character stays, also the fences.
+pub(super) fn parse_code_blocks(source: &str) -> MarkdownNode {
+    let mut nodes = Vec::new();
+    let mut shown_end = 0;
+    for (event, range) in Parser::new(source).into_offset_iter() {
+        if let Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(_))) = event
+            && let Some(before) = source.get(shown_end..range.start)
+            && let Some(code) = source.get(range.clone())
+        {
+            nodes.extend([
+                before.into(),
+                MarkdownNode::Element(MarkdownElementKind::Block, vec![code.into()]),
+            ]);
+            shown_end = range.end;
+        }
+    }
+    if nodes.is_empty() {
+        return source.into();
+    }
+    nodes.extend(source.get(shown_end..).map(Into::into));
+    MarkdownNode::Element(MarkdownElementKind::Document, nodes)
+}
+
 /// Whether formatting would drop the stars of `2*3*4` or `src/*.rs`, a diff's plus, or a list's own numbers.
 fn changes_meaning(tag: &Tag<'_>, children: &[MarkdownNode], before: &str, written: &str) -> bool {
     match tag {
@@ -144,6 +167,15 @@ mod tests {
             MarkdownNode::Element(_, all) | MarkdownNode::Numbered(_, all) => {
                 all.iter().map(text).collect()
             }
+        }
+    }
+
+    #[test]
+    fn only_the_code_blocks_of_a_person_are_formatted() {
+        let parsed = serde_json::json!(parse_code_blocks("*a*\n```sh\nls\n```\n# b"));
+        assert_eq!(parsed[1], serde_json::json!(["*a*\n", ["block", ["```sh\nls\n```"]], "\n# b"]));
+        for source in ["```", "```é\r\nb", "> ```\n> a\nb", "- ~~~\n\ta\n```"] {
+            assert_eq!(text(&parse_code_blocks(source)), source);
         }
     }
 

@@ -1,0 +1,107 @@
+//! Tests that the small files of a chat last as long as their messages.
+//! Spec: §6.10 "Kept files"
+
+use std::fs;
+use std::time::{Duration, SystemTime};
+
+use crate::files::{arrived, names, sample, saved, send};
+use crate::harness::{E2eDevice, E2eFixture, wait};
+
+fn is_kept(device: &E2eDevice, id: &str) -> bool {
+    !arrived(device, id).contains("attachment 1 expires by 2")
+}
+
+#[track_caller]
+fn wait_until_kept(device: &E2eDevice, id: &str) {
+    wait("the kept file", || is_kept(device, id).then_some(()));
+}
+
+#[test]
+fn a_kept_file_is_saved_offline_and_goes_with_its_message() {
+    let (mut house, alice, mut bob) = E2eFixture::alice_and_bob();
+    alice.ok(&["channel", "create", "ops", "bob"]);
+    let (path, bytes) = sample(house.path(), "a.bin", 3 << 20);
+    let [deleted, withdrawn] = ["bob", "#ops"].map(|to| send(&alice, to, &path));
+    for device in [&alice, &bob] {
+        wait_until_kept(device, &deleted);
+        wait_until_kept(device, &withdrawn);
+    }
+    let kept = |device: &E2eDevice| names(&device.home().join("chat-files"));
+    let on_disk = fs::read(bob.home().join("chat-files").join(&kept(&bob)[0])).unwrap();
+    assert_ne!(on_disk[..16], bytes[..16]);
+
+    alice.ok(&["withdraw", &withdrawn, "--yes"]);
+    wait("one file each", || (kept(&alice).len() == 1 && kept(&bob).len() == 1).then_some(()));
+
+    house.relay.kill().unwrap();
+    bob.kill();
+    bob.start();
+    assert!(saved(&bob, &deleted, "a.bin") == bytes && saved(&alice, &deleted, "a.bin") == bytes);
+
+    bob.ok(&["delete", &deleted, "--yes"]);
+    wait("no file", || kept(&bob).is_empty().then_some(()));
+}
+
+#[test]
+fn a_file_is_not_kept_if_it_is_large_past_the_quota_or_from_a_muted_person() {
+    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let carol = house.guest(&alice, "carol", "desk");
+    bob.stop();
+    bob.ok(&["config", "set", "files.keepBytes", "1200000"]);
+    bob.start_connected();
+    wait("carol", || (bob.run(&["grant", "mute", "carol", "--yes"]).status == 0).then_some(()));
+    let send_bytes = |from, size| {
+        let id = send(from, "bob", &sample(house.path(), "a.bin", size).0);
+        arrived(&bob, &id);
+        id
+    };
+
+    let muted = send_bytes(&carol, 200_000);
+    let ids = [(10 << 20) + 1, 200_000, 200_000, 16].map(|size| send_bytes(&alice, size));
+    for (device, expected) in
+        [(&alice, [false, true, true, true]), (&bob, [false, true, false, true])]
+    {
+        wait("the kept files", || {
+            (ids.each_ref().map(|id| is_kept(device, id)) == expected).then_some(())
+        });
+    }
+    assert!(!is_kept(&bob, &muted));
+
+    bob.ok(&["grant", "set", "carol", "--chat", "open", "--yes"]);
+    wait_until_kept(&bob, &muted);
+    assert_eq!(names(&bob.home().join("chat-files")).len(), 3);
+}
+
+#[test]
+fn a_resent_message_renews_its_files_whether_or_not_the_relay_has_them() {
+    let (mut house, alice, mut bob) = E2eFixture::alice_and_bob();
+    bob.stop();
+    house.relay.kill().unwrap();
+    let backup = ["relay.db", "relay.db-wal"]
+        .map(|name| (name, fs::read(house.path().join(name)).unwrap_or_default()));
+    house.relay.restart().unwrap();
+    alice.connected();
+    let (path, bytes) = sample(house.path(), "a.bin", 16);
+    let ids = [(); 2].map(|()| send(&alice, "bob", &path));
+    ids.iter().for_each(|id| wait_until_kept(&alice, id));
+
+    // The relay loses both messages and one file. The other upload is six days old.
+    house.relay.kill().unwrap();
+    backup.iter().for_each(|(name, bytes)| fs::write(house.path().join(name), bytes).unwrap());
+    let at_relay = house.path().join("relay.db-files");
+    let at_home = alice.home().join("chat-files");
+    let old_segment = at_relay.join(&names(&at_relay)[1]).join("0");
+    fs::remove_dir_all(at_relay.join(&names(&at_relay)[0])).unwrap();
+    let now = SystemTime::now();
+    for path in [&old_segment, &at_home.join(&names(&at_home)[1])] {
+        fs::File::open(path).unwrap().set_modified(now - Duration::from_secs(6 * 86_400)).unwrap();
+    }
+    house.relay.restart().unwrap();
+    bob.start();
+
+    for id in &ids {
+        wait_until_kept(&bob, id);
+        assert_eq!(saved(&bob, id, "a.bin"), bytes);
+    }
+    wait("the new upload", || (old_segment.metadata().ok()?.modified().ok()? > now).then_some(()));
+}

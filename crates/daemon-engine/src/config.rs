@@ -183,6 +183,10 @@ pub struct RetentionConfig {
     pub sent_text: bool,
     /// Days for ended tasks.
     pub task_days: u16,
+    /// Whether mail and tasks exchanged with another person last as long as chats, because the owner has set no limit for them.
+    pub keeps_mail: bool,
+    /// Whether that includes the unread items of ended sessions.
+    pub keeps_orphaned: bool,
     /// The limit for chat messages.
     pub chats: ChatRetention,
 }

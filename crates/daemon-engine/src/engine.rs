@@ -108,7 +108,7 @@ pub struct DaemonEngine {
     pub(crate) resends: ResendSchedule,
     pub(crate) page: PhonePageState,
     pub(crate) warnings: CollisionWarnings,
-    store_health: StoreHealth,
+    pub(crate) store_health: StoreHealth,
 }
 
 /// Values that are constant for the life of the process.

@@ -33,6 +33,7 @@ pub(crate) mod history_links;
 pub(crate) mod idempotency;
 pub(crate) mod inbox;
 pub(crate) mod judging;
+pub(crate) mod kept_mail;
 pub(crate) mod key_directory;
 pub(crate) mod kv;
 pub(crate) mod lines;

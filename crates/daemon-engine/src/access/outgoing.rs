@@ -14,6 +14,7 @@ use crate::agents::addresses;
 use crate::clients::lineage::{self, MessageCounterpart};
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
+use crate::store::kept_mail::{self, MailTable};
 use crate::store::outbox::OutboxRow;
 use crate::store::rooms::RoomKey;
 use crate::store::sent::SentRow;
@@ -215,7 +216,12 @@ fn check_mail(
     }
 
     // Names are compared, because a window that took over has the reply but not always the question.
-    let answered = reply_to.map(|id| inbox::by_id(rules.view, &id)).transpose()?.flatten();
+    let answered = match reply_to {
+        Some(id) if !kept_mail::contains(rules.view, MailTable::Inbox, &id)? => {
+            inbox::by_id(rules.view, &id)?
+        }
+        _ => None,
+    };
     let answered = answered.filter(|item| {
         item.session_name == from.name
             && item.from_device == to.device

@@ -13,6 +13,7 @@ use crate::inbound::IncomingMail;
 use crate::access::permissions::relation_and_policy;
 use crate::clients::lineage;
 use crate::realm::RealmState;
+use crate::store::kept_mail::{self, MailTable};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{awaited, sent};
 
@@ -83,6 +84,7 @@ pub(super) fn answered_message(
 
     let is_own_sent_message = sent_row.session == Some(session.id)
         && sent_row.to_device == mail.envelope.from.device
+        && !kept_mail::contains(view, MailTable::Sent, &id)?
         && lineage::held_name_at(view, session, sent_row.ts)?;
     Ok(is_own_sent_message.then_some(id))
 }

@@ -63,7 +63,7 @@ pub(crate) fn delete_task(
     for message in erasure::messages_of_task(cx.tx, id)? {
         delete_mail(engine, cx, &message)?;
     }
-    engine.timers.on_message_erased(cx.mono());
+    engine.store_health.has_erased = true;
     Ok(erasure::erase_task(cx.tx, id)?)
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn erase_received(
         subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
     }
 
-    engine.timers.on_message_erased(cx.mono());
+    engine.store_health.has_erased = true;
     erasure::erase_received(cx.tx, id)
 }
 
@@ -95,6 +95,6 @@ pub(crate) fn erase_sent_text(
         subscriptions::emit_agent_event(&engine.ipc, cx, agent);
     }
 
-    engine.timers.on_message_erased(cx.mono());
+    engine.store_health.has_erased = true;
     erasure::erase_sent_text(cx.tx, &mail.id)
 }

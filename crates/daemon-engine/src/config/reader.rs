@@ -101,6 +101,10 @@ impl<'a> ConfigReader<'a> {
                 sent_days: self.read_number(key::SENT_DAYS),
                 sent_text: self.read_bool(key::SENT_TEXT),
                 task_days: self.read_number(key::TASK_DAYS),
+                keeps_mail: [key::READ_DAYS, key::SENT_DAYS, key::TASK_DAYS]
+                    .iter()
+                    .all(|setting| self.value_at_path(setting.key).is_none()),
+                keeps_orphaned: self.value_at_path(key::ORPHANED_DAYS.key).is_none(),
                 chats: match self.read_number(key::TRANSCRIPT_DAYS) {
                     0 => ChatRetention::Unlimited,
                     days if self.value_at_path(key::TRANSCRIPT_DAYS.key).is_none() => {

@@ -121,7 +121,7 @@ settings! {
     /// The most unread messages from one other device that the inbox holds. Between sessions of this daemon: the most unread
     /// messages that one session may have from one sender.
     QUOTA_ITEMS = "inbound.quota.items", "1000", optional_limit("", 100_000);
-    /// The most that those messages may total. Another device's read messages count too, until `retention.readDays` deletes them.
+    /// The most that those messages may total. Another device's read messages count too, for `retention.readDays`.
     QUOTA_BYTES = "inbound.quota.bytes", "67108864", optional_limit(" of bytes", 1 << 40);
     /// What the team and the relay may read about a session.
     SHARE = "presence.share", "[]", Other(r#"a list of "repo", "branch" and "doing", such as '["repo"]'"#);
@@ -188,7 +188,8 @@ settings! {
     WEB_PUSH_LOCAL = "web.pushLocal", "false", Switch;
     /// The protocol of the [SCP server](../users/scp.md) that the daemon runs.
     SCP_SERVE = "scp.serve", r#""off""#, Words(&["off", "kyora-relay/1", "scp/1"]);
-    /// How long to keep read items.
+    /// How long to keep read items. Unless you set this, `retention.sentDays` or `retention.taskDays`, mail and tasks exchanged with
+    /// other people [last as long as your chats](../users/deleting.md#how-long-agents-mail-is-kept).
     READ_DAYS = "retention.readDays", "14", day_range(1);
     /// How long to keep items without a session.
     ORPHANED_DAYS = "retention.orphanedDays", "14", day_range(1);

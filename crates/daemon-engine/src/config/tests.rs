@@ -29,7 +29,9 @@ fn the_reader_checks_every_editable_setting_and_accepts_its_default() {
         if !default.is_null() {
             // Any key of the judge turns it on.
             let (mut config, _) = read(file(key, default)).unwrap();
-            // A chosen limit differs from the default one only in needing no warning.
+            // A chosen limit differs from the default one only in needing no warning, or in covering other people's mail.
+            config.retention.keeps_mail = true;
+            config.retention.keeps_orphaned = true;
             config.retention.chats =
                 super::ChatRetention::Unset(config.retention.chats.days().unwrap());
             assert_eq!(DaemonConfig { judge: None, ..config }, DaemonConfig::default(), "{key}");

@@ -58,7 +58,9 @@ pub(crate) use page::{read_page, truncate_to_fit};
 pub(crate) use post::{ChatMessageDraft, recipient_devices, write};
 pub(crate) use rate_limit::ChatRateLimits;
 pub(crate) use repair::{MemberListHint, repair};
-pub(crate) use retention::{apply_retention, enforce_limit, enforced_days, request_retention};
+pub(crate) use retention::{
+    apply_retention, enforce_limit, enforced_days, on_mail_kept, request_retention,
+};
 pub(crate) use view::{
     ChannelNameCache, add_details, addressees, conversation, conversations, resolve_for_reading,
     resolve_for_writing, to_chat_line, unread_count,

@@ -58,12 +58,7 @@ impl SweepTimers {
         self.minute = now;
     }
 
-    /// Removes what a deleted message has left in the indexes and the write-ahead log, without waiting for the next minute.
-    pub(crate) fn on_message_erased(&mut self, now: Mono) {
-        self.leavings = Some(now);
-    }
-
-    fn record_batch(&mut self, cx: &mut TurnContext<'_, '_>, batch: sweep::SweepBatchResult) {
+    fn record_batch(&mut self, cx: &mut TurnContext<'_, '_>, batch: &sweep::SweepBatchResult) {
         if batch.more {
             self.retention = cx.mono().plus(SLICE_MS);
         }
@@ -120,7 +115,9 @@ pub(crate) fn run_due(
         engine.pace.forget_full(now);
     }
 
-    if engine.timers.leavings.is_some_and(|due| due <= now) {
+    if std::mem::take(&mut engine.store_health.has_erased)
+        || engine.timers.leavings.is_some_and(|due| due <= now)
+    {
         let more = chats::purge_deleted_messages(cx)?
             | (may_expire && seen::delete_expired(cx.tx, cx.wall())?);
         let has_scrubbed = mail_index::scrub_next_batch(cx.tx)?;
@@ -140,8 +137,10 @@ pub(crate) fn run_due(
     if engine.timers.retention <= now {
         engine.timers.retention = now.plus(RETENTION_MS);
         engine.consent.mark_due();
-        let sweep_result = sweep::run(cx.tx, &engine.config.retention, cx.wall())?;
-        engine.timers.record_batch(cx, sweep_result);
+        let own = engine.own_device().map(|own| &own.person);
+        let sweep_result = sweep::run(cx.tx, &engine.config.retention, own, cx.wall())?;
+        engine.timers.record_batch(cx, &sweep_result);
+        chats::on_mail_kept(engine, cx, &sweep_result.kept_for)?;
         if !sweep_result.more {
             chats::request_retention(engine.config.retention.chats, cx)?;
             kept::check_folders(cx)?;
@@ -158,7 +157,7 @@ pub(crate) fn sweep_chats(
 ) -> Result<(), StoreError> {
     if engine.clock.may_expire() {
         let batch = chats::apply_retention(engine, cx, stored)?;
-        engine.timers.record_batch(cx, batch);
+        engine.timers.record_batch(cx, &batch);
     }
     Ok(())
 }

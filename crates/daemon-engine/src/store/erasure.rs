@@ -58,6 +58,7 @@ pub(crate) fn erase_received(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), Stor
             "DELETE FROM judging WHERE id = ?1 AND id NOT IN (SELECT id FROM outbox)",
             "DELETE FROM inbox_found WHERE rowid = (SELECT seq FROM inbox WHERE id = ?1)",
             "DELETE FROM inbox WHERE id = ?1",
+            "DELETE FROM kept_mail WHERE source = 'inbox' AND id = ?1",
             "DELETE FROM held WHERE id = ?1",
             "DELETE FROM contact_requests WHERE id = ?1",
             "DELETE FROM stopped_calls WHERE request = ?1",
@@ -84,7 +85,14 @@ pub(crate) fn erase_sent_text(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), Sto
 /// Like [`erase_sent_text`], with the delivery record.
 pub(crate) fn erase_sent(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     erase_sent_text(tx, id)?;
-    erase(tx, id, &["DELETE FROM sent WHERE id = ?1"])
+    erase(
+        tx,
+        id,
+        &[
+            "DELETE FROM sent WHERE id = ?1",
+            "DELETE FROM kept_mail WHERE source = 'sent' AND id = ?1",
+        ],
+    )
 }
 
 /// Removes the record of an ended task, without its messages.
@@ -93,6 +101,7 @@ pub(crate) fn erase_task(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreErr
         "DELETE FROM tasks WHERE id = ?1
            AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')",
         "DELETE FROM notices WHERE id = 't_' || ?1 OR id BETWEEN 'q_' || ?1 AND 'q_' || ?1 || '~'",
+            "DELETE FROM kept_mail WHERE source = 'tasks' AND id = ?1",
     ])
 }
 

@@ -245,13 +245,13 @@ pub(crate) fn set_stage(
     Ok(())
 }
 
-/// Returns the number of one device's unread items, and the total size of all its items.
+/// Returns the number of one device's unread items, and the total size of all its items, without those in `kept_mail`.
 pub(crate) fn usage_by_device(
     view: &StoreReader<'_>,
     device: &MachineId,
 ) -> Result<(u64, u64), StoreError> {
     let sql = "SELECT (SELECT count(*) FROM inbox INDEXED BY inbox_unread WHERE from_device = ?1 AND stage <> 'read'),
-        coalesce(sum(bytes), 0) FROM inbox WHERE from_device = ?1";
+        coalesce(sum(bytes), 0) FROM inbox WHERE from_device = ?1 AND bytes > 0";
     Ok(view.row(sql, params![device.as_str()], items_and_bytes)?.unwrap_or_default())
 }
 

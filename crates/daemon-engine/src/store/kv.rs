@@ -53,6 +53,8 @@ pub(crate) const RETURNED_AT: &str = "link.returned_at";
 pub(crate) const CHAT_FILES_SEQ: &str = "chat.files_seq";
 /// Set while the write-ahead log may hold a deleted message.
 pub(crate) const ERASED: &str = "store.erased";
+/// Set in an upgraded home until its person is told that mail is kept longer.
+pub(crate) const MAIL_UPGRADED: &str = "mail.upgraded";
 /// The sequence number of the last card that this device signed.
 pub(crate) const CARD_SEQ: &str = "card.seq";
 /// The history position of the last change to the person's devices that they were notified of.

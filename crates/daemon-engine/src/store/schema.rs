@@ -269,6 +269,7 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         ),
         MigrationStep::Column { table: "channel_disputes", name: "removed", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Create(UNCONFIRMED),
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS copied_lines_files ON copied_lines(seq) WHERE files IS NOT NULL"),
         MigrationStep::Create("CREATE INDEX IF NOT EXISTS outbox_deferred ON outbox(next_at) WHERE next_at > 0"),
         MigrationStep::Create(DELETIONS),
         MigrationStep::Create(KEPT_MAIL),

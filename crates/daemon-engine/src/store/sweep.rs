@@ -1,19 +1,22 @@
 //! Deletes expired rows, table by table, one limited batch (a slice) at a time.
 //! Spec: §8.5
 
+use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreTx, params};
 
-use super::{causal_budget, mail_index, sent_text};
+use super::{causal_budget, kept_mail, mail_index, sent_text};
 use crate::config::RetentionConfig;
 
 /// The result of one slice.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SweepBatchResult {
-    /// The number of deleted rows.
+    /// The number of deleted or kept rows.
     pub(crate) rows: usize,
     /// Whether there may be more.
     pub(crate) more: bool,
+    /// The other person of each row that was kept instead.
+    pub(crate) kept_for: Vec<PersonId>,
 }
 
 /// Deletes one slice of expired rows: at most [`SLICE`] per table, moving to the next table only
@@ -23,41 +26,22 @@ pub(crate) struct SweepBatchResult {
 pub(crate) fn run(
     tx: &mut StoreTx<'_>,
     keep: &RetentionConfig,
+    own: Option<&PersonId>,
     now: Ms,
 ) -> Result<SweepBatchResult, StoreError> {
     let cutoff_for_days = |days: u16| now.minus(u64::from(days) * DAY_MS);
     let mut batch_result = SweepBatchResult::default();
+    let expired_count = kept_mail::expire(tx, keep, own, now, SLICE, &mut batch_result.kept_for)?;
+    batch_result.record_deleted(expired_count);
+    if batch_result.more {
+        return Ok(batch_result);
+    }
+
     let expiry_deletions = [
         (
             "DELETE FROM idempotency WHERE (scope, key) IN (
                SELECT scope, key FROM idempotency WHERE until <= ?1 LIMIT ?2)",
             now,
-        ),
-        (
-            "DELETE FROM inbox WHERE seq IN (
-               SELECT seq FROM inbox WHERE stage = 'read' AND read_at <= ?1 LIMIT ?2)",
-            cutoff_for_days(keep.read_days),
-        ),
-        (
-            "DELETE FROM inbox WHERE seq IN (
-               SELECT seq FROM inbox WHERE stage <> 'read' AND session_id IN (
-                 SELECT id FROM sessions WHERE closed_at <= ?1) LIMIT ?2)",
-            cutoff_for_days(keep.orphaned_days),
-        ),
-        (
-            "DELETE FROM sent WHERE rowid IN (SELECT rowid FROM sent WHERE settled_at <= ?1 LIMIT ?2)",
-            cutoff_for_days(keep.sent_days),
-        ),
-        (
-            "DELETE FROM sent WHERE rowid IN (
-               SELECT rowid FROM sent WHERE settled_at IS NULL AND exp <= ?1 LIMIT ?2)",
-            cutoff_for_days(keep.sent_days),
-        ),
-        (
-            "DELETE FROM tasks WHERE rowid IN (
-               SELECT rowid FROM tasks WHERE updated_at <= ?1 AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED',
-                 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED') LIMIT ?2)",
-            cutoff_for_days(keep.task_days),
         ),
         // The record of a channel that was left keeps its copies out. So only the oldest beyond 10,000 are deleted, after
         // their messages.
@@ -105,6 +89,7 @@ now,
     }
 
     // Delete the rows that were orphaned by the deletions above.
+    kept_mail::prune(tx)?;
     batch_result.record_deleted(tx.execute(
         "DELETE FROM workers WHERE session_id IN (
            SELECT session_id FROM workers WHERE NOT EXISTS (
@@ -160,7 +145,11 @@ mod tests {
         let mut turns = 0;
         let mut rows = 0;
         loop {
-            let swept = store.write(|tx| run(tx, &DaemonConfig::default().retention, NOW)).unwrap();
+            let swept = store
+                .write(|tx| {
+                    run(tx, &DaemonConfig::default().retention, "p".parse().ok().as_ref(), NOW)
+                })
+                .unwrap();
             assert!(swept.rows <= 6 * SLICE as usize, "{swept:?}");
             turns += 1;
             rows += swept.rows;

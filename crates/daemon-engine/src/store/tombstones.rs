@@ -61,3 +61,8 @@ pub(crate) fn put_unknown(
         params![author.as_str(), MAX_UNKNOWN],
     ).map(drop)
 }
+
+/// Lets the messages return that only a limit has deleted.
+pub(crate) fn forget_those_of_limits(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM tombstones WHERE until IS NOT NULL AND kind = 'deleted'", ()).map(drop)
+}

@@ -124,8 +124,8 @@ fn search_index_matches_a_full_scan_and_drops_deleted_mail() {
     assert_eq!(found(&mut bench), scanned);
 
     // The delivery of unread mail counts as finished when the mail expires, and its record is kept
-    // for 30 days from then.
-    for days in [8, 31, 1] {
+    // for 30 days from then. The default limit for chats then warns for a week.
+    for days in [8, 31, 8] {
         bench.skip(days * 86_400_000);
         bench.advance(61_000);
     }

@@ -5,6 +5,7 @@ mod absence;
 mod channels;
 mod delivery;
 mod history;
+mod kept_mail;
 mod lines;
 mod missed_changes;
 mod rate_limits;
@@ -13,6 +14,7 @@ mod receiving;
 mod repair;
 mod retention;
 mod search;
+mod withdrawal;
 
 use messaging_core::envelope::SealedType;
 use messaging_core::ids::{MachineId, Ulid};

@@ -183,7 +183,9 @@ fn health_says_whether_anything_waits() {
 
 #[test]
 fn retention_sweep_keeps_unread_mail_and_deletes_finished_mail() {
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    let mut bench = DaemonEngineFixture::two_with_admin_clients();
+    (0..2).for_each(|at| bench.configure(at, |config| config.retention.keeps_mail = false));
+    let (alice, bob) = bench.api_and_web();
     let read = bench.send(&alice, "bob/web", "read");
     bench.send(&alice, "bob/web", "unread");
     bench.ask(&bob, "item.read", json!({"id": read})).unwrap();

@@ -8,6 +8,8 @@ use messaging_store::StoreError;
 /// The store's health as the engine saw it.
 #[derive(Debug, Default)]
 pub(crate) struct StoreHealth {
+    /// Whether a message was just removed, so that the indexes and the write-ahead log are cleaned without waiting for the next minute.
+    pub(crate) has_erased: bool,
     /// Whether the in-memory state may differ from the database.
     stale: bool,
     /// Whether part of the database is unreadable, which needs a repair.

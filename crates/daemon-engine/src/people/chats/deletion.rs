@@ -54,6 +54,6 @@ pub(super) fn erase(
         }
     }
 
-    engine.timers.on_message_erased(cx.mono());
+    engine.store_health.has_erased = true;
     lines::erase(cx.tx, row, tombstone)
 }

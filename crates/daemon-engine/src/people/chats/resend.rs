@@ -163,6 +163,10 @@ fn seal_change(
     to: &EnvelopeRecipient,
 ) -> CallResult<Vec<SealedChatCopy>> {
     let stored = stored_payload(cx.tx, row)?;
+    if super::withdrawal::excludes(engine, cx, &stored, &to.person)? {
+        return Ok(Vec::new());
+    }
+
     let mut all = Vec::new();
     for payload in changes::remaining_payloads(&engine.realm, cx, stored, row.made_at, &to.person)?
     {

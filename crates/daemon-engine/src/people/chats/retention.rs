@@ -1,14 +1,17 @@
-//! Limits the age and the size of the stored chats, and warns the person before a limit that they did not choose deletes any.
+//! Limits the age and the size of the stored chats and the kept mail, and warns the person before a limit that they did not choose deletes any.
 //! Spec: §6.8 "Transcript", §8.5
 
+use std::collections::BTreeSet;
+
+use messaging_core::ids::PersonId;
 use messaging_store::StoreError;
 
 use crate::config::ChatRetention;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, NewAlert};
-use crate::store::lines::{self, ChatMessageRow, ChatUsage};
+use crate::store::lines::{self, ChatMessageRow, ChatTable, ChatUsage};
 use crate::store::sweep::SweepBatchResult;
-use crate::store::{self, kv};
+use crate::store::{self, kept_mail, kv};
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::DaemonEffect;
 
@@ -26,7 +29,8 @@ pub(crate) fn request_retention(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     if let Some(days) = running.days()
-        && let Some(oldest) = lines::oldest_time(cx.tx)?
+        && let Some(oldest) =
+            lines::oldest_time(cx.tx)?.into_iter().chain(kept_mail::oldest_time(cx.tx)?).min()
         && oldest.plus(u64::from(days) * DAY_MS) <= cx.wall().plus(WARNING_MS)
     {
         cx.emit(DaemonEffect::ReadChatRetention);
@@ -70,8 +74,9 @@ pub(crate) fn apply_retention(
     };
 
     let before = cx.wall().minus(u64::from(stored.max(running)) * DAY_MS);
-    let rows = lines::forget_old(cx.tx, before, BATCH, cx.now.wall)?;
-    Ok(SweepBatchResult { rows, more: rows == BATCH })
+    let rows = lines::forget_old(cx.tx, before, BATCH, cx.now.wall)?
+        + kept_mail::forget_old(cx.tx, before, BATCH)?;
+    Ok(SweepBatchResult { rows, more: rows >= BATCH, kept_for: Vec::new() })
 }
 
 /// Warns of the default limit, unless that was done. Returns whether the person has had time to act.
@@ -86,7 +91,7 @@ fn warn_once(
 
     kv::set(cx.tx, kv::CHAT_WARNED_AT, &cx.now.wall.0.to_string())?;
     let text = format!(
-        "This device deletes chat messages older than {days} days, from seven days after this alert first appeared. To keep them, run `messaging config set retention.transcriptDays 0`."
+        "This device deletes chat messages and mail older than {days} days, from seven days after this alert first appeared. To keep them, run `messaging config set retention.transcriptDays 0`."
     );
     notices::alert(engine, cx, NewAlert::new("chat_age".to_owned(), text, cx.wall()))?;
     Ok(false)
@@ -105,19 +110,63 @@ pub(crate) fn enforce_limit(
     cx: &mut TurnContext<'_, '_>,
     row: &ChatMessageRow,
 ) -> Result<(), StoreError> {
-    let sender =
-        row.copied_from.as_ref().map_or(row.person.as_str(), |source| source.device.as_str());
-    let usage = lines::trim_to_limits(cx.tx, row.table(), sender, SENDER_LIMIT, cx.now.wall)?;
+    match &row.copied_from {
+        Some(source) => trim_and_warn(
+            engine,
+            cx,
+            ChatTable::Copies,
+            source.device.as_str(),
+            &format!("copied from {}", source.label),
+        ),
+        None => enforce_persons_limit(engine, cx, &row.person),
+    }
+}
+
+/// Applies the size limit to the people whose mail a sweep has kept, and tells an upgraded home once that it now does so.
+pub(crate) fn on_mail_kept(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    persons: &[PersonId],
+) -> Result<(), StoreError> {
+    if !persons.is_empty() && kv::take(cx.tx, kv::MAIL_UPGRADED)?.is_some() {
+        let text = "This version keeps the mail and tasks that you exchange with other people as long as your chats. To delete them after 14 and 30 days as before, run `messaging config set retention.readDays 14` and restart the daemon.";
+        notices::alert(
+            engine,
+            cx,
+            NewAlert::new("mail_kept".to_owned(), text.to_owned(), cx.wall()),
+        )?;
+    }
+
+    BTreeSet::from_iter(persons)
+        .into_iter()
+        .try_for_each(|person| enforce_persons_limit(engine, cx, person))
+}
+
+fn enforce_persons_limit(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    person: &PersonId,
+) -> Result<(), StoreError> {
+    let origin = format!("and old mail from {}", notices::verified_name(&engine.realm, person));
+    trim_and_warn(engine, cx, ChatTable::Originals, person.as_str(), &origin)
+}
+
+fn trim_and_warn(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    table: ChatTable,
+    sender: &str,
+    origin: &str,
+) -> Result<(), StoreError> {
+    // Mail gets the room that chats leave, so that a busy agent never pushes out what its person wrote.
+    let chats = lines::trim_to_limits(cx.tx, table, sender, SENDER_LIMIT, cx.now.wall)?;
+    let usage = kept_mail::trim_to_limits(cx.tx, sender, chats, SENDER_LIMIT)?;
     let warning =
         ChatUsage { messages: SENDER_LIMIT.messages / 10 * 9, bytes: SENDER_LIMIT.bytes / 10 * 9 };
     if !usage.exceeds(warning) {
         return Ok(());
     }
 
-    let origin = match &row.copied_from {
-        Some(source) => format!("copied from {}", source.label),
-        None => format!("from {}", notices::verified_name(&engine.realm, &row.person)),
-    };
     let text = format!(
         "The chat messages {origin} are near the limit of 200,000 or 128 MiB, above which the oldest are deleted. Save them with `messaging export`."
     );

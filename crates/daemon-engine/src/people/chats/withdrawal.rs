@@ -23,7 +23,7 @@ use crate::store::tombstones::Tombstone;
 use crate::turn::ctx::TurnContext;
 
 pub(crate) use receiving::receive;
-pub(crate) use sending::{on_receipt, withdraw_chat_message, withdraw_mail};
+pub(crate) use sending::{excludes, on_receipt, withdraw_chat_message, withdraw_mail};
 
 /// The words of the note, after its author's name.
 pub(crate) const NOTE: &str = " withdrew a message";

@@ -21,7 +21,7 @@ use crate::realm::{EnvelopeRecipient, RealmDevice};
 use crate::store::history_links::{self, HistoryProgress, UnansweredPage};
 use crate::store::lines::{self, ChatMessageRow};
 use crate::store::rooms::{self, RoomKey};
-use crate::store::{channels, kv};
+use crate::store::{channels, kv, tombstones};
 use crate::transport::outbound::{self, UnsealedEnvelope};
 use crate::transport::outbox;
 use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
@@ -51,6 +51,7 @@ pub(super) fn send_next_signal(
     progress.kept_days = chats::enforced_days(engine.config.retention.chats, cx)?;
     // A longer limit wants the messages that the shorter one dropped.
     if progress.kept_days.unwrap_or(u16::MAX) > stored.kept_days.unwrap_or(u16::MAX) {
+        tombstones::forget_those_of_limits(cx.tx)?;
         progress.have = 0;
         progress.has_gap = true;
         progress.owes_answer = true;

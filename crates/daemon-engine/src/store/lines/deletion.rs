@@ -106,7 +106,7 @@ fn count_and_forget(
 
     let sql = format!(
 "INSERT INTO tombstones (id, person, kind, until) SELECT id, person, 'deleted', ?2 FROM {} WHERE {LISTED} AND {}
-         ON CONFLICT DO UPDATE SET kind = 'deleted', until = max(until, ?2)", table.name(), table.visible());
+         ON CONFLICT DO UPDATE SET kind = 'deleted', until = iif(kind = 'deleted', max(until, ?2), NULL)", table.name(), table.visible());
     tx.execute(&sql, params![json!(seqs).to_string(), now.plus(tombstones::LIFETIME_MS).as_i64()])?;
     forget(tx, table, seqs)
 }

@@ -319,11 +319,14 @@ fn ended_tasks_go_after_their_days_and_open_ones_stay() {
     let (mut pair, ended) = TaskFixture::asked();
     let open = pair.ask("open");
     pair.say(&ended, "COMPLETED");
-    for at in [0, 1] {
-        assert_eq!(pair.bench.count(at, "SELECT count(*) FROM tasks"), 2);
+    // Another person's task lasts as long as chats, whose default limit warns for a week.
+    for days in [31, 7] {
+        for at in [0, 1] {
+            assert_eq!(pair.bench.count(at, "SELECT count(*) FROM tasks"), 2);
+        }
+        pair.bench.skip(days * DAY);
+        pair.bench.advance(7 * 3_600_000);
     }
-    pair.bench.skip(31 * DAY);
-    pair.bench.advance(7 * 3_600_000);
     for at in [0, 1] {
         assert_eq!(pair.bench.count(at, "SELECT count(*) FROM tasks"), 1);
     }

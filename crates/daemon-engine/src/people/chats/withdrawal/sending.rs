@@ -11,9 +11,10 @@ use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::receipt::Receipt;
 use messaging_core::stage::Stage;
 use messaging_store::{StoreError, StoreReader};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{ChatPlace, WithdrawalSignal, receiving, replace_with_note};
+use crate::access::permissions::is_blocked;
 use crate::agents::{mail_deletion, stages};
 use crate::engine::DaemonEngine;
 use crate::people::chats::{post, resend};
@@ -121,6 +122,22 @@ fn send(
     }
     resend::track_change(cx.tx, &copies, &payload, now)?;
     Ok(post::send_unrecorded(engine, cx, copies)?)
+}
+
+/// Whether a payload is a withdrawal that must not be sent to a person again, because its message would not be.
+pub(crate) fn excludes(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    payload: &Value,
+    to: &PersonId,
+) -> Result<bool, StoreError> {
+    let Some(signal) = WithdrawalSignal::read(payload) else { return Ok(false) };
+    match signal.chat.and_then(|place| place.room.parse().ok()) {
+        Some(RoomKey::Channel(id)) => {
+            Ok(channels::get(cx.tx, &id)?.is_some_and(|channel| !channel.record.has(to)))
+        }
+        _ => is_blocked(engine, cx, to),
+    }
 }
 
 /// Records a device's receipt, if the envelope was a withdrawal.

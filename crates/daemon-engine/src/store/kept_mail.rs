@@ -1,0 +1,199 @@
+//! `kept_mail`: the mail and tasks, exchanged with other people, that have outlived the limits for mail and now age like chats.
+//! Spec: §8.5
+//!
+//! They stay in their own tables. They are only a record, and no longer give anybody a right to reply.
+
+use messaging_core::ids::{PersonId, Ulid};
+use messaging_core::time::Ms;
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
+
+use super::columns::{ColumnReader, ColumnResult, to_db_integer};
+use super::lines::ChatUsage;
+use super::{erasure, guard};
+use crate::config::RetentionConfig;
+
+/// The table of a kept row.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum MailTable {
+    Inbox,
+    Sent,
+    Tasks,
+}
+
+impl MailTable {
+    const ALL: [Self; 3] = [Self::Inbox, Self::Sent, Self::Tasks];
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Inbox => "inbox",
+            Self::Sent => "sent",
+            Self::Tasks => "tasks",
+        }
+    }
+
+    /// Returns the SQL for a row's other person, size and time.
+    const fn columns(self) -> &'static str {
+        match self {
+            Self::Inbox => "from_person, octet_length(message), arrived_at",
+            Self::Sent => {
+                "to_person, coalesce((SELECT octet_length(message) FROM sent_text WHERE sent_text.id = sent.id), 0), ts"
+            }
+            Self::Tasks => "peer_person, bytes, updated_at",
+        }
+    }
+}
+
+/// Deletes or keeps up to `limit` rows of each kind that have reached their limit. Returns their
+/// number, and adds the people whose mail it kept to `persons`.
+pub(super) fn expire(
+    tx: &mut StoreTx<'_>,
+    config: &RetentionConfig,
+    own: Option<&PersonId>,
+    now: Ms,
+    limit: u32,
+    persons: &mut Vec<PersonId>,
+) -> Result<usize, StoreError> {
+    let keeps = config.keeps_mail;
+    let mut count = 0;
+    for (table, days, keeps, condition) in [
+        (MailTable::Inbox, config.read_days, keeps, "stage = 'read' AND read_at <= ?1"),
+        (MailTable::Inbox, config.orphaned_days, keeps && config.keeps_orphaned, "stage <> 'read' AND session_id IN (SELECT id FROM sessions WHERE closed_at <= ?1)"),
+        (MailTable::Sent, config.sent_days, keeps, "type = 'message' AND coalesce(settled_at, exp) <= ?1"),
+        (MailTable::Sent, config.sent_days, false, "type <> 'message' AND coalesce(settled_at, exp) <= ?1"),
+        (MailTable::Tasks, config.task_days, keeps, "updated_at <= ?1
+               AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')"),
+    ] {
+        let name = table.name();
+        let sql = format!(
+            "SELECT rowid, {} FROM {name} WHERE {condition}
+               AND NOT (?2 AND EXISTS (SELECT 1 FROM kept_mail WHERE source = '{name}' AND kept_mail.id = {name}.id)) LIMIT ?3",
+            table.columns()
+        );
+        let before = now.minus(u64::from(days) * 86_400_000);
+        let rows = tx.rows(&sql, params![before.as_i64(), keeps, limit], |row| {
+            let mut columns = ColumnReader::of(row);
+            Ok((columns.row_id()?, columns.text()?.parse::<PersonId>().ok()))
+        })?;
+        count += rows.len();
+
+        for (rowid, person) in rows {
+            match person.filter(|person| keeps && Some(person) != own) {
+                Some(person) => {
+                    keep(tx, table, rowid, now)?;
+                    persons.push(person);
+                }
+                None => tx.execute(&format!("DELETE FROM {name} WHERE rowid = ?1"), [rowid]).map(drop)?,
+            }
+        }
+    }
+    Ok(count)
+}
+
+fn keep(tx: &mut StoreTx<'_>, table: MailTable, rowid: i64, now: Ms) -> Result<(), StoreError> {
+    let name = table.name();
+    tx.execute(
+        &format!(
+            "INSERT OR REPLACE INTO kept_mail SELECT '{name}', id, {} FROM {name} WHERE rowid = ?1",
+            table.columns()
+        ),
+        [rowid],
+    )?;
+
+    let sql = match table {
+        MailTable::Inbox => {
+            // Its session may be resumed, and an old instruction must not run then.
+            let unread = "SELECT id FROM inbox WHERE rowid = ?1 AND stage <> 'read'";
+            if let Some(id) = tx.row(unread, [rowid], |row| ColumnReader::of(row).parse_text())? {
+                guard::set_excluded(tx, &id, now)?;
+            }
+            // This takes the item out of its sender's quota.
+            "UPDATE inbox SET bytes = 0 WHERE rowid = ?1"
+        }
+        MailTable::Sent => return Ok(()),
+        MailTable::Tasks => {
+            "DELETE FROM workers WHERE task = (SELECT id FROM tasks WHERE rowid = ?1 AND role = 'executor')"
+        }
+    };
+    tx.execute(sql, [rowid]).map(drop)
+}
+
+/// Forgets the entries whose row was deleted.
+pub(super) fn prune(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
+    for name in MailTable::ALL.map(MailTable::name) {
+        tx.execute(&format!("DELETE FROM kept_mail WHERE source = '{name}' AND id NOT IN (SELECT id FROM {name})"), ())?;
+    }
+    Ok(())
+}
+
+pub(crate) fn contains(
+    view: &StoreReader<'_>,
+    table: MailTable,
+    id: &Ulid,
+) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM kept_mail WHERE source = ?1 AND id = ?2";
+    Ok(view.row(sql, params![table.name(), id.as_str()], |_| Ok(()))?.is_some())
+}
+
+pub(crate) fn oldest_time(view: &StoreReader<'_>) -> Result<Option<Ms>, StoreError> {
+    Ok(view
+        .row("SELECT min(at) FROM kept_mail", (), |row| ColumnReader::of(row).ms_or_none())?
+        .flatten())
+}
+
+/// Reads `source, id, bytes`.
+fn read(row: &Row<'_>) -> ColumnResult<(MailTable, Ulid, u64)> {
+    let mut columns = ColumnReader::of(row);
+    let table =
+        columns.variant(|name| MailTable::ALL.into_iter().find(|table| table.name() == name))?;
+    Ok((table, columns.parse_text()?, columns.count()?))
+}
+
+fn forget(tx: &mut StoreTx<'_>, table: MailTable, id: &Ulid) -> Result<(), StoreError> {
+    match table {
+        MailTable::Inbox => erasure::erase_received(tx, id),
+        MailTable::Sent => erasure::erase_sent(tx, id),
+        MailTable::Tasks => erasure::erase_task(tx, id),
+    }
+}
+
+/// Deletes at most `limit` rows from `before` or earlier.
+pub(crate) fn forget_old(
+    tx: &mut StoreTx<'_>,
+    before: Ms,
+    limit: usize,
+) -> Result<usize, StoreError> {
+    let sql = "SELECT source, id, bytes FROM kept_mail WHERE at <= ?1 LIMIT ?2";
+    let rows = tx.rows(sql, params![before.as_i64(), to_db_integer(limit as u64)], read)?;
+    rows.iter().try_for_each(|(table, id, _)| forget(tx, *table, id))?;
+    Ok(rows.len())
+}
+
+/// Deletes a person's oldest mail until it fits into `limit` beside their `chats`, and returns the total of both before that.
+pub(crate) fn trim_to_limits(
+    tx: &mut StoreTx<'_>,
+    person: &str,
+    chats: ChatUsage,
+    limit: ChatUsage,
+) -> Result<ChatUsage, StoreError> {
+    let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM kept_mail WHERE person = ?1";
+    let total = tx
+        .row(sql, [person], |row| {
+            let mut columns = ColumnReader::of(row);
+            Ok(ChatUsage {
+                messages: chats.messages + columns.count()?,
+                bytes: chats.bytes + columns.count()?,
+            })
+        })?
+        .unwrap_or(chats);
+
+    let oldest = "SELECT source, id, bytes FROM kept_mail WHERE person = ?1 ORDER BY at LIMIT 1";
+    let mut left = total;
+    while left.exceeds(limit)
+        && let Some((table, id, bytes)) = tx.row(oldest, [person], read)?
+    {
+        forget(tx, table, &id)?;
+        left.messages -= 1;
+        left.bytes -= bytes;
+    }
+    Ok(total)
+}

@@ -1,0 +1,356 @@
+//! Tests withdrawing and deleting: who may, what every device then shows, and that nothing returns.
+//! Spec: §6.8 "Withdrawing and deleting"
+
+use messaging_store::SqlStore;
+use serde_json::{Value, json};
+
+use super::{
+    ALICE, ALICE_PAD, BOB, BOB_PHONE, CAROL, CONN, DaemonEngineFixture, arrives, found, id, line,
+    say,
+};
+use crate::config::ChatRetention;
+use crate::store::{LAYOUT, tombstones};
+use crate::tests::approvals::PERSON;
+use crate::tests::approvers::connect_person;
+use crate::tests::fixture::{START, TWO};
+use crate::tests::forge::{ForgedEnvelope, personal};
+use crate::{ClientProcessAncestry, SocketTier};
+
+const DAY: u64 = 86_400_000;
+const OPS: &str = "channel:ops";
+const NOTE: &str = "alice withdrew a message";
+
+fn team() -> DaemonEngineFixture {
+    let mut bench = super::bench();
+    (0..5).for_each(|at| connect_person(&mut bench, at));
+    bench
+}
+
+fn write(bench: &mut DaemonEngineFixture, at: usize, room: &str, text: &str) -> Value {
+    let sent = say(bench, at, room, text).unwrap();
+    bench.advance(1_000);
+    sent["id"].clone()
+}
+
+/// Withdraws a message, and returns each device's state a moment later.
+fn withdraw(bench: &mut DaemonEngineFixture, at: usize, id: &Value) -> Vec<Value> {
+    bench.call(at, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+    bench.advance(1_000);
+    let result = bench.call(at, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+    result["devices"].as_array().unwrap().iter().map(|device| device["state"].clone()).collect()
+}
+
+fn shown(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
+    let params = json!({"conversation": room, "byTime": true, "copies": true});
+    let page = bench.call(at, CONN, "conv.read", params).unwrap();
+    page["lines"].as_array().unwrap().iter().map(|line| line["text"].clone()).collect()
+}
+
+fn pass_days(bench: &mut DaemonEngineFixture, days: u64) {
+    bench.skip(days * DAY);
+    bench.advance(300_000);
+}
+
+fn link(bench: &mut DaemonEngineFixture, first: usize, second: usize) {
+    for (at, other) in [(first, second), (second, first)] {
+        bench
+            .call(
+                at,
+                PERSON,
+                "history.set",
+                json!({"device": bench.machine(other), "linked": true}),
+            )
+            .unwrap();
+    }
+    bench.advance(20_000);
+}
+
+/// Builds the withdrawal of `line(number)`, dated as early as the test's start.
+fn signal(number: u64) -> Value {
+    let mut payload = line(900, "withdraw");
+    payload["at"] = json!(START.wall);
+    payload["conv"] = json!({"kind": "withdraw", "message": id(number), "chat": {"room": "dm:bob", "at": START.wall}});
+    payload
+}
+
+#[test]
+fn every_device_shows_the_note_in_the_same_place_however_long_it_was_away() {
+    for (days, leaves_after, by) in [
+        (0, 0, ALICE),
+        (3, 1, ALICE_PAD),
+        (3, 2, ALICE),
+        (21, 0, ALICE),
+        (21, 1, ALICE_PAD),
+        (21, 2, ALICE),
+    ] {
+        let mut bench = team();
+        let mut store = (leaves_after == 0).then(|| bench.kill(BOB));
+        found(&mut bench, ALICE, "ops", &["bob", "carol"]);
+        store = store.or_else(|| (leaves_after == 1).then(|| bench.kill(BOB)));
+        let [_, wrong, _] = [(CAROL, "before"), (ALICE, "wrong"), (CAROL, "after")]
+            .map(|(at, text)| write(&mut bench, at, OPS, text));
+        let store = store.unwrap_or_else(|| bench.kill(BOB));
+        assert_eq!(withdraw(&mut bench, by, &wrong)[BOB], "waiting");
+
+        pass_days(&mut bench, days);
+        bench.start(BOB, store);
+        bench.admin(BOB);
+        bench.advance(600_000);
+        for at in 0..5 {
+            assert_eq!(
+                shown(&mut bench, at, OPS)[1..],
+                ["before", NOTE, "after"],
+                "{days} days, {leaves_after}, device {at}"
+            );
+            assert_eq!(bench.count(at, "SELECT count(*) FROM unconfirmed"), 0);
+        }
+        assert_eq!(withdraw(&mut bench, by, &wrong), ["withdrawn"; 5]);
+    }
+}
+
+#[test]
+fn a_withdrawal_reaches_subscribers_and_copies_and_leaves_nothing_unread() {
+    for is_linked_first in [true, false] {
+        let mut bench = team();
+        let wrong = write(&mut bench, ALICE, "dm:bob", "wrong");
+        if is_linked_first {
+            link(&mut bench, ALICE, ALICE_PAD);
+        }
+        bench.call(BOB, CONN, "conv.subscribe", json!({})).unwrap();
+        assert_eq!(withdraw(&mut bench, ALICE, &wrong), ["withdrawn"; 4]);
+
+        assert_eq!(bench.daemons[BOB].events_of("conv").last().unwrap()["id"], wrong);
+        assert_eq!(super::room(&mut bench, BOB, "dm:alice")["unread"], 0);
+        assert_eq!(bench.count(BOB, "SELECT count(*) FROM notices WHERE line_id IS NOT NULL"), 0);
+        link(&mut bench, ALICE, ALICE_PAD);
+        assert_eq!(shown(&mut bench, ALICE_PAD, "dm:bob"), [NOTE]);
+    }
+}
+
+#[test]
+fn a_withdrawn_message_never_leaves_the_outbox() {
+    let mut bench = team();
+    bench.take_offline(ALICE);
+    let wrong = write(&mut bench, ALICE, "dm:bob", "wrong");
+    withdraw(&mut bench, ALICE, &wrong);
+    bench.relay.up = true;
+    bench.advance(120_000);
+    assert_eq!(shown(&mut bench, BOB, "dm:alice"), [NOTE]);
+    assert!(
+        super::said(&bench, ALICE)
+            .iter()
+            .all(|(.., payload)| !payload.to_string().contains("wrong"))
+    );
+}
+
+#[test]
+fn only_an_unblocked_author_withdraws_and_only_in_time() {
+    let mut bench = team();
+    arrives(&mut bench, ALICE, BOB, None, line(1, "one"));
+    let two = write(&mut bench, ALICE, "dm:bob", "two");
+    assert!(bench.call(BOB, PERSON, "message.withdraw", json!({"id": two})).is_err());
+    arrives(&mut bench, CAROL, BOB, None, signal(1));
+
+    arrives(&mut bench, CAROL, ALICE, None, line(2, "abuse"));
+    bench
+        .call(
+            ALICE,
+            PERSON,
+            "grant.set",
+            json!({"subject": {"person": "carol"}, "chat": "blocked"}),
+        )
+        .unwrap();
+    arrives(&mut bench, CAROL, ALICE, None, signal(2));
+    assert_eq!(shown(&mut bench, ALICE, "dm:carol"), ["abuse"]);
+
+    pass_days(&mut bench, 5);
+    assert_eq!(withdraw(&mut bench, ALICE, &two)[BOB], "too_late");
+    pass_days(&mut bench, 4);
+    arrives(&mut bench, ALICE, BOB, None, signal(1));
+    assert_eq!(shown(&mut bench, BOB, "dm:alice"), ["one", "two"]);
+}
+
+#[test]
+fn a_withdrawal_is_not_sent_again_to_somebody_removed_or_blocked() {
+    for (room, method, params) in [
+        (OPS, "channel.remove", json!({"name": "ops", "persons": ["bob"]})),
+        ("dm:bob", "grant.set", json!({"subject": {"person": "bob"}, "chat": "blocked"})),
+    ] {
+        let mut bench = team();
+        found(&mut bench, ALICE, "ops", &["bob"]);
+        bench.kill(BOB);
+        let wrong = write(&mut bench, ALICE, room, "wrong");
+        withdraw(&mut bench, ALICE, &wrong);
+        bench.call(ALICE, PERSON, method, params).unwrap();
+
+        pass_days(&mut bench, 8);
+        assert_eq!(withdraw(&mut bench, ALICE, &wrong)[BOB], "failed");
+    }
+}
+
+#[test]
+fn a_signal_from_an_agent_is_refused() {
+    let mut bench = team();
+    arrives(&mut bench, ALICE, BOB, None, line(1, "one"));
+    for (agent, expected) in [(Some("api"), "one"), (None, NOTE)] {
+        let forged = ForgedEnvelope {
+            from_agent: agent,
+            ..personal(super::SealedType::Message, line(2, "x"))
+        };
+        let envelope = bench.forge(ALICE, BOB, forged);
+        bench.deliver(BOB, &bench.reseal(ALICE, BOB, envelope, &signal(1)));
+        assert_eq!(shown(&mut bench, BOB, "dm:alice"), [expected]);
+    }
+}
+
+#[test]
+fn only_the_person_removes_messages() {
+    let mut bench = team();
+    let id = write(&mut bench, ALICE, "dm:bob", "stays");
+    for (conn, tier) in [(700, SocketTier::Agent), (701, SocketTier::Admin)] {
+        bench.open_client(ALICE, conn, tier, ClientProcessAncestry::default());
+        for (method, params) in [
+            ("message.withdraw", json!({"id": id})),
+            ("message.delete", json!({"id": id})),
+            ("conv.clear", json!({"conversation": "dm:bob"})),
+        ] {
+            assert_eq!(bench.call(ALICE, conn, method, params), Err("forbidden".into()));
+        }
+    }
+}
+
+#[test]
+fn a_removed_message_is_confirmed_but_returns_neither_from_its_author_nor_as_a_copy() {
+    for cause in ["delete", "clear", "withdraw", "age"] {
+        let mut bench = team();
+        for at in [BOB, BOB_PHONE] {
+            arrives(&mut bench, ALICE, at, None, line(1, "gone"));
+        }
+        match cause {
+            "delete" => {
+                drop(bench.call(BOB, PERSON, "message.delete", json!({"id": id(1)})).unwrap())
+            }
+            "clear" => drop(
+                bench.call(BOB, PERSON, "conv.clear", json!({"conversation": "dm:alice"})).unwrap(),
+            ),
+            "withdraw" => drop(arrives(&mut bench, ALICE, BOB, None, signal(1))),
+            _ => {
+                bench.configure(BOB, |config| config.retention.chats = ChatRetention::Days(1));
+                bench.admin(BOB);
+                connect_person(&mut bench, BOB);
+                pass_days(&mut bench, 2);
+            }
+        }
+
+        arrives(&mut bench, CAROL, BOB, None, line(1, "same id"));
+        assert_eq!(arrives(&mut bench, ALICE, BOB, None, line(1, "gone")), "delivered");
+        link(&mut bench, BOB, BOB_PHONE);
+        assert!(!shown(&mut bench, BOB, "dm:alice").contains(&json!("gone")), "{cause}");
+        assert_eq!(shown(&mut bench, BOB, "dm:carol"), ["same id"]);
+        assert_eq!(shown(&mut bench, BOB_PHONE, "dm:alice"), ["gone"]);
+
+        pass_days(&mut bench, 101);
+        assert_eq!(
+            bench.count(BOB, "SELECT count(*) FROM tombstones WHERE person = 'alice'"),
+            i64::from(cause != "age")
+        );
+    }
+}
+
+#[test]
+fn only_a_persons_latest_thousand_unknown_ids_are_kept() {
+    let store = SqlStore::open_in_memory(&LAYOUT, &[]).unwrap();
+    let bob = "bob".parse().unwrap();
+    store
+        .write(|tx| {
+            (0..=1_000)
+                .try_for_each(|n| tombstones::put_unknown(tx, &id(n), &bob, START.wall.plus(n)))
+        })
+        .unwrap();
+    assert_eq!(
+        [0, 1].map(|n| tombstones::get(&store.view(), &id(n), &bob).unwrap().is_some()),
+        [false, true]
+    );
+}
+
+#[test]
+fn mail_disappears_unless_an_agent_has_seen_it() {
+    for (address, is_held) in [("bob/web", true), ("bob/web", false), ("alice/docs", false)] {
+        let mut bench = if is_held {
+            DaemonEngineFixture::reserved(&TWO)
+        } else {
+            DaemonEngineFixture::connected(&TWO)
+        };
+        let (api, _) = bench.api_and_web();
+        bench.session(0, "docs", json!({}));
+        connect_person(&mut bench, 0);
+        let id = bench.send(&api, address, "deploy");
+        assert_eq!(bench.stage(&api, &id), if is_held { "held" } else { "delivered" });
+
+        assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["withdrawn"]);
+        assert_eq!(bench.stage(&api, &id), "rejected forbidden");
+        let stored = "SELECT count(*) FROM (SELECT id FROM inbox UNION SELECT id FROM held UNION SELECT id FROM sent_text)";
+        assert_eq!([0, 1].map(|at| bench.count(at, stored)), [0, 0]);
+    }
+
+    // The sender does not know yet that it was read.
+    let (mut bench, api, web) = DaemonEngineFixture::alice_and_bob();
+    connect_person(&mut bench, 0);
+    let id = bench.send(&api, "bob/web", "deploy");
+    bench.take_offline(0);
+    bench.ask(&web, "item.read", json!({"id": id})).unwrap();
+    assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["waiting"]);
+    bench.relay.up = true;
+    bench.advance(120_000);
+    assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["too_late"]);
+    assert_eq!(bench.count(1, "SELECT count(*) FROM inbox"), 1);
+}
+
+#[test]
+fn no_byte_of_a_removed_message_stays_in_the_database_or_its_log() {
+    // An index stores a trigram without the start that it shares with the one before.
+    const TRACE: &str = "ꙮ𐍈";
+    for cause in ["message.withdraw", "message.delete", "age"] {
+        let folder = tempfile::tempdir().unwrap();
+        let mut bench = DaemonEngineFixture::connected(&TWO);
+        for at in 0..2 {
+            let path = folder.path().join(format!("{at}.db"));
+            bench.kill(at).copy_to(&path).unwrap();
+            bench.daemons[at].config.retention.chats = ChatRetention::Days(1);
+            bench.start(at, SqlStore::open(&path, &LAYOUT, &[]).unwrap());
+            bench.admin(at);
+            connect_person(&mut bench, at);
+        }
+        let has_trace = || {
+            std::fs::read_dir(folder.path()).unwrap().any(|file| {
+                String::from_utf8_lossy(&std::fs::read(file.unwrap().path()).unwrap())
+                    .contains(TRACE)
+            })
+        };
+
+        // SQLite would by itself rewrite an index that loses a tenth of its rows.
+        let (api, web) = bench.api_and_web();
+        for _ in 0..12 {
+            bench.send(&api, "bob/web", "stays");
+        }
+        let text = format!("a{TRACE}z");
+        let ids =
+            [json!(bench.send(&api, "bob/web", &text)), write(&mut bench, 0, "dm:bob", &text)];
+        bench.advance(61_000);
+        assert!(has_trace());
+
+        if cause == "age" {
+            bench.ask(&web, "item.read", json!({"id": ids[0]})).unwrap();
+            pass_days(&mut bench, 31);
+        } else {
+            for at in 0..if cause == "message.delete" { 2 } else { 1 } {
+                for id in &ids {
+                    bench.call(at, PERSON, cause, json!({"id": id})).unwrap();
+                }
+            }
+            bench.settle();
+        }
+        assert!(!has_trace(), "{cause}");
+        assert_eq!(bench.count(1, "SELECT count(*) FROM inbox_found('sta')"), 12);
+    }
+}

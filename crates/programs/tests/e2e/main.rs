@@ -18,6 +18,7 @@ mod chats;
 mod consent;
 mod debug_log;
 mod delegation;
+mod deleting;
 mod directory;
 #[cfg(target_os = "linux")]
 mod disks;

@@ -187,11 +187,11 @@ impl AttentionItem<'_> {
                     RequestView::Message(held) | RequestView::Task(held) => {
                         let from = overview.agent_name(&held.person, &held.agent);
                         // Only the reason of the person's own held message names its recipient.
-                        let reason = held
-                            .reason
-                            .as_ref()
-                            .filter(|_| overview.is_me(&held.person))
-                            .map(|reason| reason.one_line(400));
+                        let reason = if overview.is_me(&held.person) {
+                            held.reason.as_ref().map(|reason| reason.one_line(400))
+                        } else {
+                            None
+                        };
                         let outgoing = reason.as_deref().and_then(|reason| {
                             reason.strip_prefix("outgoing to ")?.split_once(": ")
                         });

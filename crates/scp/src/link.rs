@@ -170,7 +170,9 @@ fn describe_client(broker: &ScpBroker, row: &ScpParticipant) -> ProxiedClient {
     let mut client = ProxiedClient::default();
     client.started_by = row.started_by.map(to_ref);
 
-    if let Some(process) = crate::origin::process_of(broker, row).filter(|_| !row.is_subagent()) {
+    if let Some(process) = crate::origin::process_of(broker, row)
+        && !row.is_subagent()
+    {
         client.process = Some(to_ref(process));
         client.scope = row.scope;
         client.has_rules = row.has_server_limits;

@@ -48,8 +48,7 @@ impl<'a> ScpClientProcess<'a> {
     pub(crate) fn record_connection(&self, row: &ScpParticipant) -> ScpResult<()> {
         let has_process = row.verified_process().is_some()
             || row.connected_from.is_some_and(|process| process.is_running());
-        let Some(client) = self.processes().next().filter(|_| !has_process && !row.is_human())
-        else {
+        let (Some(client), false) = (self.processes().next(), has_process || row.is_human()) else {
             return Ok(());
         };
 

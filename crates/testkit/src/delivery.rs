@@ -156,7 +156,7 @@ impl DeliverySim {
                 .get("id")
                 .cloned()
         };
-        let Some(Value::String(id)) = id.filter(|_| device != VISITOR) else { return };
+        let (Some(Value::String(id)), true) = (id, device != VISITOR) else { return };
 
         let is_withdrawn = self.dice.chance(15)
             && self.team.must(device, "message.withdraw", json!({"id": id})).is_object();

@@ -13,7 +13,7 @@ use messaging_ipc::latest::{self, GuardedSender};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
 use messaging_ipc::params::task::{Get, ListTasks};
-use messaging_ipc::params::{Nothing, conv, msg, task};
+use messaging_ipc::params::{Nothing, msg, task};
 use messaging_ipc::results::inbox::{InboxEntry, InboxPage, ItemRead};
 use messaging_ipc::results::task::{OneTask, TaskPage};
 use messaging_ipc::scalars::{Conversation, Count, SessionKey, Str};

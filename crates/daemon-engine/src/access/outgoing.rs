@@ -244,7 +244,7 @@ fn check_scopes(
     received_at: Option<Ms>,
 ) -> CallResult<()> {
     let view = rules.view;
-    let name = to.agent.as_ref().filter(|_| rules.engine.is_this_device(&to.device));
+    let name = if rules.engine.is_this_device(&to.device) { to.agent.as_ref() } else { None };
     let recipient = name.map(|name| sessions::by_name(view, name)).transpose()?;
     if let Some(at) = received_at {
         let is_same_recipient = match &recipient {

@@ -127,7 +127,7 @@ pub(crate) fn register(
             options.agent = known.agent.clone();
         }
         // An old key must not bring back a scope that is wider than its process now has.
-        let inherited = options.tree.scope.filter(|_| known.closed_at.is_some());
+        let inherited = if known.closed_at.is_some() { options.tree.scope } else { None };
         options.tree = known.tree;
         options.tree.scope = known.tree.scope.into_iter().chain(inherited).min();
         options.folder = options.folder.or_else(|| known.folder.clone());

@@ -7,7 +7,7 @@
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::{Class, End, SealedType};
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::random;
 use messaging_core::seal::{SealRequest, SealedEnvelope, seal, seal_padded, seal_xwing};
@@ -66,7 +66,7 @@ pub(crate) struct SealedOutboxEnvelope {
     pub(crate) id: Ulid,
     pub(crate) ts: Ms,
     pub(crate) exp: Ms,
-    to: End,
+    to: (MachineId, PersonId),
     kind: SealedType,
     class: Class,
     pub(crate) envelope: SealedEnvelope,
@@ -338,7 +338,16 @@ pub(crate) fn seal_until(
     } else {
         Class::Contact
     };
-    Ok(SealedOutboxEnvelope { id, ts, exp, to, kind: unsealed.kind, class, envelope, keys })
+    Ok(SealedOutboxEnvelope {
+        id,
+        ts,
+        exp,
+        to: (to.device, to.person),
+        kind: unsealed.kind,
+        class,
+        envelope,
+        keys,
+    })
 }
 
 /// Adds a sealed envelope to the outbox.
@@ -348,7 +357,7 @@ pub(crate) fn queue(
 
     sealed: &SealedOutboxEnvelope,
 ) -> Result<(), StoreError> {
-    let End { device, person, .. } = &sealed.to;
+    let (device, person) = &sealed.to;
     let kind = sealed.kind;
     crate::store::outbox::insert(
         cx.tx,

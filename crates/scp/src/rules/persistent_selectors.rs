@@ -191,8 +191,9 @@ pub(crate) fn add_selectors(
     by: &str,
     selectors: Vec<ScpAgentSelector>,
 ) -> ScpResult<()> {
-    let both_ways = |selector| ScpAllowedSelector { selector, by: by.to_owned(), direction: None };
-    add_allowances(broker, id, selectors.into_iter().map(both_ways).collect())
+    let both_directions =
+        |selector| ScpAllowedSelector { selector, by: by.to_owned(), direction: None };
+    add_allowances(broker, id, selectors.into_iter().map(both_directions).collect())
 }
 
 /// Does as [`add_selectors`], for selectors that may have a direction.

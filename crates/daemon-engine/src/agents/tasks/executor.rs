@@ -156,7 +156,7 @@ pub(crate) fn apply_report(
                     &requester_recipient(&row),
                     change.kind,
                     &row,
-                    sealed_updates,
+                    *sealed_updates,
                 )?;
             }
             TaskUpdateRoute::Here => requester::apply_local_update(
@@ -321,7 +321,7 @@ fn status_change(
 
 /// How a change reaches the requester.
 enum TaskUpdateRoute {
-    Sealed(SealedOutboxEnvelope),
+    Sealed(Box<SealedOutboxEnvelope>),
     /// The requester is a session on this device.
     Here,
     /// The requester's device is no longer a member.
@@ -369,7 +369,7 @@ fn seal_updates(
             } else {
                 Permit::for_protocol(cx, unsealed)
             };
-            TaskUpdateRoute::Sealed(outbound::seal_envelope(engine, cx, &permit)?)
+            TaskUpdateRoute::Sealed(Box::new(outbound::seal_envelope(engine, cx, &permit)?))
         });
     }
     Ok(update_routes)

@@ -67,7 +67,7 @@ pub(crate) fn trace(
     }
 
     // On the admin socket, the client may be the person's own program.
-    let host = client.host.filter(|_| is_agent_socket).map(stored);
+    let host = if is_agent_socket { client.host.map(stored) } else { None };
     let depth = if options.hooks.is_some() {
         // A hook runs in a shell, so only the servers of its harness tell their depth.
         agents

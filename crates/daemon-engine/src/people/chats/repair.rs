@@ -92,11 +92,8 @@ impl MemberListHint {
         sender: &PersonId,
         sent_at: Ms,
     ) -> Result<(), StoreError> {
-        let Some(mut list) =
-            self.members.as_ref().filter(|_| record.has(sender)).map(|list| list.to_vec())
-        else {
-            return Ok(());
-        };
+        let (Some(list), true) = (&self.members, record.has(sender)) else { return Ok(()) };
+        let mut list = list.to_vec();
 
         // A member who was sent a removal and still lists that person has only been offline.
         for removal in channel_removals::list(tx, &record.id)? {

@@ -70,7 +70,12 @@ pub(crate) fn may_pass(
         (UnconfirmedKind::Change, Code::NotFound | Code::Forbidden) => {
             // A device that has the channel refuses `create`, and one that needs no repair refuses that.
             let conv = &stored_payload(view, row)?["conv"];
-            conv["repeated"] != true && (code == Code::NotFound || conv["op"] != "create")
+            // One that never heard of a person refuses their removal, and nobody will send it that invitation any more.
+            let is_moot = row.tries >= 2
+                && (conv["op"] == "leave" || (conv["op"] == "remove" && code == Code::NotFound));
+            !is_moot
+                && conv["repeated"] != true
+                && (code == Code::NotFound || conv["op"] != "create")
         }
         (_, Code::NotFound | Code::Forbidden | Code::RateLimited) => true,
         _ => is_undecrypted(Some(code)),

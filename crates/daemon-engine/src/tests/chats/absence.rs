@@ -96,7 +96,7 @@ fn a_backlog_reads_alike_whichever_sender_is_served_first() {
 }
 
 #[test]
-fn a_holiday_loses_nothing_and_marks_what_came_late() {
+fn a_holiday_loses_nothing_and_marks_late_messages() {
     let mut bench = team();
     without_bob(&mut bench, |bench| {
         (0..30).for_each(|number| write(bench, ALICE, "dm:bob", &number.to_string()));
@@ -157,7 +157,7 @@ fn lost_mail_arrives_once_but_never_after_later_mail_or_a_cancel() {
 }
 
 #[test]
-fn nothing_is_sent_again_to_somebody_who_was_excluded_meanwhile() {
+fn resending_stops_for_an_excluded_recipient() {
     let rules = [
         (OPS, "channel.remove", json!({"name": "ops", "persons": ["bob"]})),
         ("dm:bob", "grant.set", json!({"subject": {"person": "bob"}, "chat": "blocked"})),

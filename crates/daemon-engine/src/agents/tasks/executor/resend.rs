@@ -137,7 +137,7 @@ fn seal_change(
 ) -> CallResult<Option<SealedTaskUpdate>> {
     let kind = change.kind;
     Ok(match seal_updates(engine, cx, row, &[change], DAEMON, at)?.pop() {
-        Some(TaskUpdateRoute::Sealed(sealed)) => Some((kind, sealed)),
+        Some(TaskUpdateRoute::Sealed(sealed)) => Some((kind, *sealed)),
         _ => None,
     })
 }

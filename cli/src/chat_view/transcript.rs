@@ -217,11 +217,14 @@ impl ChatRenderer {
                 format!("{text} [attached: {}]", file.describe())
             }),
         ];
-        let cells: Vec<_> =
+        let mut cells: Vec<_> =
             cells.into_iter().chain(of.copied_from.as_ref().map(copy_mark)).collect();
         // The mark of a copy has the seventh column, so this one has the eighth.
-        let late = if of.late { "\t".repeat(8 - cells.len()) + LATE_MARK } else { String::new() };
-        let row = cells.join("\t") + &late + "\n";
+        if of.late {
+            cells.resize(7, String::new());
+            cells.push(LATE_MARK.to_owned());
+        }
+        let row = cells.join("\t") + "\n";
         if needs_header { COLUMNS.to_owned() + &row } else { row }
     }
 

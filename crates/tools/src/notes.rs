@@ -186,6 +186,9 @@ pub(crate) fn stage_note(stage: Stage, code: Option<Code>) -> String {
         Stage::Expired => return failure_note(Code::Expired),
         Stage::Held => CONSENT,
         Stage::Accepted => "Queued for the relay.",
+        Stage::Relayed if code == Some(Code::RelayUnavailable) => {
+            return failure_note(Code::RelayUnavailable);
+        }
         Stage::Relayed => "Queued for their device.",
         Stage::Delivered => "Delivered to their device, but not seen yet.",
         Stage::HandedToAgent => "The message was shown to them.",

@@ -1,6 +1,7 @@
 //! Sends the very same envelope again, so that mail or a task arrives at most once, and never after its expiry.
 //! Spec: §8.4
 
+use messaging_core::code::Code;
 use messaging_core::envelope::{Class, SealedType};
 use messaging_core::ids::PersonId;
 use messaging_core::limits::TTL_MS;
@@ -72,13 +73,17 @@ fn warn_of_loss(
     else {
         return Ok(());
     };
+    sent::set_stage(cx.tx, &SentRow { code: Some(Code::RelayUnavailable), ..sent.clone() }, None)?;
     news::add(cx.tx, session, NewsRowKind::Undelivered, sent.id)?;
     cx.mark_session_changed(session);
 
     let person = notices::verified_name(&engine.realm, &sent.to_person);
+    let what = match sent.task_id {
+        Some(task) => format!("message about task {task}"),
+        None => format!("message {}", sent.id),
+    };
     let text = format!(
-        "The message {} from {from} to {person}/{agent} may be lost. It was not sent again, because it would arrive after a later one. Repeat it if it still matters.",
-        sent.id
+        "The {what} from {from} to {person}/{agent} may be lost. It was not sent again, because it would arrive after a later one. Repeat it if it still matters."
     );
     notices::alert(engine, cx, NewAlert::new(format!("lost_{}", sent.id), text, cx.wall()))
 }

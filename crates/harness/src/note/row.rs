@@ -63,7 +63,10 @@ pub(super) fn build_row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> 
 /// Says what is known of a failed message. An expired one may have lost only its receipt.
 pub(super) fn describe_failure(code: Code) -> &'static str {
     match code {
-        Code::Expired | Code::RelayUnavailable => "may not have arrived",
+        Code::RelayUnavailable => {
+            "may be lost, and was not sent again because it would follow a later message (repeat it only if it still applies)"
+        }
+        Code::Expired => "may not have arrived",
         Code::BadSignature => "could not be decrypted there, and must be sent again",
         _ => "was not delivered",
     }

@@ -112,8 +112,11 @@ mod tests {
                 let required = schema["required"].as_array().cloned().unwrap_or_default();
                 let members = schema["properties"].as_object().into_iter().flatten();
                 let chosen = members.filter(|(name, _)| is_full || required.contains(&json!(name)));
-                let filled = chosen
-                    .map(|(name, property)| (name.clone(), of_schema(root, property, is_full)));
+                let filled = chosen.map(|(name, property)| match name.as_str() {
+                    // The schema cannot say that a path must be absolute.
+                    "folder" | "location" => (name.clone(), json!("/a")),
+                    _ => (name.clone(), of_schema(root, property, is_full)),
+                });
                 filled.into_iter().collect::<Map<_, _>>().into()
             }
             Some("array") => json!([of_schema(root, &schema["items"], is_full)]),

@@ -150,6 +150,9 @@ fn chat_paging_and_thread_flags_map_to_request_parameters() {
     ] {
         assert_eq!(with(&daemon, args).status, 0, "{args:?}");
         expected["copies"] = true.into();
+        if !args.contains(&"--after") {
+            expected["byTime"] = true.into();
+        }
         assert_eq!(params(&daemon, "conv.read"), expected, "{args:?}");
     }
     let ran = with(&daemon, &["chat", "bob", "--before", "9"]);

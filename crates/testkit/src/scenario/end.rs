@@ -338,6 +338,8 @@ fn check(
 ) -> Option<String> {
     let ended = matches!(sent.stage.as_str(), "rejected" | "expired");
     match (item, ended) {
+        // A later block has refused it before its agent read it.
+        (Some("rejected"), _) => None,
         (Some(_), true) if !unheard => {
             Some(format!("arrived, and its sender reads {}", sent.stage))
         }
@@ -441,7 +443,13 @@ fn sent_row(rows: &StoreReader<'_>, id: &str) -> Option<SimSentRecord> {
 }
 
 fn item_stage(rows: &StoreReader<'_>, id: &str) -> Option<String> {
-    rows.row("SELECT stage FROM inbox WHERE id = ?1", params![id], |row| row.get(0)).ok().flatten()
+    rows.row(
+        "SELECT iif(reported = 3, 'rejected', stage) FROM inbox WHERE id = ?1",
+        params![id],
+        |row| row.get(0),
+    )
+    .ok()
+    .flatten()
 }
 
 fn count(rows: &StoreReader<'_>, sql: &str) -> i64 {

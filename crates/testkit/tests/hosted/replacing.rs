@@ -245,6 +245,7 @@ fn key_replacement_resumes_after_a_crash_at_any_step() {
         assert_eq!(is, (&json!("done"), &json!(new), &json!(old)), "{dies_after}");
 
         bench.until_identity(home);
+        bench.look_until(home, "device.list", |list| list.to_string().contains("replaced"));
         let devices = bench.ask(home, "device.list", json!({}));
         let reasons: Vec<&Value> = devices["devices"]
             .as_array()

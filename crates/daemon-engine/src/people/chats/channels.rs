@@ -184,7 +184,7 @@ pub(crate) fn leave(
     local: &ChannelName,
 ) -> CallResult<()> {
     let own_person = require_own_device(engine)?.person;
-    let channel_row = require_channel(cx, local)?;
+    let channel_row = unambiguous_channel(engine, cx, local)?;
     let targets = post::recipient_devices(engine, &channel_row.record.persons);
     post::check_pace(engine, cx, &targets)?;
     let change_id = cx.ulid();
@@ -384,8 +384,9 @@ pub(crate) fn apply_remote_op(
     let room = RoomKey::Channel(conv.id);
     let changed_at =
         stated_at.map_or_else(|| order::estimate_time(cx.tx, &room, envelope.ts), Ok)?;
+    let left_at = channels::departure_time(cx.tx, &conv.id)?;
     // An invitation that was written after this person had left is not one that crossed their leaving.
-    let is_invited_back = !hint.repeated && stated_at > channels::departure_time(cx.tx, &conv.id)?;
+    let is_invited_back = !hint.repeated && stated_at > left_at;
     let verdict = channel::judge(
         conv,
         &Facts {
@@ -416,7 +417,7 @@ pub(crate) fn apply_remote_op(
         Verdict::Created { record, local } => {
             // If the sender did not create the channel, then sending its record to this person
             // amounts to an invitation.
-            let text = if record.creator == author && !hint.repeated {
+            let text = if record.creator == author && !hint.repeated && left_at.is_none() {
                 format!("{author_name} created #{local}")
             } else if hint.repeated || author == own || record.creator == own {
                 format!("{} is in #{local}", engine.realm.display_name(&own))

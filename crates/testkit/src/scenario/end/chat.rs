@@ -346,7 +346,8 @@ impl SimScenario {
         } else if members.is_subset(readers) {
             Some("delivered")
         } else {
-            Some("refused")
+            // A member who does not know the channel or its author yet is sent the message again.
+            Some("sent")
         };
         let state = self.line_at(seat, token).flatten();
         if state.as_deref() != expected {

@@ -100,7 +100,7 @@ impl FileTransferState {
         }
         let mut kept = self.kept.open(id)?;
         let found = kept.metadata().ok()?;
-        let is_old = found.modified().ok()?.elapsed().is_ok_and(|age| age >= RELAY_GRACE);
+        let is_old = !found.modified().ok()?.elapsed().is_ok_and(|age| age < RELAY_GRACE);
 
         let files = Arc::clone(self);
         let copy_to_spool = move || {

@@ -19,6 +19,8 @@ use crate::connector::OutboundConnector;
 
 /// The limit on concurrent segment transfers, in each direction.
 pub(super) const IN_FLIGHT: usize = 4;
+/// Why a request that got no answer must wait.
+pub(super) const UNREACHABLE: &str = "the relay cannot be reached";
 /// How long one segment may take.
 const SEGMENT_TIME: Duration = Duration::from_secs(300);
 
@@ -135,7 +137,7 @@ impl RelayFileClient {
             Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),
             Ok(reply) => Err(classify_error(&reply, size)),
             Err(HttpRequestError::TooLarge) => Err(RelayFileError::Final(altered_file_error())),
-            Err(_) => Err(RelayFileError::Later("the relay cannot be reached")),
+            Err(_) => Err(RelayFileError::Later(UNREACHABLE)),
         }
     }
 }

@@ -14,10 +14,12 @@ use messaging_ipc::files::{Error, Reply};
 use tokio::sync::watch;
 
 use super::FileTransferState;
-use super::relay::{IN_FLIGHT, RelayFileError};
+use super::relay::{IN_FLIGHT, RelayFileError, UNREACHABLE};
 use super::spool::{self, KEPT};
 
 const RETRY: Backoff = Backoff::new(100, 10_000);
+/// How often the relay may put off a kept file that has waited for a week. That takes about ten minutes.
+const REFUSALS_OF_OLD_FILE: u32 = 64;
 
 impl FileTransferState {
     /// Starts uploading a complete file. The file is removed from the spool when the upload
@@ -65,14 +67,19 @@ impl FileTransferState {
     ) -> Result<(), Error> {
         let mut pause_ms = RETRY.first_ms();
         let mut access = self.relay.access.clone();
+        let mut refusals = 0;
+        let expired_error =
+            || Error::new(Code::Expired, "the relay did not take it for 7 days", "send it again.");
         loop {
             let found = self.spool.open(id).and_then(|file| file.metadata().ok());
-            let found = found.filter(|found| {
-                found.modified().is_ok_and(|at| at.elapsed().unwrap_or_default() < KEPT)
-            });
-            let file_metadata = found.ok_or_else(|| {
-                Error::new(Code::Expired, "the relay did not take it for 7 days", "send it again.")
-            })?;
+            let file_metadata = found.ok_or_else(expired_error)?;
+            let is_old =
+                file_metadata.modified().is_ok_and(|at| at.elapsed().unwrap_or_default() >= KEPT);
+            // A kept file's message is sent again, so its age counts only while the relay keeps refusing it.
+            if is_old && (self.kept.open(id).is_none() || refusals >= REFUSALS_OF_OLD_FILE) {
+                return Err(expired_error());
+            }
+
             access.mark_unchanged();
             let on_progress = |bytes| {
                 pause_ms = RETRY.first_ms();
@@ -87,6 +94,8 @@ impl FileTransferState {
                 Err(RelayFileError::Later(why)) => why,
                 Err(RelayFileError::Unknown) => "the relay has not accepted the upload",
             };
+            let has_answered = retry_reason != UNREACHABLE && access.borrow().is_some();
+            refusals += u32::from(is_old && has_answered);
             state.send_replace(Reply::Waiting { why: retry_reason.to_owned() });
             tokio::select! {
                 () = tokio::time::sleep(Duration::from_millis(pause_ms)) => pause_ms = RETRY.after(pause_ms),

@@ -105,3 +105,20 @@ fn a_resent_message_renews_its_files_whether_or_not_the_relay_has_them() {
     }
     wait("the new upload", || (old_segment.metadata().ok()?.modified().ok()? > now).then_some(()));
 }
+
+#[test]
+fn a_kept_file_is_uploaded_however_long_the_relay_was_down() {
+    let (mut house, mut alice, bob) = E2eFixture::alice_and_bob();
+    house.relay.kill().unwrap();
+    let id = send(&alice, "bob", &sample(house.path(), "a.bin", 16).0);
+    wait_until_kept(&alice, &id);
+    alice.stop();
+    let spool = alice.home().join("files");
+    let upload = fs::File::open(spool.join(&names(&spool)[0])).unwrap();
+    upload.set_modified(SystemTime::now() - Duration::from_secs(21 * 86_400)).unwrap();
+
+    alice.start();
+    house.relay.restart().unwrap();
+    wait_until_kept(&bob, &id);
+    assert!(!alice.ok(&["notices"]).contains("could not be uploaded"));
+}

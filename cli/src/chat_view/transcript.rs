@@ -217,13 +217,15 @@ impl ChatRenderer {
                 format!("{text} [attached: {}]", file.describe())
             }),
         ];
-        let mut cells: Vec<_> =
-            cells.into_iter().chain(of.copied_from.as_ref().map(copy_mark)).collect();
-        // The mark of a copy has the seventh column, so this one has the eighth.
-        if of.late {
-            cells.resize(7, String::new());
-            cells.push(LATE_MARK.to_owned());
-        }
+        // Each mark has its own column, and a row ends with its last mark.
+        let marks = [
+            of.copied_from.as_ref().map(copy_mark),
+            of.late.then(|| LATE_MARK.to_owned()),
+            expired_files_mark(of),
+        ];
+        let count = marks.iter().rposition(Option::is_some).map_or(0, |last| last + 1);
+        let marks = marks.into_iter().take(count).map(Option::unwrap_or_default);
+        let cells: Vec<_> = cells.into_iter().chain(marks).collect();
         let row = cells.join("\t") + "\n";
         if needs_header { COLUMNS.to_owned() + &row } else { row }
     }
@@ -281,6 +283,14 @@ pub(crate) const fn state_word(state: LineState) -> &'static str {
         LineState::Delivered => "delivered",
         LineState::Refused => "refused",
     }
+}
+
+/// Says which of a message's files have expired, if any has.
+pub(crate) fn expired_files_mark(of: &ChatLine) -> Option<String> {
+    let expired = of.expiring_files.iter().filter(|expiry| expiry.expired);
+    let marks: Vec<_> =
+        expired.map(|expiry| format!("attachment {} expired", expiry.index + 1)).collect();
+    (!marks.is_empty()).then(|| marks.join(", "))
 }
 
 /// Names a chat message's files, and the command that saves them.
@@ -402,6 +412,14 @@ pub(crate) mod tests {
             let failed =
                 line(1, "x", json!({"state": "refused", "refused": ["cleo"], "code": code}));
             assert_eq!(utc().refusal_note(&failed).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn a_piped_row_marks_an_expired_file_in_its_ninth_column() {
+        for (expired, end) in [(false, "\tx\n"), (true, "\tx\t\t\tattachment 1 expired\n")] {
+            let files = json!({"expiringFiles": [{"index": 0, "at": 1, "expired": expired}]});
+            assert!(utc().tab_separated_row(&line(1, "x", files)).ends_with(end));
         }
     }
 

@@ -8,6 +8,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::describe_file_expiry;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName, Ulid};
+use messaging_core::limits::TTL_MS;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::OneLine;
@@ -80,7 +81,9 @@ impl ReadArgs {
             };
             let message = entry.message.clone().unwrap_or_default();
             let names = link.fetch_display_names(&entry.item).await;
-            let saved_files = self.save(context, &message, author(&entry.item.from)).await?;
+            let has_expired = context.screen.now.since(entry.item.sent_at) >= TTL_MS;
+            let saved_files =
+                self.save(context, &message, author(&entry.item.from), has_expired).await?;
             if self.peek {
                 let report = CliOutput::of(&entry, "");
                 return Ok(self.show(context, &names, report, &entry.item, &message, saved_files));
@@ -138,13 +141,14 @@ impl ReadArgs {
         id: Ulid,
         fault: CliError,
     ) -> Result<CliOutput, CliError> {
-        let (mut report, parts, from) = if let Ok(found) =
+        let (mut report, parts, from, has_expired) = if let Ok(found) =
             link.call::<call::TaskGet>(&GetTask { key, task_id: id, role: None }).await
         {
             (
                 task::report_task(&context.screen, &link.fetch_display_names(&found).await, &found),
                 found.task.results(),
                 author(&found.task.peer).to_owned(),
+                false,
             )
         } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }.with_copies()).await {
             if self.save.is_some() && line.files.is_empty() {
@@ -160,11 +164,12 @@ impl ReadArgs {
                 render_chat_message(context, &link.fetch_display_names(&line).await, &line),
                 line.attachments(),
                 line.person.to_string(),
+                line.expiring_files.iter().any(|expiry| expiry.expired),
             )
         } else {
             return Err(fault);
         };
-        report.text += &self.save(context, &parts, &from).await?;
+        report.text += &self.save(context, &parts, &from, has_expired).await?;
         Ok(report)
     }
 
@@ -174,9 +179,17 @@ impl ReadArgs {
         context: &CliContext,
         message: &A2aObject,
         from: &str,
+        has_expired: bool,
     ) -> Result<String, CliError> {
         let Some(folder) = &self.save else { return Ok(String::new()) };
-        let saved_file_names = crate::files::save(context, folder, message, from).await?;
+        let saved_file_names = match crate::files::save(context, folder, message, from).await {
+            Err(fault) if has_expired && fault.code == Code::NotFound => {
+                return Err(
+                    fault.with_remedy("the file has expired, so ask the sender to send it again.")
+                );
+            }
+            saved => saved?,
+        };
         Ok(crate::files::describe_saved_files(&context.screen, from, &saved_file_names))
     }
 

@@ -12,7 +12,7 @@ use messaging_ipc::scalars::{Count, Str};
 
 use super::mail::MailSearchArgs;
 use crate::address::CliRecipient;
-use crate::chat_view::transcript::author;
+use crate::chat_view::transcript::{author, expired_files_mark};
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -71,12 +71,19 @@ impl SearchArgs {
         for hit in &search_results.hits {
             table.add_row(hit_row(context, &names, hit));
         }
-        let copy_marks: Vec<_> = search_results
-            .hits
-            .iter()
-            .map(|hit| Some(PeerText::new(copy_mark(hit.copied_from.as_ref()?))))
+        let hits = search_results.hits.iter();
+        let file_marks: Vec<_> =
+            hits.clone().map(|hit| expired_files_mark(hit).map(PeerText::new)).collect();
+        // In a pipe, FILES must not move into the column of COPY.
+        let filler =
+            (!context.screen.tty && file_marks.iter().any(Option::is_some)).then(String::new);
+        let copy_marks: Vec<_> = hits
+            .map(|hit| {
+                hit.copied_from.as_ref().map(copy_mark).or(filler.clone()).map(PeerText::new)
+            })
             .collect();
         table.add_optional_column("COPY", copy_marks.iter().map(Option::as_ref));
+        table.add_optional_column("FILES", file_marks.iter().map(Option::as_ref));
 
         let mut report = CliOutput::of(&search_results, table.render(&context.screen));
         if let Some(mail_search) = mail_search {

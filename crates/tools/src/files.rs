@@ -114,7 +114,14 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     ) -> Result<SavedFilesOutput, ToolError> {
         self.link().release(id).await?;
         let (parts, from) = self.fetch_item_parts(session, id).await?;
-        let paths = self.link().save(id, parts).await?;
+        let has_stored_file = parts.parts().any(|(_, part)| StoredFile::of_part(part).is_some());
+        let paths = match self.link().save(id, parts).await {
+            Err(error) if has_stored_file && error.code == Code::NotFound => {
+                let step = "ask the sender to send it again, unless their upload is still waiting.";
+                return Err(ToolError { step: Some(step), ..error.into() });
+            }
+            saved => saved?,
+        };
         let paths: Vec<String> =
             paths.iter().map(|path| self.fence_text(path, &from, FenceKind::Name)).collect();
         Ok(SavedFilesOutput { id, paths, notes: Notes::one(notes::SAVED_FILES) })

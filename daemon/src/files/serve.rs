@@ -227,7 +227,7 @@ impl FileSocketConnection<'_> {
                     return Err(Error::new(
                         Code::NotFound,
                         message,
-                        "try again later, or ask the sender to send it again.",
+                        "ask the sender to send it again, unless their upload is still waiting.",
                     ));
                 }
                 RelayFileError::Unknown => {}

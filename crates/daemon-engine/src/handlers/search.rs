@@ -5,12 +5,13 @@ use std::cmp::Reverse;
 
 use messaging_ipc::latest::{Hits, Search};
 use messaging_ipc::params::conv::FindLines;
-use messaging_store::{StoreError, StoreReader};
+use messaging_store::StoreError;
 
 use super::conv::shown_tables;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, ChannelNameCache};
+use crate::people::kept_files::KeptFileState;
 use crate::store::lines::{self, ChatMessageRow, ChatScanBudget, ChatSearchTerms, ChatSelection};
 use crate::store::sessions;
 use crate::turn::ctx::TurnContext;
@@ -41,7 +42,7 @@ pub(super) fn search(
         is_incomplete |= has_unscanned;
     }
 
-    let mut hits = to_hits(cx.tx, rows, limit)?;
+    let mut hits = to_hits(&engine.kept_files, cx, rows, limit)?;
     hits.more |= is_incomplete;
     hits.omits_copies = !params.copies && lines::has_copies(cx.tx, room.as_ref())?;
     Ok(HandlerResponse::Now(hits))
@@ -78,7 +79,12 @@ pub(super) fn find(
         }
     };
 
-    let mut hits = to_hits(cx.tx, lines::select(cx.tx, selection, LIMIT + 1)?, LIMIT as usize)?;
+    let mut hits = to_hits(
+        &engine.kept_files,
+        cx,
+        lines::select(cx.tx, selection, LIMIT + 1)?,
+        LIMIT as usize,
+    )?;
     for line in hits.hits.iter_mut().filter(|line| line.copied_from.is_none()) {
         chats::set_delivery_reason(cx, line)?;
     }
@@ -86,7 +92,8 @@ pub(super) fn find(
 }
 
 fn to_hits(
-    view: &StoreReader<'_>,
+    kept_files: &KeptFileState,
+    cx: &TurnContext<'_, '_>,
     mut rows: Vec<ChatMessageRow>,
     limit: usize,
 ) -> Result<Hits, StoreError> {
@@ -97,8 +104,11 @@ fn to_hits(
     let mut channel_names = ChannelNameCache::default();
     let mut lines = Vec::new();
     for row in rows {
-        if let Some(conversation) = channel_names.resolve_room(view, &row.room)? {
-            lines.push(chats::to_chat_line(row, conversation));
+        if let Some(conversation) = channel_names.resolve_room(cx.tx, &row.room)? {
+            let expiring_files = kept_files.expiring_files(&row, cx.wall());
+            let mut line = chats::to_chat_line(row, conversation);
+            line.expiring_files = expiring_files;
+            lines.push(line);
         }
     }
 

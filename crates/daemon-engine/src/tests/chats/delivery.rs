@@ -238,6 +238,8 @@ fn only_a_file_that_is_not_kept_expires() {
         let line = &lines(&mut bench, 1, "dm:alice")[0];
         let at = line["at"].as_u64().unwrap() + TTL_MS;
         assert_eq!(line["expiringFiles"], json!([{"index": 1, "at": at, "expired": expired}]));
+        let found = bench.call(1, CONN, "search", json!({"query": "a.txt"})).unwrap();
+        assert_eq!(found["hits"][0]["expiringFiles"], line["expiringFiles"]);
         bench.doze(TTL_MS + 1_000);
     }
 }

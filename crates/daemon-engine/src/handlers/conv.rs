@@ -10,7 +10,7 @@ use messaging_ipc::latest::{
 use messaging_ipc::params::conv::PageCursor;
 use messaging_ipc::results::conv::{ConvSubscribed, ReadState};
 use messaging_ipc::scalars::Conversation;
-use messaging_ipc::shapes::ConversationView;
+use messaging_ipc::shapes::{ConvEntry, ConversationView, Direction};
 use messaging_store::StoreError;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
@@ -33,7 +33,9 @@ pub(super) fn read(
     params: Read,
 ) -> HandlerResult<ConvPage> {
     match &params.conversation {
-        Conversation::Agent { person, agent } => with_agent(cx, call, &params, (person, agent)),
+        Conversation::Agent { person, agent } => {
+            with_agent(engine, cx, call, &params, (person, agent))
+        }
         Conversation::Room(room) => {
             let tables = shown_tables(engine, call, params.copies)?;
             let key = chats::resolve_for_reading(&engine.realm, cx.tx, room)?;
@@ -65,7 +67,8 @@ pub(super) fn line(
 
 /// Returns a page of the session's exchange with another agent.
 fn with_agent(
-    cx: &TurnContext<'_, '_>,
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     params: &Read,
     peer: (&PersonId, &SessionName),
@@ -80,6 +83,12 @@ fn with_agent(
     };
     let limit = params.limit.map_or(ENTRIES, |limit| limit.as_usize());
     let (entries, more) = agent_history::page(cx.tx, &[session], peer, history_range, limit)?;
+    for entry in &entries {
+        if let ConvEntry::Mail { id, direction: Direction::In, .. } = entry {
+            super::inbox::record_fetch(engine, cx, id)?;
+        }
+    }
+
     let conversation = params.conversation.clone();
     Ok(HandlerResponse::Now(ConvPage::Agent { conversation, entries, more }))
 }

@@ -6,6 +6,7 @@ use messaging_core::ids::Ulid;
 use messaging_ipc::deletion::{
     ClearChat, Deletion, FindMessages, FoundMessages, OneMessage, Withdrawal,
 };
+use messaging_ipc::scalars::Room;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::agents::mail_deletion;
@@ -105,6 +106,10 @@ pub(super) fn clear(
     params: ClearChat,
 ) -> HandlerResult<Deletion> {
     require_person(engine, call)?;
+    if let Room::Channel(name) = &params.conversation {
+        chats::local_names::unambiguous_channel(engine, cx, name)?;
+    }
+
     let room = chats::resolve_for_reading(&engine.realm, cx.tx, &params.conversation)?;
     let mut rows =
         lines::page(cx.tx, ChatTable::BOTH, &room, None, ChatPageStart::After(0), BATCH + 1)?;

@@ -52,7 +52,20 @@ pub(super) fn get(
         load_session_item(cx.tx, call.session()?, &params.id)?.ok_or_else(unknown_item_error)?;
     let row = access::decide(engine, cx, ReadingItem(&row))??;
     let message = if params.message { Some(message(cx.tx, &row)?) } else { None };
-    Ok(HandlerResponse::Now(InboxEntry { item: views::to_inbox_item(&row), message }))
+    let item = views::to_inbox_item(&row);
+    if params.message {
+        record_fetch(engine, cx, &params.id)?;
+    }
+    Ok(HandlerResponse::Now(InboxEntry { item, message }))
+}
+
+/// Makes it too late to withdraw an item. On a full disk, reading it matters more.
+pub(super) fn record_fetch(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    id: &Ulid,
+) -> Result<(), StoreError> {
+    if engine.store_health.is_failing() { Ok(()) } else { inbox::set_fetched(cx.tx, id) }
 }
 
 /// Advances items to a stage. If any id is unknown, nothing changes. Items that have already

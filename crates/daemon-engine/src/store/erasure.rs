@@ -7,7 +7,7 @@ use messaging_ipc::deletion::{FoundKind, FoundMessage};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
-use super::kv;
+use super::{kv, sent};
 
 const MAX_FOUND: usize = 10;
 
@@ -85,14 +85,8 @@ pub(crate) fn erase_sent_text(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), Sto
 /// Like [`erase_sent_text`], with the delivery record.
 pub(crate) fn erase_sent(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     erase_sent_text(tx, id)?;
-    erase(
-        tx,
-        id,
-        &[
-            "DELETE FROM sent WHERE id = ?1",
-            "DELETE FROM kept_mail WHERE source = 'sent' AND id = ?1",
-        ],
-    )
+    sent::delete(tx, id)?;
+    erase(tx, id, &["DELETE FROM kept_mail WHERE source = 'sent' AND id = ?1"])
 }
 
 /// Removes the record of an ended task, without its messages.
@@ -101,7 +95,7 @@ pub(crate) fn erase_task(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreErr
         "DELETE FROM tasks WHERE id = ?1
            AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')",
         "DELETE FROM notices WHERE id = 't_' || ?1 OR id BETWEEN 'q_' || ?1 AND 'q_' || ?1 || '~'",
-            "DELETE FROM kept_mail WHERE source = 'tasks' AND id = ?1",
+        "DELETE FROM kept_mail WHERE source = 'tasks' AND id = ?1",
     ])
 }
 

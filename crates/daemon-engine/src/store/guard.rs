@@ -187,7 +187,7 @@ pub(crate) fn reopen_guarded(tx: &mut StoreTx<'_>, id: &Ulid, now: Ms) -> Result
 }
 
 fn reopen(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET stage = 'delivered', read_at = NULL, pointed = 0, reported = 0, reminders = 0 WHERE id = ?1";
+    let sql = "UPDATE inbox SET stage = 'delivered', read_at = NULL, pointed = 0, fetched = 1, reported = 0, reminders = 0 WHERE id = ?1";
     tx.execute(sql, params![id.as_str()])?;
     tx.execute("DELETE FROM news WHERE id = ?1", params![id.as_str()]).map(drop)
 }

@@ -483,6 +483,18 @@ pub(crate) fn is_unseen(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, Store
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
 
+/// Records that an agent was given the text of an item that stays unread.
+pub(crate) fn set_fetched(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    let sql = "UPDATE inbox SET fetched = 1 WHERE id = ?1 AND stage = 'delivered' AND NOT fetched";
+    tx.execute(sql, params![id.as_str()]).map(drop)
+}
+
+/// Whether an agent may know an item's text, even if it still counts as news.
+pub(crate) fn may_be_known(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND (stage <> 'delivered' OR pointed OR fetched)";
+    Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
+}
+
 /// Records whether the agent was shown a pointer to an item, which removes the item from the news.
 pub(crate) fn set_pointed(
     tx: &mut StoreTx<'_>,
@@ -506,7 +518,7 @@ pub(crate) fn restore_stage(
     id: &Ulid,
     stage: Stage,
 ) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET stage = ?2, read_at = NULL WHERE id = ?1";
+    let sql = "UPDATE inbox SET stage = ?2, read_at = NULL, fetched = 1 WHERE id = ?1";
     tx.execute(sql, params![id.as_str(), stage.as_str()]).map(drop)
 }
 

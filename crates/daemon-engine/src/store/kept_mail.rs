@@ -9,7 +9,7 @@ use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
 use super::lines::ChatUsage;
-use super::{erasure, guard};
+use super::{erasure, guard, sent};
 use crate::config::RetentionConfig;
 
 /// The table of a kept row.
@@ -65,24 +65,27 @@ pub(super) fn expire(
     ] {
         let name = table.name();
         let sql = format!(
-            "SELECT rowid, {} FROM {name} WHERE {condition}
+            "SELECT rowid, id, {} FROM {name} WHERE {condition}
                AND NOT (?2 AND EXISTS (SELECT 1 FROM kept_mail WHERE source = '{name}' AND kept_mail.id = {name}.id)) LIMIT ?3",
             table.columns()
         );
         let before = now.minus(u64::from(days) * 86_400_000);
         let rows = tx.rows(&sql, params![before.as_i64(), keeps, limit], |row| {
             let mut columns = ColumnReader::of(row);
-            Ok((columns.row_id()?, columns.text()?.parse::<PersonId>().ok()))
+            Ok((columns.row_id()?, columns.text()?.parse::<Ulid>().ok(), columns.text()?.parse::<PersonId>().ok()))
         })?;
         count += rows.len();
 
-        for (rowid, person) in rows {
+        for (rowid, id, person) in rows {
             match person.filter(|person| keeps && Some(person) != own) {
                 Some(person) => {
                     keep(tx, table, rowid, now)?;
                     persons.push(person);
                 }
-                None => tx.execute(&format!("DELETE FROM {name} WHERE rowid = ?1"), [rowid]).map(drop)?,
+                None => match (table, id) {
+                    (MailTable::Sent, Some(id)) => sent::delete(tx, &id)?,
+                    _ => tx.execute(&format!("DELETE FROM {name} WHERE rowid = ?1"), [rowid]).map(drop)?,
+                },
             }
         }
     }

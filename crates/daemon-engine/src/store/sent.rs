@@ -160,7 +160,8 @@ pub(crate) fn overdue(
     limit: usize,
 ) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
-        "SELECT id FROM sent WHERE settled_at IS NULL AND stage IN ('relayed', 'held') AND exp <= ?1 ORDER BY exp LIMIT ?2",
+        "SELECT id FROM sent WHERE settled_at IS NULL AND exp <= ?1
+           AND (stage IN ('relayed', 'held') OR (stage = 'accepted' AND id IN (SELECT id FROM withdrawals))) ORDER BY exp LIMIT ?2",
         params![before.as_i64(), i64::try_from(limit).unwrap_or(i64::MAX)],
         |row| ColumnReader::of(row).parse_text(),
     )
@@ -326,11 +327,26 @@ pub(crate) fn was_approved(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, St
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
 
-/// Whether something was sent after an envelope that it must not follow: a message to the same
-/// agent, the cancel of its task, or a later status.
+/// Selects what was sent after a row of `unconfirmed`, and what that must not follow: a message to
+/// the same agent, the cancel of its task, or a later status.
+const LATER: &str = "SELECT 1 FROM sent AS first JOIN sent AS later ON later.rowid > first.rowid AND later.to_device = first.to_device
+               WHERE first.id = unconfirmed.envelope_id AND (later.to_agent = first.to_agent OR (later.task_id = first.task_id
+                 AND (later.type = 'task.cancel' OR (later.type = 'task.status' AND first.type = later.type))))";
+
+/// Whether an unconfirmed envelope must not be sent again, because of a later one.
 pub(crate) fn is_superseded(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
-    let sql = "SELECT 1 FROM sent AS first JOIN sent AS later ON later.rowid > first.rowid AND later.to_device = first.to_device
-               WHERE first.id = ?1 AND (later.to_agent = first.to_agent OR (later.task_id = first.task_id
-                 AND (later.type = 'task.cancel' OR (later.type = 'task.status' AND first.type = later.type)))) LIMIT 1";
-    Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
+    let sql = format!(
+        "SELECT 1 FROM unconfirmed WHERE envelope_id = ?1 AND (content IS NULL OR EXISTS ({LATER}))"
+    );
+    Ok(view.row(&sql, params![id.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Deletes a record. The envelopes that it supersedes lose their content, so that they stay superseded.
+pub(super) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    let sql = format!(
+        "UPDATE unconfirmed SET content = NULL WHERE device = (SELECT to_device FROM sent WHERE id = ?1)
+           AND kind = 'sealed' AND EXISTS ({LATER} AND later.id = ?1)"
+    );
+    tx.execute(&sql, params![id.as_str()])?;
+    tx.execute("DELETE FROM sent WHERE id = ?1", params![id.as_str()]).map(drop)
 }

@@ -70,10 +70,10 @@ pub(crate) fn run(
             now,
         ),
         (
-"DELETE FROM tombstones WHERE (id, person) IN (SELECT id, person FROM tombstones WHERE until <= ?1 LIMIT ?2)",
-now,
-),
-// Keep an extra day, so that setting the clock back cannot make one of today's grants valid
+            "DELETE FROM tombstones WHERE (id, person) IN (SELECT id, person FROM tombstones WHERE until <= ?1 LIMIT ?2)",
+            now,
+        ),
+        // Keep an extra day, so that setting the clock back cannot make one of today's grants valid
         // again.
         (
             "DELETE FROM spent WHERE rowid IN (SELECT rowid FROM spent WHERE exp <= ?1 LIMIT ?2)",

@@ -376,6 +376,9 @@ pub(crate) fn queue(
             keys: &sealed.keys,
         },
     )?;
+    if kind == SealedType::Message {
+        engine.outbox.never_sent.insert(sealed.id);
+    }
     // A receipt goes to any sender automatically, so it does not count as contact.
     if kind != SealedType::Receipt {
         realm::note_contact(&mut engine.realm, cx, person);

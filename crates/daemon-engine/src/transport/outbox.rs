@@ -6,7 +6,7 @@
 mod delays;
 mod reseal;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
@@ -42,6 +42,8 @@ pub(crate) use reseal::{open_queued, rewrite_payload, seal_again};
 pub(crate) struct OutboxSendState {
     /// The envelopes that the relay has not answered on this link, with their send times.
     in_flight: BTreeMap<Ulid, Mono>,
+    /// The messages that have certainly not left. Any from before a restart may have.
+    pub(crate) never_sent: BTreeSet<Ulid>,
     /// Whether a row may have become sendable.
     changed: bool,
     /// When a row's retry time or the rate limit next allows a send.
@@ -55,6 +57,7 @@ impl OutboxSendState {
     pub(crate) fn new() -> Self {
         Self {
             in_flight: BTreeMap::new(),
+            never_sent: BTreeSet::new(),
             changed: true,
             wake: None,
             failing: false,
@@ -220,6 +223,7 @@ pub(crate) fn flush(
             continue;
         };
         engine.link.send(cx, text::send(&envelope));
+        engine.outbox.never_sent.remove(&row.id);
         engine.outbox.in_flight.insert(row.id, now);
     }
     if engine.outbox.wake.is_none()
@@ -445,6 +449,7 @@ fn finalize_row(
     code: Option<Code>,
 ) -> Result<(), StoreError> {
     outbox::delete(cx.tx, row.seq)?;
+    engine.outbox.never_sent.remove(&row.id);
     if let Some(code) = code {
         cx.log(LogEvent::OutboxFinal { id: row.id, code });
     }
@@ -457,6 +462,10 @@ fn finalize_row(
         // The first try may have arrived, so this one's failure says nothing about the message.
         Some(UnconfirmedKind::Sealed) => return unconfirmed::delete(cx.tx, &row.id),
         Some(_) if stage == Stage::Expired || code == Some(Code::Expired) => {
+            // The relay's refusal counts as a try, or it could ask for an old message again and again.
+            if code.is_some() {
+                unconfirmed::set_relayed(cx.tx, &row.id, cx.now.wall)?;
+            }
             return unconfirmed::set_refused(cx.tx, &row.id);
         }
         Some(_) => unconfirmed::delete(cx.tx, &row.id)?,
@@ -471,6 +480,7 @@ pub(crate) fn withdraw(
     id: &Ulid,
 ) -> Result<(), StoreError> {
     outbox.in_flight.remove(id);
+    outbox.never_sent.remove(id);
     unconfirmed::delete(cx.tx, id)?;
     match outbox::by_id(cx.tx, id)? {
         Some(row) => outbox::delete(cx.tx, row.seq),

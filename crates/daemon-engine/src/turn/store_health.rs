@@ -62,6 +62,11 @@ impl StoreHealth {
         self.failing.take().is_some()
     }
 
+    /// Whether the last write failed.
+    pub(crate) fn is_failing(&self) -> bool {
+        self.failing.is_some()
+    }
+
     /// Whether timers may write.
     pub(crate) fn may_try(&self, now: Mono) -> bool {
         self.failing.is_none_or(|failing| failing.until <= now)

@@ -12,7 +12,7 @@ use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::RoomKey;
 use crate::turn::ctx::{CallResult, TurnContext};
 
-/// Returns the channel with a name, for a call that sends something to it or gives access to it.
+/// Returns the channel with a name, for a call that sends something to it, gives access to it or clears it.
 ///
 /// Errors: `not_found`; `invalid_state` while the name could mean another channel.
 pub(crate) fn unambiguous_channel(

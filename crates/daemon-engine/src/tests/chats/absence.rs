@@ -1,9 +1,12 @@
 //! Tests that a device which was away, or whose mail the relay lost, ends up with the same conversation.
 //! Spec: §6.8 "Catching up", "Sending again"
 
+use messaging_core::code::Code;
 use serde_json::{Value, json};
 
 use super::{agent_says, found, lines, say, texts};
+use crate::tests::approvals::PERSON;
+use crate::tests::approvers::connect_person;
 use crate::tests::fixture::{CONN, DaemonEngineFixture};
 
 const ALICE: usize = 0;
@@ -195,4 +198,35 @@ fn a_relay_that_delivers_nothing_gets_few_tries() {
 
     // Twenty messages, each with the eight waits that fit an hour.
     assert!((60..=40 + 20 * 8).contains(&count_messages(&bench)), "{}", count_messages(&bench));
+}
+
+#[test]
+fn lost_mail_does_not_follow_later_mail_that_was_deleted() {
+    let mut bench = team();
+    let (alice, bob) = bench.api_and_web();
+    connect_person(&mut bench, ALICE);
+    lose(&mut bench, |bench| drop(bench.send(&alice, "bob/web", "Deploy")));
+    let stop = bench.send(&alice, "bob/web", "Stop");
+    bench.call(ALICE, PERSON, "message.delete", json!({"id": stop})).unwrap();
+    bench.advance(600_000);
+
+    assert_eq!(bench.texts(&bob), ["Stop"]);
+    assert_eq!(
+        bench.count(ALICE, "SELECT count(*) FROM notices WHERE text LIKE '%may be lost%'"),
+        1
+    );
+}
+
+#[test]
+fn a_relay_that_calls_everything_expired_gets_few_tries() {
+    let mut bench = team();
+    bench.kill(BOB);
+    bench.kill(CAROL);
+    write(&mut bench, ALICE, "dm:bob", "hello");
+    bench.relay.nacks.extend([(Code::Expired, None); 1_000]);
+    bench.skip(8 * DAY);
+    bench.advance(3_600_000);
+
+    let tries = bench.count(ALICE, "SELECT max(tries) FROM unconfirmed");
+    assert!((2..=9).contains(&tries), "{tries}");
 }

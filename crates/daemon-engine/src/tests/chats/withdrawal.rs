@@ -354,3 +354,47 @@ fn no_byte_of_a_removed_message_stays_in_the_database_or_its_log() {
         assert_eq!(bench.count(1, "SELECT count(*) FROM inbox_found('sta')"), 12);
     }
 }
+
+#[test]
+fn mail_that_an_agent_fetched_without_marking_it_is_not_withdrawn() {
+    for method in ["inbox.get", "conv.read"] {
+        let (mut bench, api, web) = DaemonEngineFixture::alice_and_bob();
+        connect_person(&mut bench, 0);
+        let id = bench.send(&api, "bob/web", "deploy");
+        let params = match method {
+            "inbox.get" => json!({"id": id, "message": true}),
+            _ => json!({"conversation": "agent:alice/api"}),
+        };
+        assert!(bench.ask(&web, method, params).unwrap().to_string().contains("deploy"));
+        assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["too_late"], "{method}");
+    }
+}
+
+#[test]
+fn queued_mail_counts_as_undelivered_only_if_it_never_left() {
+    for (has_left, state, stage) in
+        [(false, "withdrawn", "rejected forbidden"), (true, "waiting", "accepted")]
+    {
+        let (mut bench, api, _) = DaemonEngineFixture::alice_and_bob();
+        connect_person(&mut bench, 0);
+        if has_left {
+            bench.relay.silent = true;
+        } else {
+            bench.take_offline(0);
+        }
+        let id = bench.send(&api, "bob/web", "deploy");
+        assert_eq!(withdraw(&mut bench, 0, &json!(id)), [state]);
+        assert_eq!(bench.stage(&api, &id), stage);
+    }
+}
+
+#[test]
+fn a_name_that_could_mean_two_channels_clears_neither() {
+    let mut bench = team();
+    found(&mut bench, BOB, "ops", &["alice"]);
+    found(&mut bench, CAROL, "ops", &["alice"]);
+    assert_eq!(
+        bench.call(ALICE, PERSON, "conv.clear", json!({"conversation": OPS})),
+        Err("invalid_state".into())
+    );
+}

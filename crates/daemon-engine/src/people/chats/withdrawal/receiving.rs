@@ -157,7 +157,7 @@ pub(super) fn remove_mail(
     let request = held::by_id(cx.tx, id)?.filter(|request| request.person == *author);
     let (arrived_at, is_removable) = match (item, request, tombstones::get(cx.tx, id, author)?) {
         (Some(item), _, _) => {
-            (item.arrived_at, item.task_id.is_none() && inbox::is_unseen(cx.tx, id)?)
+            (item.arrived_at, item.task_id.is_none() && !inbox::may_be_known(cx.tx, id)?)
         }
         (_, Some(request), _) => (request.at, request.task.is_none()),
         (_, _, Some(Tombstone::Withdrawn)) => return Ok(Ok(())),

@@ -2,7 +2,7 @@
 //! Spec: §6.8 "Withdrawing and deleting"
 //!
 //! The signal also goes out for a message that is still in the outbox, because only the relay's
-//! acknowledgement may have been lost.
+//! acknowledgement may have been lost. Mail that has certainly not left needs none.
 
 use std::collections::BTreeSet;
 
@@ -79,9 +79,12 @@ pub(crate) fn withdraw_mail(
 
     let id = &mail.id;
     let was_seen = matches!(mail.stage, Stage::HandedToAgent | Stage::Read | Stage::Replied);
-    if was_seen || mail.to_device == me.machine {
+    let never_left = engine.outbox.never_sent.contains(id);
+    if was_seen || never_left || mail.to_device == me.machine {
         let refusal = if was_seen {
             Some(Code::Expired)
+        } else if never_left {
+            None
         } else {
             receiving::remove_mail(engine, cx, me, id, cx.wall())?.err()
         };
@@ -100,11 +103,7 @@ pub(crate) fn withdraw_mail(
         send(engine, cx, &WithdrawalSignal { message: *id, chat: None }, vec![to])?;
     }
 
-    mail_deletion::erase_sent_text(engine, cx, mail)?;
-    if mail.stage == Stage::Accepted {
-        end_delivery(engine, cx, id)?;
-    }
-    Ok(())
+    Ok(mail_deletion::erase_sent_text(engine, cx, mail)?)
 }
 
 fn send(
@@ -162,7 +161,12 @@ fn record_answer(
     device: &MachineId,
     refusal: Option<Code>,
 ) -> Result<(), StoreError> {
-    if refusal.is_none() && sent::get(cx.tx, id)?.is_some() {
+    // An older version would have confirmed the mail before it refused the signal.
+    let is_gone = |mail: SentRow| {
+        refusal.is_none()
+            || (refusal == Some(Code::InvalidRequest) && mail.stage == Stage::Accepted)
+    };
+    if sent::get(cx.tx, id)?.is_some_and(is_gone) {
         end_delivery(engine, cx, id)?;
     }
     withdrawals::set_answer(cx.tx, id, device, refusal)

@@ -20,7 +20,7 @@ use messaging_ui::keyboard::{self, KeyboardInput, KeyboardReader, TerminalMode};
 use serde_json::{Value, json};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::chat_view::live::{CLEAR, LiveChatView};
+use crate::chat_view::live::{CLEAR, LiveChatView, terminal_height};
 use crate::chat_view::transcript::ChatRenderer;
 use crate::chat_view::{can_type, fetch_page, mark_shown, older_daemons_cursor, page_params};
 use crate::context::{AGAIN, CliContext, DaemonLink};
@@ -457,7 +457,7 @@ impl ChatOutputMode {
             Self::Pipe(transcript) => {
                 context.escape_for_output(&transcript.tab_separated_row(line)).into_owned()
             }
-            Self::Terminal(live, editor) => live.render_message(line, editor),
+            Self::Terminal(live, editor) => live.render_arrival(line, editor),
         };
         write(&text)
     }
@@ -472,8 +472,7 @@ impl ChatOutputMode {
             // In a pipe, each message is printed once, without later state changes.
             Self::Pipe(_) => Ok(()),
             Self::Terminal(live, editor) => {
-                let height = screen::size().map_or(0, |(_, height)| height);
-                write(&live.render_delivery_state(line, u64::try_from(height).unwrap_or(0), editor))
+                write(&live.render_delivery_state(line, terminal_height(), editor))
             }
         }
     }

@@ -14,7 +14,7 @@ use messaging_ui::editor::LineEditor;
 use crate::chat_view::transcript::{ChatRenderer, MARK, delivery_mark};
 use crate::context::DaemonLink;
 use crate::render::{safe_line, truncate_to_width, width};
-use crate::screen::{OutputSettings, TextStyle};
+use crate::screen::{self, OutputSettings, TextStyle};
 
 /// Moves the cursor to the start of the row and clears the row.
 pub(super) const CLEAR: &str = "\r\u{1b}[K";
@@ -35,6 +35,8 @@ pub(super) struct LiveChatView {
     rows: u64,
     /// The first row of each of the person's own messages whose delivery is pending.
     open: BTreeMap<Ulid, u64>,
+    /// The first row of every message.
+    shown: BTreeMap<Ulid, u64>,
 }
 
 impl LiveChatView {
@@ -44,7 +46,7 @@ impl LiveChatView {
         transcript: ChatRenderer,
         prompt: Option<String>,
     ) -> Self {
-        Self { screen, transcript, prompt, rows: 0, open: BTreeMap::new() }
+        Self { screen, transcript, prompt, rows: 0, open: BTreeMap::new(), shown: BTreeMap::new() }
     }
 
     /// Loads the display names of the people in `lines`. Call it before showing them.
@@ -57,6 +59,7 @@ impl LiveChatView {
         if width != self.screen.width {
             self.screen.width = width;
             self.open.clear();
+            self.shown.clear();
         }
     }
 
@@ -65,15 +68,33 @@ impl LiveChatView {
         self.transcript.end_history();
     }
 
+    /// Renders a message or a note, and marks the message that it withdraws.
+    pub(crate) fn render_arrival(&mut self, line: &ChatLine, editor: &LineEditor) -> String {
+        self.mark_withdrawn(line, terminal_height()) + &self.render_message(line, editor)
+    }
+
     /// Renders a chat message, and redraws the input line below it.
     pub(crate) fn render_message(&mut self, line: &ChatLine, editor: &LineEditor) -> String {
         let separators = self.transcript.separators_above(&self.screen, line);
         let rows = self.transcript.render_message_rows(&self.screen, line);
+        let first_row = self.rows + u64::try_from(separators.len()).unwrap_or(0);
+        if line.notice.is_none() {
+            self.shown.insert(line.id, first_row);
+        }
         if line.state.is_some_and(is_delivery_pending) {
-            let first_row = self.rows + u64::try_from(separators.len()).unwrap_or(0);
             self.open.insert(line.id, first_row);
         }
         self.render_rows(separators.into_iter().chain(rows), editor)
+    }
+
+    /// If `note` takes the place of a message that is on the screen, marks that message in place of its time.
+    fn mark_withdrawn(&mut self, note: &ChatLine, height: u64) -> String {
+        if note.notice.is_none() || self.prompt.is_none() {
+            return String::new();
+        }
+        let up = self.shown.remove(&note.id).map(|row| self.rows - row).filter(|up| *up < height);
+        let mark = self.screen.paint(TextStyle::Warn, "removed");
+        up.map(|up| format!("{CLEAR}\u{1b}[{up}A{mark}\r\u{1b}[{up}B")).unwrap_or_default()
     }
 
     /// Updates the delivery mark of the person's own message in place, and prints a refusal below.
@@ -155,6 +176,10 @@ impl LiveChatView {
     }
 }
 
+pub(super) fn terminal_height() -> u64 {
+    screen::size().and_then(|(_, height)| u64::try_from(height).ok()).unwrap_or(0)
+}
+
 const fn is_delivery_pending(state: LineState) -> bool {
     matches!(state, LineState::Sent | LineState::Held)
 }
@@ -183,6 +208,16 @@ mod tests {
             "{shown:?}"
         );
         assert_eq!(rows[2], "\r\u{1b}[Kbob> half a li\u{1b}7\u{1b}8");
+    }
+
+    #[test]
+    fn a_withdrawn_message_is_marked_while_it_is_on_the_screen() {
+        for (height, expected) in [(24, "\r\u{1b}[K\u{1b}[2Aremoved\r\u{1b}[2B"), (2, "")] {
+            let mut live = live(Some("bob"));
+            live.render_message(&line(1, "two\nrows", json!({})), &LineEditor::default());
+            let note = line(1, "bob withdrew a message", json!({"notice": true}));
+            assert_eq!(live.mark_withdrawn(&note, height), expected);
+        }
     }
 
     #[test]

@@ -10,12 +10,13 @@ use std::time::Duration;
 use clap_complete::ArgValueCompleter;
 use messaging_core::asked::{Outcome, Seen};
 use messaging_core::code::Code;
-use messaging_core::ids::{SessionAddress, SessionName, Ulid};
+use messaging_core::ids::{Reference, SessionAddress, SessionName, Ulid};
 use messaging_core::input::{self, DurationError};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_core::{b64, jcs, random};
 use messaging_ipc::current::call;
+use messaging_ipc::deletion::FoundKind;
 use messaging_ipc::params::inbox::{ListItems, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::params::{KeyOnly, Nothing};
@@ -33,6 +34,7 @@ use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
+use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
 use crate::render::message::render_received;
 use crate::render::{CliOutput, task};
@@ -118,6 +120,7 @@ struct AskPollStatus {
     outcome: Outcome,
     stage: Stage,
     code: Option<Code>,
+    is_withdrawn: bool,
     task: Option<OneTask>,
     progress: QuestionProgress,
     /// A share to ask instead.
@@ -274,12 +277,12 @@ async fn poll_status(
 ) -> Result<AskPollStatus, CliError> {
     let SubmittedMessage { link, key, result } = posted;
     let read_params = ReadItem { key: key.clone(), id: result.envelope_id };
-    let (stage, code, sent_at) = match link.call::<call::ItemRead>(&read_params).await? {
-        ItemRead::Sent { stage, code, history, .. } => {
-            (stage, code, history.first().map(|step| step.at))
+    let (stage, code, sent_at, has_text) = match link.call::<call::ItemRead>(&read_params).await? {
+        ItemRead::Sent { stage, code, history, message, .. } => {
+            (stage, code, history.first().map(|step| step.at), message.is_some())
         }
         // Not expected: the id of a sent message never names a received one.
-        ItemRead::Received { .. } => (result.stage, result.code, None),
+        ItemRead::Received { .. } => (result.stage, result.code, None, true),
     };
     let task = match result.task_id {
         Some(task_id) => {
@@ -303,6 +306,8 @@ async fn poll_status(
         outcome,
         stage,
         code,
+        // A withdrawal erases the text, which a refusal leaves.
+        is_withdrawn: code == Some(Code::Forbidden) && !has_text && may_be_withdrawn(posted).await,
         task,
         progress,
         share: None,
@@ -331,6 +336,15 @@ async fn poll_status(
         status.crossing_question = find_crossing_question(posted, sent_at).await;
     }
     Ok(status)
+}
+
+/// Rules out a question whose text was never stored. An agent may not ask this.
+async fn may_be_withdrawn(posted: &SubmittedMessage<'_>) -> bool {
+    let question = MailboxItemRef(Reference::Whole(posted.result.envelope_id));
+    !question
+        .find_any_message(&posted.link)
+        .await
+        .is_ok_and(|found| found.kind != FoundKind::Withdrawn)
 }
 
 /// Returns only the question's id, because reading its text may start a guard.
@@ -455,6 +469,10 @@ async fn build_outcome_report(
                 (Some(found), None) if found.task.status.state.is_terminal() => {
                     exit_code = CliExitCode::Failed;
                     task::report_task(&context.screen, &names, found).text
+                }
+                _ if look.is_withdrawn => {
+                    note = None;
+                    format!("ended: the question to {recipient} was withdrawn on this device\n")
                 }
                 // A refusal in the send's own result must come from this device, because the
                 // recipient's refusal arrives later, as a receipt.

@@ -3,12 +3,16 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
+use messaging_core::stage::Stage;
 use messaging_ipc::current::call;
-use messaging_ipc::deletion::{ClearChat, Deletion, FoundKind, OneMessage};
+use messaging_ipc::deletion::{ClearChat, Deletion, FoundKind, FoundMessage, OneMessage};
+use messaging_ipc::params::conv::OneLine;
+use messaging_ipc::params::people;
+use messaging_ipc::shapes::LineState;
 
 use crate::address::CliRecipient;
 use crate::complete;
-use crate::context::CliContext;
+use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::MailboxItemRef;
 use crate::render::CliOutput;
@@ -16,7 +20,7 @@ use crate::render::CliOutput;
 /// Delete a message or a chat's messages from this device
 ///
 /// Other people and your other devices keep theirs, and you stay in a channel. A deleted message never comes back,
-/// and you can no longer withdraw it from here. If it has not been delivered yet, this device stops sending it.
+/// and you can no longer withdraw it from here. If it has not been delivered yet, it may still arrive.
 /// The id may also be that of an agent's mail, or of an ended task.
 ///
 /// Examples:
@@ -56,15 +60,47 @@ async fn delete_message(context: &CliContext, id: &MailboxItemRef) -> Result<Cli
         (_, "") => format!("the message {}", message.id),
         (_, preview) => format!("{preview:?}"),
     };
+    let may_arrive = is_undelivered(&link, &message).await;
+    let warning = if may_arrive {
+        " It may still arrive, and you could then no longer use `messaging withdraw`."
+    } else {
+        ""
+    };
     if !context
-        .confirm(&format!("Delete {subject} from this device only. This cannot be undone."))
+        .confirm(&format!(
+            "Delete {subject} from this device only.{warning} This cannot be undone."
+        ))
         .await?
     {
         return Ok(CliOutput::declined());
     }
 
     let result = link.call::<call::MessageDelete>(&OneMessage::new(message.id)).await?;
-    Ok(CliOutput::of(&result, format!("deleted {} from this device\n", message.id)))
+    let note = may_arrive.then(|| {
+        "It may still arrive, and you can no longer withdraw it from this device.".to_owned()
+    });
+    Ok(CliOutput {
+        note,
+        ..CliOutput::of(&result, format!("deleted {} from this device\n", message.id))
+    })
+}
+
+/// Whether this device sent a message that is still on its way, or waits for approval.
+async fn is_undelivered(link: &DaemonLink<'_>, message: &FoundMessage) -> bool {
+    let id = message.id;
+    match message.kind {
+        FoundKind::Chat => {
+            let line = link.call::<call::ConvLine>(&OneLine { id }.into()).await;
+            line.is_ok_and(|line| matches!(line.state, Some(LineState::Sent | LineState::Held)))
+        }
+        FoundKind::Mail => {
+            let mail = link.call::<call::AgentsMessage>(&people::OneMessage { id }).await;
+            mail.is_ok_and(|mail| {
+                matches!(mail.stage, Stage::Accepted | Stage::Relayed | Stage::Held)
+            })
+        }
+        _ => false,
+    }
 }
 
 async fn clear_chat(context: &CliContext, chat: CliRecipient) -> Result<CliOutput, CliError> {
@@ -72,7 +108,7 @@ async fn clear_chat(context: &CliContext, chat: CliRecipient) -> Result<CliOutpu
     let params = ClearChat::new(chat.resolve_room(&link).await?);
     let name = DisplayNames::of(&link, &params).await.format_room(&params.conversation);
     let question = format!(
-        "Delete every message of your chat with {name} from this device, and stop sending the undelivered ones. This cannot be undone."
+        "Delete every message of your chat with {name} from this device. Your undelivered ones may still arrive, and you could then no longer withdraw them. This cannot be undone."
     );
     if !context.confirm(&question).await? {
         return Ok(CliOutput::declined());

@@ -102,7 +102,7 @@ fn describe(device: &DeviceWithdrawal) -> &'static str {
             "too late; the message arrived over a day earlier, or an agent has seen it"
         }
         WithdrawalState::OlderVersion => {
-            "runs an older version, which keeps a message that it has received"
+            "runs an older version; if the message reached it, it stays there"
         }
         _ if device.code.is_some() => "refused; it may still have the message",
         _ => "cannot be reached any more; it may still have the message",

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::harness::{E2eFixture, failure, wait};
+use crate::harness::{E2eFixture, command, failure, run, wait};
 
 fn contains(path: &Path, text: &str) -> bool {
     match std::fs::read_dir(path) {
@@ -61,5 +61,34 @@ fn read_mail_and_a_canceled_task_can_only_be_deleted() {
             device.run(&["delete", task, "--yes"]).stdout.starts_with("deleted").then_some(())
         });
         assert!(!contains(device.home(), "quince"));
+    }
+}
+
+#[test]
+fn a_waiting_ask_says_that_its_question_was_withdrawn() {
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let _web = bob.agent_known_to(&alice, "bob/web@desk");
+    let ask = command(alice.home(), &["ask", "bob/web", "Ready?"]);
+    let asking = std::thread::spawn(move || run(ask, b""));
+    let id = wait("the question", || {
+        alice.json(&["sent"])["items"][0]["id"].as_str().map(str::to_owned)
+    });
+
+    alice.ok(&["withdraw", &id, "--yes"]);
+    assert_eq!(
+        asking.join().unwrap().stdout,
+        "ended: the question to bob/web@desk was withdrawn on this device\n"
+    );
+}
+
+#[test]
+fn deleting_an_undelivered_message_warns_that_it_may_arrive() {
+    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let _web = bob.agent_known_to(&alice, "bob/web@desk");
+    bob.kill();
+    for (to, key) in [("bob", "id"), ("bob/web", "envelopeId")] {
+        let sent = alice.json(&["send", to, "quince"]);
+        let deleted = alice.run(&["delete", sent[key].as_str().unwrap(), "--yes"]);
+        assert!(deleted.stderr.contains("may still arrive"), "{to}");
     }
 }

@@ -29,7 +29,7 @@ impl DetailPaneWriter<'_> {
         }
 
         let (mut author, style) = match line.notice {
-            Some(_) => ("(channel)".to_owned(), DIM),
+            Some(_) => ("(note)".to_owned(), DIM),
             None => {
                 (chat_text::shown_author(names, line), author_style(line.direction, &line.person))
             }

@@ -28,7 +28,7 @@ pub(super) fn message_card(
 ) -> WebCard {
     let mine = line.direction == Direction::Out;
     let title = match line.notice {
-        Some(_) => "(channel)".to_owned(),
+        Some(_) => "(note)".to_owned(),
         None => chat_text::shown_author(names, line),
     };
     let tag = match line.state {

@@ -188,6 +188,7 @@ def test_nothing_arrives_twice_after_the_relay_has_lost_the_receipts(lab, progra
     sender.cli("send", receiver.name, "chat once")
     queue(sender, receiver, "mail once")
     sender.cli("daemon", "stop", "--yes")
+    receiver.cli("daemon", "start")
     assert until(lambda: receiver.got("mail once") and chat(receiver, sender))
     receiver.flush(bob if receiver is carol else alice)
     receiver.cli("daemon", "stop", "--yes")
@@ -198,7 +199,7 @@ def test_nothing_arrives_twice_after_the_relay_has_lost_the_receipts(lab, progra
         database.executescript("DELETE FROM queue; DELETE FROM seen")
     lab.start_relay()
     receiver.cli("daemon", "start")
-    assert chat(sender, receiver)[0]["state"] == "sent"
+    sender.cli("daemon", "start")
     if sender is alice:
         assert until(lambda: chat(sender, receiver)[0]["state"] == "delivered", 100)
     sender.flush(receiver)

@@ -67,7 +67,7 @@ fn is_sender_admitted(
     rules.lists_admit_mail(&item.from_person, &chain, session, is_reply || is_follow_up)
 }
 
-/// Whether the agent has answered an item or begun its task, without acknowledging it.
+/// Whether the agent has fetched or answered an item, or begun its task, without acknowledging it.
 fn was_taken_up(view: &StoreReader<'_>, item: &InboxRow) -> Result<bool, StoreError> {
     let task =
         item.task_id.map(|id| tasks::get(view, &id, TaskRole::Executor)).transpose()?.flatten();
@@ -76,7 +76,7 @@ fn was_taken_up(view: &StoreReader<'_>, item: &InboxRow) -> Result<bool, StoreEr
             && task.state != TaskState::Submitted
             && !task.state.is_terminal()
     });
-    Ok(has_begun || inbox::was_answered(view, item)?)
+    Ok(has_begun || inbox::was_fetched(view, &item.id)? || inbox::was_answered(view, item)?)
 }
 
 impl<'turn> Permit<'turn, &'turn InboxRow> {

@@ -67,7 +67,7 @@ pub(super) fn line(
 
 /// Returns a page of the session's exchange with another agent.
 fn with_agent(
-    engine: &DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     params: &Read,

@@ -34,6 +34,11 @@ pub(super) fn list(
     let mut rows = inbox::page(cx.tx, session, params.unread_only, before_cursor, limit + 1)?;
     let has_more = rows.len() > limit;
     rows.truncate(limit);
+
+    // A model reads the previews that its shell prints. Its server only polls here, and acknowledges what it shows.
+    if engine.ipc.is_agents_command(call.conn()) {
+        rows.iter().try_for_each(|row| record_fetch(engine, cx, &row.id))?;
+    }
     Ok(HandlerResponse::Now(InboxPage {
         items: views::readable_items(engine, cx, &rows)?,
         unread: inbox::count_unread(cx.tx, session)?,
@@ -59,13 +64,17 @@ pub(super) fn get(
     Ok(HandlerResponse::Now(InboxEntry { item, message }))
 }
 
-/// Makes it too late to withdraw an item. On a full disk, reading it matters more.
+/// Makes it too late to withdraw an item. On a full disk that is noted in memory, so that it can still be read.
 pub(super) fn record_fetch(
-    engine: &DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
-    if engine.store_health.is_failing() { Ok(()) } else { inbox::set_fetched(cx.tx, id) }
+    if engine.store_health.is_failing() {
+        engine.store_health.unrecorded_fetches.insert(*id);
+        return Ok(());
+    }
+    inbox::set_fetched(cx.tx, id)
 }
 
 /// Advances items to a stage. If any id is unknown, nothing changes. Items that have already

@@ -489,6 +489,17 @@ pub(crate) fn set_fetched(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreEr
     tx.execute(sql, params![id.as_str()]).map(drop)
 }
 
+/// Whether a client has been given the text of plain mail without acknowledging it.
+pub(crate) fn was_fetched(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
+    Ok(view
+        .row(
+            "SELECT 1 FROM inbox WHERE id = ?1 AND fetched AND task_id IS NULL",
+            params![id.as_str()],
+            |_| Ok(()),
+        )?
+        .is_some())
+}
+
 /// Whether an agent may know an item's text, even if it still counts as news.
 pub(crate) fn may_be_known(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND (stage <> 'delivered' OR pointed OR fetched)";

@@ -343,7 +343,7 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
              INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope)
-             SELECT printf('01HF7YAT00%016d', i), printf('%.43c', 'A'), 'x', 'message', 'contact', 1, 0, 9000000000000, '{}' FROM n",
+             SELECT printf('01HF7YAT00%016d', i), (SELECT device FROM presence), 'x', 'message', 'contact', 1, 0, 9000000000000, '{}' FROM n",
             (),
         )?;
         Ok(())

@@ -1,7 +1,10 @@
 //! Tracks store failures: the engine reloads its caches, backs off and retries.
 //! Spec: §7 "Store failures" (the relay's rules, followed here)
 
+use std::collections::BTreeSet;
+
 use messaging_core::backoff::Backoff;
+use messaging_core::ids::Ulid;
 use messaging_core::time::Mono;
 use messaging_store::StoreError;
 
@@ -10,6 +13,8 @@ use messaging_store::StoreError;
 pub(crate) struct StoreHealth {
     /// Whether a message was just removed, so that the indexes and the write-ahead log are cleaned without waiting for the next minute.
     pub(crate) has_erased: bool,
+    /// The inbox items that an agent fetched while that could not be written down.
+    pub(crate) unrecorded_fetches: BTreeSet<Ulid>,
     /// Whether the in-memory state may differ from the database.
     stale: bool,
     /// Whether part of the database is unreadable, which needs a repair.

@@ -357,12 +357,19 @@ fn no_byte_of_a_removed_message_stays_in_the_database_or_its_log() {
 
 #[test]
 fn mail_that_an_agent_fetched_without_marking_it_is_not_withdrawn() {
-    for method in ["inbox.get", "conv.read"] {
-        let (mut bench, api, web) = DaemonEngineFixture::alice_and_bob();
+    for method in ["inbox.get", "conv.read", "inbox.list"] {
+        let (mut bench, api, mut web) = DaemonEngineFixture::alice_and_bob();
         connect_person(&mut bench, 0);
+        if method == "inbox.list" {
+            web.conn = 99;
+            let shell = crate::ClientProcessAncestry { shows_agent: true, ..Default::default() };
+            bench.open_client(1, web.conn, crate::SocketTier::Admin, shell);
+            bench.ask(&web, "session.register", json!({"agent": "codex"})).unwrap();
+        }
         let id = bench.send(&api, "bob/web", "deploy");
         let params = match method {
             "inbox.get" => json!({"id": id, "message": true}),
+            "inbox.list" => json!({}),
             _ => json!({"conversation": "agent:alice/api"}),
         };
         assert!(bench.ask(&web, method, params).unwrap().to_string().contains("deploy"));

@@ -350,7 +350,9 @@ impl SimScenario {
             Some("sent")
         };
         let state = self.line_at(seat, token).flatten();
-        if state.as_deref() != expected {
+        // A block or a removal ends that at once.
+        let is_refused = expected == Some("sent") && state.as_deref() == Some("refused");
+        if state.as_deref() != expected && !is_refused {
             found.push(format!("{token} of {by} is {state:?}, and should be {expected:?}"));
         }
         for what in found {

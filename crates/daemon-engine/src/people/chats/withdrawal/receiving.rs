@@ -157,7 +157,9 @@ pub(super) fn remove_mail(
     let request = held::by_id(cx.tx, id)?.filter(|request| request.person == *author);
     let (arrived_at, is_removable) = match (item, request, tombstones::get(cx.tx, id, author)?) {
         (Some(item), _, _) => {
-            (item.arrived_at, item.task_id.is_none() && !inbox::may_be_known(cx.tx, id)?)
+            let may_be_known = inbox::may_be_known(cx.tx, id)?
+                || engine.store_health.unrecorded_fetches.contains(id);
+            (item.arrived_at, item.task_id.is_none() && !may_be_known)
         }
         (_, Some(request), _) => (request.at, request.task.is_none()),
         (_, _, Some(Tombstone::Withdrawn)) => return Ok(Ok(())),

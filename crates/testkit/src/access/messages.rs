@@ -64,8 +64,9 @@ impl AccessSim {
             MessageKind::ReplyToShare => {
                 self.send_plain(from, Party::Share, json!({}));
                 self.advance(SETTLE);
+                // A rule may have kept the question from the share. The reply is then plain mail.
                 earlier.envelope =
-                    self.must(from, "inbox.list", json!({"limit": 1}))["items"][0]["id"].take();
+                    self.must(from, "inbox.list", json!({"limit": 1}))["items"][0]["id"].clone();
             }
             MessageKind::ShareAnswer => {
                 self.is_share_paused = true;
@@ -234,6 +235,7 @@ fn mail_params(message: usize, flow: Flow, earlier: SentIds) -> Value {
             params["onBehalfOf"] = delegation;
             params["kind"] = "task".into();
         }
+        MessageKind::ReplyToShare if earlier.envelope.is_null() => {}
         MessageKind::Reply(_) | MessageKind::ReplyToShare => params["replyTo"] = earlier.envelope,
         MessageKind::FollowUp => {
             // A follow-up has its task's context.

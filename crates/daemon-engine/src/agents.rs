@@ -1,11 +1,13 @@
 //! Layer 5: agents' tasks, mail stages, presence and wake-ups.
 //!
-//! Owns `presence`, `wakes` and `waiters`.
+//! Owns `presence`, `wakes`, `waiters` and `windows`.
 
 pub(crate) mod addresses;
 pub(crate) mod agent_history;
 pub(crate) mod archive;
+pub(crate) mod exchanges;
 pub(crate) mod excluded_mail;
+pub(crate) mod follow_ups;
 pub(crate) mod guard;
 pub(crate) mod mail_deletion;
 pub(crate) mod news;
@@ -17,4 +19,5 @@ pub(crate) mod stopped_calls;
 pub(crate) mod tasks;
 pub(crate) mod unapproved;
 pub mod wake;
+pub(crate) mod windows;
 pub(crate) mod workers;

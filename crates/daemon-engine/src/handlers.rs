@@ -24,6 +24,7 @@ mod directory;
 mod dispatch;
 mod events;
 mod exposure;
+mod follow_ups;
 mod grant;
 mod group;
 mod history;
@@ -55,6 +56,7 @@ mod team;
 mod tests;
 mod wake;
 mod web;
+mod window;
 mod worker;
 
 pub(crate) use worker::follow_up::{answer_approver, continue_for_approver};

@@ -306,6 +306,11 @@ mod tests {
                 "message.delete",
                 "conv.clear",
                 "channel.rename",
+                "followUps.end",
+                "window.lines",
+                "form.open",
+                "form.confirm",
+                "form.answer",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -142,7 +142,11 @@ fn example(method: Method) -> Value {
         NewsWait => json!({"key": key, "peerTurns": true}),
         CallerCheck => json!({"ancestors": [{"pid": 7, "start": 1}]}),
         RequestGet => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
-        NewsDismiss | GuardExposure => json!({"key": key}),
+        NewsDismiss | GuardExposure | FollowUpsEnd => json!({"key": key}),
+        WindowLines | FormOpen => json!({"key": key}),
+        FormConfirm | FormAnswer => {
+            json!({"key": key, "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "follow_ups"})
+        }
         NewsEndTurn => json!({"key": key, "text": "8080", "peerTurns": true, "dryRun": true}),
         MailSearch => {
             json!({"query": "q", "with": "bob/api", "since": 1, "cursor": "c", "limit": 100})

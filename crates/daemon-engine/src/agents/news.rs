@@ -35,7 +35,7 @@ use crate::store::rooms::RoomKey;
 use crate::store::sent::{self, SentRow};
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{awaited, channels};
+use crate::store::{awaited, channels, exchanges};
 use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::TurnContext;
 
@@ -56,8 +56,11 @@ pub(crate) fn on_task_changed(
     // A question that replaces an unseen one takes over its wake.
     let is_unseen =
         news::pending_entries(cx.tx, row.session)?.iter().any(|waiting| waiting.id == row.id);
-    if !row.state.is_terminal() && !is_unseen {
+    if !row.state.is_terminal() && !(is_unseen && awaited::has_open_question(cx.tx, &row.id)?) {
         awaited::add_question(cx.tx, row.session, &row.id)?;
+    }
+    if row.role == TaskRole::Requester && row.state.is_terminal() {
+        exchanges::set_outcome_unread(cx.tx, &row.request_id)?;
     }
     cx.mark_session_changed(row.session);
     news::add(cx.tx, row.session, kind, row.id)
@@ -90,6 +93,10 @@ pub(crate) fn record_undelivered(
         return Ok(());
     }
     let Some(session) = row.session.or(task.map(|task| task.session)) else { return Ok(()) };
+    // A message that its sender withdrew ends as forbidden.
+    if row.r#type == SealedType::Message && row.code != Some(Code::Forbidden) {
+        exchanges::set_outcome_unread(cx.tx, &row.id)?;
+    }
     cx.mark_session_changed(session);
     news::add(cx.tx, session, NewsRowKind::Undelivered, row.id)
 }

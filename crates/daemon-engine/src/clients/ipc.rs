@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
 use messaging_core::time::Now;
 use messaging_ipc::error::{Refusal, RpcError};
 use messaging_ipc::reply::{error_line, result_line};
@@ -55,6 +56,8 @@ struct IpcConnectionState {
     agents: bool,
     /// The token hash of the browser for which the page's server uses this connection.
     browser: Option<String>,
+    /// The sent message that the connection last asked about.
+    watched_request: Option<Ulid>,
 }
 
 /// Whether a subscriber also gets the start of each chat message.
@@ -123,6 +126,21 @@ impl IpcConnections {
     /// Returns the tier of the socket that a connection uses, or `None` if it has closed.
     pub(crate) fn tier(&self, conn: ConnId) -> Option<SocketTier> {
         self.connections.get(&conn).map(|connection| connection.tier)
+    }
+
+    /// Notes that a connection has asked how far a sent message has come.
+    pub(crate) fn watch_request(&mut self, conn: ConnId, request: Ulid) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.watched_request = Some(request);
+        }
+    }
+
+    /// Whether a command such as `ask` is waiting for a request's outcome. It shows that outcome, so no notification has to.
+    pub(crate) fn is_request_watched(&self, request: Ulid) -> bool {
+        self.connections.values().any(|connection| {
+            connection.watched_request == Some(request)
+                && connection.held.values().any(|binding| binding.subscribed)
+        })
     }
 
     /// Returns the session that `conn` registered under a key.
@@ -389,6 +407,7 @@ pub(crate) fn on_connection_opened(
         copies: false,
         agents: false,
         browser: None,
+        watched_request: None,
     };
     ipc.connections.insert(conn, connection);
     cx.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });

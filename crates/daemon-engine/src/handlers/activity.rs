@@ -1,7 +1,9 @@
 //! `activity.*` and `agents.attention`.
 //! Spec: §11 "Activity and approvals"
 
+use messaging_core::consent::ConsentClass;
 use messaging_core::peek::{self, SHOWN_CHARS};
+use messaging_ipc::exchange::ExchangeState;
 use messaging_ipc::latest::Activities;
 use messaging_ipc::params::activity::{ActivityEvent, ReportActivity};
 use messaging_ipc::params::{KeyOnly, Nothing};
@@ -13,16 +15,21 @@ use messaging_store::StoreReader;
 use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, collision, not_found};
 use crate::access::Permit;
-use crate::access::permissions::is_muted;
+use crate::agents::exchanges::{self, DeliveredRequest};
+use crate::agents::follow_ups;
 use crate::agents::workers::{truncate_output, view};
 use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
 use crate::config::CollisionPolicy;
 use crate::engine::DaemonEngine;
+use crate::store::exchanges::OpenRequestFilter;
 use crate::store::outbox::OutboxFilter;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
-use crate::store::{edits, reminders, stalled, workers};
+use crate::store::{edits, stalled, workers};
 use crate::turn::ctx::{CallResult, TurnContext};
+
+/// The most questions, and the most unseen requests, that `agents.attention` lists.
+const LISTED_ITEMS: usize = 50;
 
 /// Finds the running agent that a hook belongs to.
 ///
@@ -139,16 +146,24 @@ pub(super) fn attention(
         }
     }
     response.overlaps = edits::overlapping_edits(cx.tx)?;
-    response.questions = reminders::questions_for_person(cx.tx, cx.wall())?
-        .iter()
-        .map(|row| views::to_inbox_item(&Permit::for_person(row)))
-        .collect();
-    for row in stalled::unseen_requests(cx.tx, cx.wall())? {
-        let is_quiet = is_muted(engine, cx, &row.from_person)?;
-        if !is_quiet && !engine.waiters.is_waking(row.session) {
-            response.unseen.push(views::to_inbox_item(&Permit::for_person(&row)));
+    response.exchanges = Some(exchanges::list(engine, cx)?);
+    response.conversations = follow_ups::list(engine, cx)?;
+    for DeliveredRequest { item, is_seen, exchange } in
+        exchanges::delivered_requests(engine, cx, OpenRequestFilter::All)?
+    {
+        let view = || views::to_inbox_item(&Permit::for_person(&item));
+        match exchange.state {
+            ExchangeState::WithPerson => response.questions.insert(0, view()),
+            ExchangeState::NeedsApproval | ExchangeState::NotWoken | ExchangeState::AgentClosed
+                if !is_seen && item.consent != Some(ConsentClass::Own) =>
+            {
+                response.unseen.push(view())
+            }
+            _ => {}
         }
     }
+    response.questions.truncate(LISTED_ITEMS);
+    response.unseen.truncate(LISTED_ITEMS);
     response.stuck = stalled::stuck_mail(cx.tx, cx.wall())?;
     for mail in &mut response.stuck {
         mail.delay = engine.outbox.delays.most_serious_cause(cx.tx, OutboxFilter::To(&mail.to))?;

@@ -17,7 +17,7 @@ use crate::people::notices::{self, NewAlert};
 use crate::store::exposures::{self, ExposureRow};
 use crate::store::inbox::UnseenItemFilter;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{guard, notices as notice_rows, reminders, stalled};
+use crate::store::{follow_ups, guard, notices as notice_rows, reminders, stalled};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// What the asker is told. It names no call, because the model chose those.
@@ -49,6 +49,7 @@ pub(super) fn report(
     if exposures::get(cx.tx, session.id)?.is_none_or(|known| known.id != exposure.id) {
         exposures::set(cx.tx, session.id, ExposureRow { id: exposure.id, at: cx.now.wall })?;
         end_shown_requests(engine, cx, &session, Some(&exposure.sender), &[])?;
+        follow_ups::end(cx.tx, |conversation| conversation.session == session.id)?;
         exposures::revoke_approvals(cx.tx, session.id)?;
         alert_person(engine, cx, &session, &exposure)?;
         cx.mark_session_changed(session.id);

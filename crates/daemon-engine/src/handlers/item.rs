@@ -14,7 +14,7 @@ use crate::access::reading::ReadingItem;
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::store::{sent, sent_text};
+use crate::store::{exchanges, sent, sent_text};
 use crate::transport::{outbox, receipts};
 use crate::turn::ctx::{CallError, TurnContext};
 
@@ -38,6 +38,12 @@ pub(super) fn read(
         }));
     }
     let row = sent::get(cx.tx, &params.id)?.filter(|row| row.session == Some(session.id));
+    if let Some(row) = &row {
+        engine.ipc.watch_request(call.conn(), row.id);
+        if row.stage.is_final() {
+            exchanges::set_outcome_read(cx.tx, &row.id)?;
+        }
+    }
     match row.as_ref().and_then(|row| Some((row, row.to_agent.as_ref()?))) {
         Some((row, agent)) => Ok(HandlerResponse::Now(ItemRead::Sent {
             envelope_id: row.id,

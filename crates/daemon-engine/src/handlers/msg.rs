@@ -63,7 +63,7 @@ pub(super) fn send(
     params: latest::Send,
 ) -> HandlerResult<Sent> {
     let is_guarded = params.guarded;
-    let params = Send::from(params);
+    let mut params = Send::from(params);
     let session = call.session()?;
     if session.is_guest {
         check_guest(engine, &params)?;
@@ -99,7 +99,7 @@ pub(super) fn send(
     }
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
     let relation = task_relation(cx, session, &params, kind)?;
-    let answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
+    let mut answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     // A guest's mail never leaves this device, so it is not scanned for secrets.
     if !session.is_guest {
         call.refuse_secrets(cx)?;
@@ -117,6 +117,11 @@ pub(super) fn send(
     // Checked after idempotency: the task may have ended since the first call, whose response was
     // lost.
     relation.check_open()?;
+    // As a new request, a guarded turn's answer could wait for the asker's approval or be refused.
+    if is_guarded && params.reply_to.is_none() && matches!(relation, MessageTaskRelation::Nothing) {
+        params.reply_to = reply_target::request_being_answered(cx, session, address)?;
+        answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
+    }
     if let Some(sent) =
         super::worker::follow_up::continue_for_message(engine, cx, call, address, &params)?
     {

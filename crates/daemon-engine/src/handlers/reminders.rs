@@ -227,14 +227,14 @@ fn apply_step(
             let reply_result = automatic::reply(engine, cx, ending.session, row, notice, false);
             return split_refusal(reply_result).map(drop);
         }
-        ReminderAction::Late(AnswerDelayReason::Failure) => {
-            (TaskState::InputRequired, build_notice_parts(FAILED, "The error", said))
+        ReminderAction::Late(delay @ AnswerDelayReason::Failure) => {
+            (TaskState::InputRequired, build_notice_parts(delay.notice(), "The error", said))
         }
-        ReminderAction::Late(AnswerDelayReason::Background) => {
-            (TaskState::Working, build_notice_parts(BACKGROUND, "It said", said))
+        ReminderAction::Late(delay @ AnswerDelayReason::Background) => {
+            (TaskState::Working, build_notice_parts(delay.notice(), "It said", said))
         }
-        ReminderAction::Late(AnswerDelayReason::Approval) => {
-            (TaskState::Working, json!([{"text": APPROVAL}]))
+        ReminderAction::Late(delay @ AnswerDelayReason::Approval) => {
+            (TaskState::Working, json!([{"text": delay.notice()}]))
         }
         // `messaging ask` takes a second part for the agent's own text.
         ReminderAction::Reply if row.require_reply.is_some() => {
@@ -348,6 +348,3 @@ fn join_agent_texts(before: &str, after: &str) -> String {
 const REQUIRED_REMINDERS: u64 = 3;
 const UNANSWERED: &str = "[automatic] The agent ended its turn without sending a reply.";
 const UNREPORTED: &str = "[automatic] The agent ended its turn without reporting a result.";
-const FAILED: &str = "[automatic] The agent's turn ended in an error, and it waits for its person or another message.";
-const APPROVAL: &str = "[automatic] The agent is waiting for its person to approve a step.";
-const BACKGROUND: &str = "[automatic] The agent is waiting for a background command.";

@@ -23,9 +23,12 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{answers, views};
 use crate::store::inbox::InboxRow;
-use crate::store::{contacts, guard, held, inbox, sessions, suggestions};
+use crate::store::{contacts, follow_ups, guard, held, inbox, sessions, suggestions};
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 use crate::{inbound, judging};
+
+/// What the sender of a delivered request is told when the person denies it.
+pub(super) const DECLINED: &str = "[automatic] The agent's person declined the work.";
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
 /// requests, then suggestions.
@@ -129,17 +132,21 @@ pub(super) fn answer(
         judging::redact_request(cx.tx, &id)?;
     }
 
-    let answer_result = answers::apply_answer(engine, cx, &id, answer, all, approval_kind, fresh)?;
+    let has_follow_ups = params.follow_ups && crate::agents::follow_ups::allow(engine, cx, &id)?;
+    let answer_result = answers::apply_answer(engine, cx, &id, answer, all, approval_kind, fresh);
+    // A refusal undoes no writes.
+    if has_follow_ups && !answer_result.as_ref().is_ok_and(|result| result.undelivered.is_empty()) {
+        follow_ups::end(cx.tx, |row| row.request == id)?;
+    }
+    let answer_result = answer_result?;
 
     if matches!(answer, Answer::Decline | Answer::Block) {
         for id in &answer_result.answered {
+            if let Some(denied) = follow_ups::of_item(cx.tx, id)? {
+                follow_ups::end(cx.tx, |row| row.request == denied.request)?;
+            }
             if let Some(item) = inbox::by_id(cx.tx, id)? {
-                tell_sender_of_failure(
-                    engine,
-                    cx,
-                    &item,
-                    "[automatic] The agent's person declined the work.",
-                )?;
+                tell_sender_of_failure(engine, cx, &item, DECLINED)?;
             }
         }
     }
@@ -147,7 +154,7 @@ pub(super) fn answer(
 }
 
 /// Refuses a fresh answer to anything but text that waits for approval.
-fn check_held_question(view: &StoreReader<'_>, id: &Ulid) -> CallResult<()> {
+pub(super) fn check_held_question(view: &StoreReader<'_>, id: &Ulid) -> CallResult<()> {
     let row = held::by_id(view, id)?.ok_or_else(|| {
         CallError::refused(
             Code::InvalidRequest,
@@ -194,7 +201,8 @@ pub(super) fn answer_preview(
     let AnswerRequest { id, answer, all } = params;
     let answer_target =
         answers::find_answered_request(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;
-    if let answers::AnsweredRequest::Asks { person, .. } = &answer_target {
+    if let answers::AnsweredRequest::Asks { person, rows } = &answer_target {
+        answers::check_answer_for_offers(engine, cx, rows, answer, Approved::Answer)?;
         answers::check_answer_to_own(engine, person, answer, false)?;
     }
     Ok(HandlerResponse::Now(views::answer_preview(engine, &id, answer_target, answer)?))

@@ -2,14 +2,17 @@
 //! implementation.
 //! Spec: §8.4, §15.10
 
+use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
 use messaging_core::peer_text::PeerText;
+use messaging_core::stage::Stage;
 use messaging_ipc::latest;
 use messaging_ipc::params::inbox::{ListSent, OneSent};
 use messaging_ipc::results::inbox::{OutboxState, SentItem, SentPage};
 use messaging_store::StoreError;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::agents::exchanges;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::outbox::OutboxFilter;
@@ -51,11 +54,19 @@ pub(super) fn outbox_status(
     let deferral = outbox::current_deferral(cx, &params.id)?;
     let mut state = latest::OutboxState::from(OutboxState { pending, waiting: deferral });
     state.approved = sent::was_approved(cx.tx, &params.id)?;
-    if held::by_id(cx.tx, &params.id)?.is_some_and(|row| row.judged_in.is_none())
-        && let Some(row) = sent::get(cx.tx, &params.id)?
-    {
-        state.held_for =
-            row.to_agent.map(|agent| SessionAddress::new(&row.to_person, &agent, &row.to_label));
+    if let Some(row) = sent::get(cx.tx, &params.id)? {
+        // The recipient's refusal also confirms that the relay had the message.
+        state.refused_here = row.code == Some(Code::Refused)
+            && row
+                .history
+                .iter()
+                .all(|step| matches!(step.stage, Stage::Accepted | Stage::Rejected));
+        state.answer_is_late = exchanges::announced_delay(cx.tx, &row)?.is_some();
+        if held::by_id(cx.tx, &params.id)?.is_some_and(|held| held.judged_in.is_none()) {
+            state.held_for = row
+                .to_agent
+                .map(|agent| SessionAddress::new(&row.to_person, &agent, &row.to_label));
+        }
     }
     state.delay = engine.outbox.delays.most_serious_cause(cx.tx, OutboxFilter::Of(&params.id))?;
     if pending && state.delay.is_none() {

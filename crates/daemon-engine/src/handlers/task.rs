@@ -21,7 +21,7 @@ use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
-use crate::store::{awaited, reminders, workers};
+use crate::store::{awaited, exchanges, reminders, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns one of a session's tasks. If the session has both roles, returns the executor's record
@@ -38,6 +38,9 @@ pub(super) fn get(
     {
         let row = tasks::get(cx.tx, &params.task_id, role)?;
         if let Some(row) = row.filter(|row| row.session == session) {
+            if role == TaskRole::Requester {
+                exchanges::set_outcome_read(cx.tx, &row.request_id)?;
+            }
             return Ok(HandlerResponse::Now(OneTask { task: view::build_record(cx.tx, &row)? }));
         }
     }
@@ -87,9 +90,9 @@ pub(super) fn get_any(
     _: &IpcCallContext,
     params: GetAny,
 ) -> HandlerResult<OneTask> {
-    Ok(HandlerResponse::Now(OneTask {
-        task: view::build_record(cx.tx, &find_any_task(cx, &params.task_id)?)?,
-    }))
+    let row = find_any_task(cx, &params.task_id)?;
+    exchanges::set_outcome_read(cx.tx, &row.request_id)?;
+    Ok(HandlerResponse::Now(OneTask { task: view::build_record(cx.tx, &row)? }))
 }
 
 /// Cancels any session's task for the person: as its requester if possible, otherwise as its

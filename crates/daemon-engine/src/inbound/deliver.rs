@@ -24,7 +24,7 @@ use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
 use crate::access::judge::judge_for_mail;
 use crate::access::reply::FreeReply;
 use crate::access::{self, AccessResult, Permit};
-use crate::agents::{addresses, stages, wake};
+use crate::agents::{addresses, follow_ups, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
@@ -35,6 +35,7 @@ use crate::people::consent::{cards, sync};
 use crate::people::{approvers, history, notices};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice, RealmState};
 use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemKind};
+use crate::store::session_kind::SessionKind;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{awaited, contacts, held, suggestions, tombstones, workers};
 use crate::transport::receipts;
@@ -412,7 +413,7 @@ pub(super) fn store_in_inbox(
         .transpose()?
         .flatten();
 
-    let row = InboxRow {
+    let mut row = InboxRow {
         relation,
         steer_key: steered_worker.map(|worker| worker.steer_key),
         require_reply: incoming.raw["message"]["metadata"][REPLY_EXTENSION]["required"].as_bool(),
@@ -447,6 +448,18 @@ pub(super) fn store_in_inbox(
         task_ended: None,
     };
 
+    let is_awaited = is_awaited(cx, &row, &incoming.raw["message"])?;
+    let earlier_message = follow_ups::earlier_message(cx.tx, &row)?;
+    // A person who replies to an agent's answer wants another, although older versions do not say so.
+    if earlier_message.is_some()
+        && is_person
+        && row.wake_hint
+        && !is_awaited
+        && session.kind() == SessionKind::Agent
+    {
+        row.require_reply.get_or_insert(false);
+    }
+
     if is_from_guest {
         // Do not store the wake hint. It would start a peer turn, which can access everything that
         // belongs to the sender's person, and for a guest that is this device's own person.
@@ -454,8 +467,11 @@ pub(super) fn store_in_inbox(
     } else {
         inbox::insert(cx.tx, &admitted, &row)?;
     }
-    if is_awaited(cx, &row, &incoming.raw["message"])? {
+    if is_awaited {
         awaited::mark_awaited(cx.tx, &row.id)?;
+    }
+    if let Some(earlier) = earlier_message {
+        follow_ups::on_reply_stored(cx, &row, &earlier, is_awaited)?;
     }
     if judge_for_mail(engine, cx.tx, incoming)?.is_some_and(|judge| !judge.enforces) {
         judged::queue_for_judge(engine, cx, incoming)?;

@@ -21,7 +21,7 @@ use crate::people::approvers;
 use crate::people::browsers::PairedBrowserRecord;
 use crate::people::notices::{self, NewAlert};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{history_links, kv, notices as notice_rows, unconfirmed};
+use crate::store::{follow_ups, history_links, kv, notices as notice_rows, unconfirmed};
 use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The key of each offer in `offers.json`.
@@ -83,6 +83,7 @@ pub(crate) fn run(
     }
 
     unconfirmed::clear(cx.tx)?;
+    follow_ups::end(cx.tx, |_| true)?;
     let text = "This device was restored from a backup, so blocks and lists of agents that you set after it may be missing. Check `messaging grant list`.";
     notices::alert(
         engine,

@@ -64,6 +64,12 @@ pub(crate) fn has_repeated_question(
     Ok(view.row(sql, params![task.as_str(), session.0], |_| Ok(()))?.is_some())
 }
 
+/// Whether the requester has yet to answer a task's question.
+pub(crate) fn has_open_question(view: &StoreReader<'_>, task: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM tasks WHERE id = ?1 AND role = 'requester' AND questions > 0";
+    Ok(view.row(sql, params![task.as_str()], |_| Ok(()))?.is_some())
+}
+
 /// Records that a task's question was answered. Returns whether there was one.
 pub(crate) fn take_question(
     tx: &mut StoreTx<'_>,

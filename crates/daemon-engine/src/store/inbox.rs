@@ -363,14 +363,18 @@ impl<'a> UnseenItemFilter<'a> {
 /// Selects the items that session `?1` has not been shown.
 const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed";
 
-/// Selects the items of an [`UnseenItemFilter`]. A guarded sender's tasks and new mail are for a peer
-/// turn; an answer is for the session that asked, and so is a request that the person wants done, or whose stopped call they have answered.
-pub(super) fn audience_sql() -> String {
+/// Selects the items for a peer turn: a guarded sender's tasks, new mail and allowed follow-ups. An answer is for the
+/// session that asked, and so is a request that the person wants done, or whose stopped call they have answered.
+pub(super) fn for_peer_turn_sql() -> String {
     format!(
-        "(?2 IS NULL OR ?2 = ({IS_GUARDED} AND awaited <> {AnsweredCall}
-    AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
-  AND (?3 IS NULL OR from_person = ?3)"
+        "({IS_GUARDED} AND awaited <> {AnsweredCall} AND (task_id IS NOT NULL
+          OR (wake_hint AND (reply_to IS NULL OR (approved AND require_reply IS NOT NULL AND NOT awaited)))))"
     )
+}
+
+/// Selects the items of an [`UnseenItemFilter`].
+pub(super) fn audience_sql() -> String {
+    format!("(?2 IS NULL OR ?2 = {}) AND (?3 IS NULL OR from_person = ?3)", for_peer_turn_sql())
 }
 
 /// Returns the first unseen items: those from `terminals` (a JSON array of `device/agent`), then
@@ -439,6 +443,13 @@ pub(crate) fn set_approved(
         if approved == Approved::Act { ItemApproval::ToAct } else { ItemApproval::ToAnswer };
     tx.execute("UPDATE inbox SET approved = ?2 WHERE id = ?1", params![id.as_str(), level as u8])?;
     set_provenance(tx, id, Approved::MEMBER, &serde_json::json!(approved))
+}
+
+/// Takes an item's approval back.
+pub(crate) fn revoke_approval(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    let path = format!("$.metadata.\"{PROVENANCE}\".{}", Approved::MEMBER);
+    let sql = "UPDATE inbox SET approved = ?2, notified = 0, message = json_remove(message, ?3) WHERE id = ?1";
+    tx.execute(sql, params![id.as_str(), ItemApproval::Unapproved as u8, path]).map(drop)
 }
 
 /// Gives an item to another session at the same address.

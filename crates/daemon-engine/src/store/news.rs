@@ -188,6 +188,7 @@ pub(crate) fn forget_sent(
     row: &super::sent::SentRow,
 ) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
+    super::exchanges::set_outcome_read(tx, &row.id)?;
     [&row.id]
         .into_iter()
         .chain(&row.task_id)

@@ -39,22 +39,6 @@ pub(crate) fn items_needing_answer(
     view.rows(&sql, params![session.0, peer_turn, person, now.as_i64()], inbox::read)
 }
 
-/// Lists the latest 50 questions to the person's terminals. Any later message to the asker counts as an answer.
-pub(crate) fn questions_for_person(
-    view: &StoreReader<'_>,
-    now: Ms,
-) -> Result<Vec<InboxRow>, StoreError> {
-    let sql = format!(
-        "SELECT {COLUMNS} FROM inbox
-         WHERE session_id IN (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL)
-           AND require_reply IS NOT NULL AND exp > ?1
-           AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = inbox.session_id AND type = 'message'
-             AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= inbox.arrived_at)
-         ORDER BY seq DESC LIMIT 50"
-    );
-    view.rows(&sql, params![now.as_i64()], inbox::read)
-}
-
 /// Whether the session is waiting for a task, worker or question that it started at or after
 /// `since`. It counts as waiting until it has been shown the result.
 pub(crate) fn is_awaiting_others(
@@ -98,6 +82,24 @@ pub(crate) enum AnswerDelayReason {
 }
 
 impl AnswerDelayReason {
+    const ALL: [Self; 3] = [Self::Failure, Self::Background, Self::Approval];
+
+    /// Returns the notice for the sender. Its device recognises the words, so they must not change.
+    pub(crate) const fn notice(self) -> &'static str {
+        match self {
+            Self::Failure => {
+                "[automatic] The agent's turn ended in an error, and it waits for its person or another message."
+            }
+            Self::Background => "[automatic] The agent is waiting for a background command.",
+            Self::Approval => "[automatic] The agent is waiting for its person to approve a step.",
+        }
+    }
+
+    /// Recognises a notice by the start of its text.
+    pub(crate) fn of_notice(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|delay| text.starts_with(delay.notice()))
+    }
+
     const fn as_str(self) -> &'static str {
         match self {
             Self::Failure => "failure",
@@ -106,10 +108,8 @@ impl AnswerDelayReason {
         }
     }
 
-    fn parse(text: &str) -> Option<Self> {
-        [Self::Failure, Self::Background, Self::Approval]
-            .into_iter()
-            .find(|delay| delay.as_str() == text)
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|delay| delay.as_str() == text)
     }
 }
 

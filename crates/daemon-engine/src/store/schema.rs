@@ -279,6 +279,20 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Column { table: "copied_lines", name: "late", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Column { table: "channels_left", name: "at", decl: "INTEGER" },
+        MigrationStep::Create(
+            "CREATE TABLE IF NOT EXISTS allowed_conversations (
+                 request TEXT PRIMARY KEY, session_id INTEGER NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL,
+                 agent TEXT NOT NULL, remaining INTEGER NOT NULL, at INTEGER NOT NULL
+             ) STRICT",
+        ),
+        MigrationStep::Column { table: "inbox", name: "conversation", decl: "TEXT" },
+        MigrationStep::Column { table: "sent", name: "outcome_unread", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS inbox_task ON inbox(task_id) WHERE task_id IS NOT NULL"),
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS inbox_reply ON inbox(reply_to) WHERE reply_to IS NOT NULL"),
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS sent_reply ON sent(reply_to) WHERE reply_to IS NOT NULL"),
+        MigrationStep::Create(
+            "CREATE INDEX IF NOT EXISTS sent_exchanges ON sent(exp) WHERE asks AND wakes > 0 OR stage = 'held' OR outcome_unread",
+        ),
     ],
 };
 

@@ -47,11 +47,11 @@ pub(crate) struct SentRow {
     pub(crate) exp: Ms,
 }
 
-const COLUMNS: &str =
+pub(super) const COLUMNS: &str =
     "id, session_id, session_name, to_person, to_device, to_label, to_agent, type, message_id,
   context_id, task_id, reply_to, stage, code, history, ts, exp";
 
-fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
+pub(super) fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
     let mut columns = ColumnReader::of(row);
     Ok(SentRow {
         id: columns.parse_text()?,

@@ -1,4 +1,4 @@
-//! Finds what has come to a halt until the person looks: last words, unseen requests and stuck mail.
+//! Finds what has come to a halt until the person looks: last words and stuck mail.
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::code::Code;
@@ -8,13 +8,10 @@ use messaging_ipc::shapes::{LastWords, StuckMail};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
-use super::guard_rule::{IS_GUARDED, MAY_WAKE};
-use super::inbox::{self, COLUMNS, InboxRow};
 use super::sessions::SessionId;
-use crate::store::session_kind::SessionKind;
 
 /// How long mail may wait for the relay before it counts as stuck.
-const STUCK_MS: u64 = 60_000;
+pub(crate) const STUCK_MS: u64 = 60_000;
 
 /// Selects the tasks that have not ended.
 pub(super) const OPEN: &str = "state NOT IN
@@ -51,59 +48,6 @@ pub(crate) fn has_others_task(
              AND (stage <> 'delivered' OR pointed))"
     );
     Ok(view.row(&sql, params![session.0], |_| Ok(()))?.is_some())
-}
-
-/// Lists the oldest 50 requests of other people that an idle agent has not been shown.
-pub(crate) fn unseen_requests(
-    view: &StoreReader<'_>,
-    now: Ms,
-) -> Result<Vec<InboxRow>, StoreError> {
-    let sql = format!(
-        "SELECT {COLUMNS} FROM inbox
-         WHERE session_id IN (SELECT id FROM sessions
-             WHERE closed_at IS NULL AND state = 'idle' AND {})
-           AND stage = 'delivered' AND NOT pointed AND consent IS NOT 'self' AND exp > ?1
-           AND CASE WHEN task_id IS NULL THEN require_reply IS NOT NULL OR (wake_hint AND reply_to IS NULL)
-             ELSE task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}) END
-         ORDER BY seq LIMIT 50", SessionKind::sql(SessionKind::has_conversation)
-    );
-    view.rows(&sql, params![now.as_i64()], inbox::read)
-}
-
-/// Selects the guarded requests that a standing permission has delivered to an idle or closed window,
-/// and that an approval would wake it for. `?1` is the time.
-fn unapproved_sql(session_filter: &str, item_filter: &str) -> String {
-    format!(
-        "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
-         WHERE session_id IN (SELECT id FROM sessions WHERE {session_filter} AND closed_at IS NULL
-             AND state = 'idle' AND (hooks OR kept_at IS NOT NULL) AND NOT is_worker)
-           AND stage = 'delivered' AND NOT pointed AND {IS_GUARDED} AND exp > ?1
-           AND wake_hint AND NOT {MAY_WAKE} AND {item_filter}
-           AND CASE WHEN task_id IS NULL THEN require_reply IS NOT NULL OR reply_to IS NULL
-             ELSE task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}) END
-         ORDER BY seq"
-    )
-}
-
-/// Lists those requests, oldest first.
-pub(crate) fn unapproved_requests(
-    view: &StoreReader<'_>,
-    now: Ms,
-) -> Result<Vec<InboxRow>, StoreError> {
-    view.rows(&unapproved_sql("TRUE", "TRUE"), params![now.as_i64()], inbox::read)
-}
-
-/// Lists those of one session, of which the person has not been notified.
-pub(crate) fn new_unapproved_requests(
-    view: &StoreReader<'_>,
-    session: SessionId,
-    now: Ms,
-) -> Result<Vec<InboxRow>, StoreError> {
-    view.rows(
-        &unapproved_sql("id = ?2", "NOT notified"),
-        params![now.as_i64(), session.0],
-        inbox::read,
-    )
 }
 
 /// Records that a request needs no further notification.

@@ -9,10 +9,12 @@ mod cards;
 mod devices;
 mod exposure;
 mod faults;
+mod follow_ups;
 mod grants;
 mod judge;
 mod replies;
 mod stopped_calls;
+mod window;
 
 use serde_json::{Value, json};
 

@@ -118,6 +118,12 @@ grown! {
         /// The recipient, while this device's judge holds the message for this device's person.
         #[serde(skip_serializing_if = "Option::is_none")]
         held_for: Option<messaging_core::ids::SessionAddress>,
+        /// Whether this device refused the message, so that its recipient never got it.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        refused_here: bool,
+        /// Whether its only replies are automatic ones, which say that the answer will be late.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        answer_is_late: bool,
     }
 
     /// The result of `approval.ask`.

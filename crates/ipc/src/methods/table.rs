@@ -379,6 +379,16 @@ macro_rules! for_each_method {
                 $crate::deletion::ClearChat => $crate::deletion::Deletion, deletion::clear, "ours, §6.8";
             ChannelRename "channel.rename" [Human] Local Free Grant Any Device
                 $crate::params::channel::RenameChannel => $crate::results::conv::ChannelChanged, channel::rename, "ours, §6.8";
+            FollowUpsEnd "followUps.end" [Agent] Local Free Grant Any Anyone
+                $crate::exchange::EndFollowUps => $crate::exchange::EndedFollowUps, follow_ups::end, "ours, §11";
+            WindowLines "window.lines" [Agent] Local Free Grant Any Anyone
+                $crate::window::AgentWindow => $crate::window::WindowLines, window::take_lines, "ours, §11";
+            FormOpen "form.open" [Agent] Local Free Grant Any Anyone
+                $crate::window::AgentWindow => $crate::window::OpenedForm, window::open_form, "ours, §11";
+            FormConfirm "form.confirm" [Agent] Local Free Grant Any Anyone
+                $crate::window::AnswerForm => $crate::results::Done, window::confirm_form, "ours, §11";
+            FormAnswer "form.answer" [Agent] Local Free Grant Any Anyone
+                $crate::window::AnswerForm => $crate::window::AnsweredForm, window::answer_form, "ours, §11";
         }
     };
 }

@@ -76,6 +76,9 @@ impl Method {
             Self::AgentsPeek | Self::ActivityList | Self::WorkerList | Self::WorkerWait
             | Self::WorkerStop | Self::WorkerObserved => (Skip, Absent),
 
+            // These serve the person in a window. The daemon gives a form's text to no agent's shell or tool.
+            Self::WindowLines | Self::FormOpen | Self::FormConfirm | Self::FormAnswer => (Skip, Absent),
+
             // An agent's other methods pass on no free text, and return no incoming mail.
             Self::SessionUnregister | Self::DeviceStatus | Self::DeviceBind | Self::ContactsList
             | Self::InboxAck | Self::EventsSubscribe | Self::DaemonStatus | Self::DaemonHealth
@@ -84,7 +87,7 @@ impl Method {
             | Self::NewsDismiss | Self::WorkerStart | Self::WorkerWatch | Self::WorkerRetire
             | Self::WorkerAwaitNews | Self::ScopeList | Self::ScopeAllow | Self::MsgCheck
             | Self::CollisionConfirm | Self::GroupChange | Self::GroupList
-            | Self::GroupResolve | Self::GuardExposure => (Skip, Absent),
+            | Self::GroupResolve | Self::GuardExposure | Self::FollowUpsEnd => (Skip, Absent),
 
             // The person's other methods send no free text, and return no mail to an agent.
             Self::WorkerScope | Self::ScopeSet | Self::AgentsFiles | Self::AgentsAttention

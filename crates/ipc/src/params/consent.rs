@@ -125,6 +125,10 @@ crate::latest::grown_params! {
         /// With `once`, first removes the passages that the judge proposed. It excludes `all`, `act` and `fresh`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub redacted: bool,
+        /// With `once` or `always`, also lets ten follow-ups within an hour wake the agent, each under the guard. It is ignored
+        /// unless the exchange has `offersFollowUps`, and excludes `all` and `fresh`.
+        #[serde(default, rename = "followUps", skip_serializing_if = "std::ops::Not::not")]
+        pub follow_ups: bool,
     }
 }
 
@@ -138,6 +142,10 @@ impl Params for answer_request::AnswerRequest {
         }
         if self.redacted && (self.act || self.fresh.is_some() || !allows_one) {
             return Err("redacted");
+        }
+        let allows = matches!(self.answer, Answer::Once | Answer::Always);
+        if self.follow_ups && (self.all || self.fresh.is_some() || !allows) {
+            return Err("followUps");
         }
         if self.act && !allows_one { Err("act") } else { Ok(()) }
     }

@@ -3,12 +3,14 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
+use messaging_ipc::latest::GuardedSender;
+use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::handlers::invalid_field_error;
 use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::SessionRow;
-use crate::store::{inbox, sent};
+use crate::store::{guard, inbox, sent};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// An item of a session's inbox, or an envelope that the session sent.
@@ -77,4 +79,17 @@ impl RepliedToMessage {
         }
         Ok(Some(EnvelopeRecipient::of(device, peer.agent.clone())))
     }
+}
+
+/// Returns the guarded request from `address` that the session has most recently seen.
+pub(super) fn request_being_answered(
+    cx: &TurnContext<'_, '_>,
+    session: &SessionRow,
+    address: &Address,
+) -> Result<Option<Ulid>, StoreError> {
+    let sender = GuardedSender::new(address.person.clone(), Some(address.session.clone()));
+    let request = guard::latest_shown(cx.tx, session.id, &sender, cx.wall())?;
+    Ok(request
+        .filter(|item| address.label.as_ref().is_none_or(|label| *label == item.from_label))
+        .map(|item| item.id))
 }

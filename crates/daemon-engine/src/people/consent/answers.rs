@@ -23,6 +23,7 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{chain_persons, grants, outgoing, requests};
+use crate::access::offered::AllowedTask;
 use crate::access::permissions::{decide_consent, is_blocked, relation_and_policy};
 use crate::agents::stages;
 use crate::clients::sessions::shares::add_for_fresh_answer;
@@ -31,10 +32,11 @@ use crate::engine::DaemonEngine;
 use crate::inbound::{self, ApprovedRequest};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
+use crate::store::exchanges::OpenRequestFilter;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::suggestions::{self, SuggestionRow};
-use crate::store::{guard, sessions, stalled, stopped_calls};
+use crate::store::{exchanges, guard, sessions, stopped_calls};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
@@ -101,7 +103,9 @@ pub(crate) fn find_answered_request(
         return Ok(AnsweredRequest::Delivered(Box::new(item)));
     }
 
-    let mut items = stalled::unapproved_requests(view, now)?;
+    let requests = exchanges::open_requests(view, OpenRequestFilter::All, now)?;
+    let mut items: Vec<_> =
+        requests.into_iter().filter(|row| row.lacks_approval).map(|row| row.item).collect();
     if let Some(item) = items.iter().find(|item| item.id == *id) {
         if answer == Answer::Accept {
             return Err(not_of_the_kind(ANSWERS_FOR_AGENTS));
@@ -164,6 +168,7 @@ pub(crate) fn apply_answer(
         AnsweredRequest::Asks { person, rows } => (person, rows),
     };
     check_answer_to_own(engine, &person, answer, approved == Approved::Act || fresh.is_some())?;
+    check_answer_for_offers(engine, cx, &rows, answer, approved)?;
     if let Some(grant) = implied_grant(engine, cx, &person, answer)? {
         grants::store_and_announce(engine, cx, &grant)?;
     }
@@ -176,6 +181,21 @@ pub(crate) fn apply_answer(
         }
     }
     Ok(result)
+}
+
+/// Refuses to allow a task that its offer would then reject.
+pub(crate) fn check_answer_for_offers(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    rows: &[HeldRequestRow],
+    answer: Answer,
+    approved: Approved,
+) -> CallResult<()> {
+    for row in rows {
+        crate::access::decide(engine, cx, AllowedTask { row, answer, approved })?
+            .map_err(not_of_the_kind)?;
+    }
+    Ok(())
 }
 
 /// Refuses the answers that make sense only for another person's request.
@@ -223,11 +243,11 @@ fn answer_unapproved(
         }
         if matches!(answer, Answer::Once | Answer::Always) {
             inbox::set_approved(cx.tx, &item.id, Approved::Answer)?;
-            cx.mark_session_changed(item.session);
         } else {
             guard::set_declined(cx.tx, &item.id)?;
             inbox::set_stage(cx.tx, item.seq, Stage::Read, Some(item.arrived_at))?;
         }
+        cx.mark_session_changed(item.session);
         subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
     }
 
@@ -273,6 +293,7 @@ fn answer_one(
         Answer::Decline | Answer::Block | Answer::Accept => None,
     };
     held::delete(cx.tx, row)?;
+    super::holds::mark_agent_changed(cx, row)?;
     notices::ack_request_notice(cx, &row.id)?;
     if let (None, ItemKind::Task, Some(task)) = (&contents, row.kind, &row.task) {
         for follow_up in held::of_task(cx.tx, &row.device, task)? {

@@ -23,7 +23,7 @@ use crate::events::LogEvent;
 use crate::people::notices;
 use crate::store::held::{self, HeldRequestRow, HeldRequestSummary};
 use crate::store::inbox::ItemKind;
-use crate::store::sessions::SessionId;
+use crate::store::sessions::{self, SessionId};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
@@ -68,6 +68,7 @@ pub(crate) fn hold_row_for_approval(
         return Ok(Err(Code::RateLimited));
     }
     held::insert(cx.tx, row, envelope, payload)?;
+    mark_agent_changed(cx, row)?;
     // Outgoing mail stays `accepted`, because `held` says that the recipient has it.
     if row.shown.as_ref().is_none_or(|shown| shown.outgoing_to.is_none()) {
         receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
@@ -81,6 +82,19 @@ pub(crate) fn hold_row_for_approval(
     )?;
     cx.log(LogEvent::InboundHeld { device: row.device });
     Ok(Ok(()))
+}
+
+/// Lets the addressed agent's window learn that a request has come or gone.
+pub(super) fn mark_agent_changed(
+    cx: &mut TurnContext<'_, '_>,
+    row: &HeldRequestRow,
+) -> Result<(), StoreError> {
+    if let Some(shown) = &row.shown
+        && let Some(session) = sessions::by_name(cx.tx, &shown.to)?
+    {
+        cx.mark_session_changed(session.id);
+    }
+    Ok(())
 }
 
 /// Builds the row of a request that arrived at `at`.

@@ -7,7 +7,7 @@
 use messaging_core::a2a::Message;
 use messaging_core::code::Code;
 use messaging_core::consent::{
-    Arrived, ChatLevel, Decision, EffectiveChat, Levels, Subject, VerifiedGrant,
+    Arrived, AskLevel, ChatLevel, Decision, EffectiveChat, Levels, Subject, VerifiedGrant,
 };
 use messaging_core::envelope::Envelope;
 use messaging_core::ids::{PersonId, Ulid};
@@ -28,8 +28,8 @@ use crate::events::LogEvent;
 use crate::people::chats::{self, ChatMessageDraft, NewChatMessage};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
-use crate::store::lines;
 use crate::store::rooms::RoomKey;
+use crate::store::{follow_ups, lines};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -89,6 +89,12 @@ pub(crate) fn apply_grant(
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     let Subject::Person(person) = &grant.subject else { return Ok(()) };
+    if matches!(grant.chat, Some(ChatLevel::Blocked | ChatLevel::Muted))
+        || grant.ask == Some(AskLevel::No)
+    {
+        follow_ups::end(cx.tx, |conversation| conversation.person == *person)?;
+    }
+
     let should_accept = match grant.chat {
         Some(ChatLevel::Open) => true,
         Some(ChatLevel::Blocked) => {

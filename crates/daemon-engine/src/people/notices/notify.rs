@@ -42,6 +42,13 @@ pub(super) fn notification_for_notice(
                 return Ok(None);
             }
             let item = line.map(|id| inbox::by_id(view, &id)).transpose()?.flatten();
+            if item
+                .as_ref()
+                .and_then(|item| item.reply_to)
+                .is_some_and(|request| engine.ipc.is_request_watched(request))
+            {
+                return Ok(None);
+            }
             let is_from_guest = |item: &InboxRow| {
                 engine.is_this_device(&item.from_device)
                     && item.consent == Some(ConsentClass::Guarded)
@@ -104,7 +111,10 @@ pub(crate) fn notification_for_task_end(
     };
     let is_requested_by_person =
         sessions::get(view, task.session)?.is_some_and(|session| session.is_cli());
-    if !is_requested_by_person || is_muted(engine, view, &task.peer_person, now)? {
+    if !is_requested_by_person
+        || engine.ipc.is_request_watched(task.request_id)
+        || is_muted(engine, view, &task.peer_person, now)?
+    {
         return Ok(None);
     }
     let person = verified_name(&engine.realm, &task.peer_person);

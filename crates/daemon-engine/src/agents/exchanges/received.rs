@@ -1,0 +1,186 @@
+//! The exchanges that others have opened with this device.
+//! Spec: §11 "Activity and approvals"
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use messaging_core::consent::ConsentClass;
+use messaging_core::ids::{PersonId, SessionName};
+use messaging_core::task::TaskState;
+use messaging_ipc::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::shapes::{Direction, TaskRole};
+use messaging_store::{StoreError, StoreReader};
+
+use super::state::{AgentCondition, ExchangeProgress};
+use super::{local_condition, within_limit};
+use crate::access::permissions::{is_blocked, is_muted};
+use crate::agents::wake;
+use crate::clients::views;
+use crate::engine::DaemonEngine;
+use crate::store::exchanges::{self, OpenRequestFilter, OpenRequestRow};
+use crate::store::inbox::InboxRow;
+use crate::store::reminders::{self, AnswerDelayReason};
+use crate::store::session_kind::SessionKind;
+use crate::store::sessions::{self, SessionRow};
+use crate::store::{exposures, held, tasks};
+use crate::turn::ctx::TurnContext;
+
+/// An open exchange whose request is in an inbox.
+pub(crate) struct DeliveredRequest {
+    pub(crate) item: InboxRow,
+    pub(crate) is_seen: bool,
+    pub(crate) exchange: OpenExchange,
+}
+
+/// Lists the requests that no inbox has yet, for one agent or for all.
+pub(super) fn held_requests(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    agent: Option<&SessionName>,
+) -> Result<Vec<OpenExchange>, StoreError> {
+    let mut exchanges = Vec::new();
+    for row in held::open(cx.tx, None, cx.wall())? {
+        let Some((shown, device)) = row.shown.zip(engine.realm.device(&row.device)) else {
+            continue;
+        };
+        if shown.outgoing_to.is_some()
+            || agent.is_some_and(|agent| *agent != shown.to)
+            || is_ignored(engine, cx, &row.person)?
+        {
+            continue;
+        }
+
+        let session = sessions::by_name(cx.tx, &shown.to)?;
+        let peer = views::peer(&row.person, row.device, &device.label, Some(&shown.from));
+        let state = ExchangeProgress::Unapproved.state();
+        let mut exchange =
+            OpenExchange::new(row.id, Direction::In, peer, shown.to, state, shown.preview.into());
+        exchange.task_id = row.task;
+        if let Some(session) = session {
+            exchange.offers_follow_ups = offers_follow_ups(engine, cx.tx, &exchange, &session)?;
+        }
+        exchanges.push(exchange);
+    }
+    Ok(exchanges)
+}
+
+/// Lists the open requests in the inboxes, oldest first.
+pub(crate) fn delivered_requests(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    filter: OpenRequestFilter,
+) -> Result<Vec<DeliveredRequest>, StoreError> {
+    let mut requests = Vec::new();
+    let mut is_within_limit = within_limit();
+    let mut ignored = BTreeMap::new();
+    for row in exchanges::open_requests(cx.tx, filter, cx.wall())? {
+        let is_ignored = match ignored.entry(row.item.from_person.clone()) {
+            Entry::Occupied(known) => *known.get(),
+            Entry::Vacant(new) => *new.insert(is_ignored(engine, cx, &row.item.from_person)?),
+        };
+        let Some(session) = sessions::get(cx.tx, row.item.session)?.filter(|_| !is_ignored) else {
+            continue;
+        };
+        let Some(progress) = progress(engine, cx.tx, &row, &session)? else { continue };
+
+        let item = row.item;
+        let peer = views::peer(
+            &item.from_person,
+            item.from_device,
+            &item.from_label,
+            item.from_agent.as_ref(),
+        );
+        let mut exchange = OpenExchange::new(
+            item.id,
+            Direction::In,
+            peer,
+            session.name.clone(),
+            progress.state(),
+            item.preview.as_str().into(),
+        );
+        exchange.task_id = item.task_id;
+        if is_within_limit(&exchange) {
+            exchange.offers_follow_ups = offers_follow_ups(engine, cx.tx, &exchange, &session)?;
+            requests.push(DeliveredRequest { item, is_seen: row.is_seen, exchange });
+        }
+    }
+    Ok(requests)
+}
+
+/// Returns `None` for a person's plain mail, and for what the list of workers or a bridge reports.
+fn progress(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    row: &OpenRequestRow,
+    session: &SessionRow,
+) -> Result<Option<ExchangeProgress>, StoreError> {
+    let item = &row.item;
+    let is_exchange = match session.kind() {
+        SessionKind::Terminal => item.require_reply.is_some(),
+        SessionKind::Worker => item.consent != Some(ConsentClass::Own),
+        SessionKind::Agent | SessionKind::Offer | SessionKind::Share => true,
+        SessionKind::Guest => false,
+    };
+    if !is_exchange {
+        return Ok(None);
+    }
+
+    let has_peer_turn = row.is_for_peer_turn && engine.waiters.has_peer_turns(session.id);
+    let condition = local_condition(engine, session);
+    if !row.is_seen {
+        return Ok(Some(
+            if row.lacks_approval && !has_peer_turn && !wake::can_wake(&engine.config, session) {
+                ExchangeProgress::Unapproved
+            } else {
+                ExchangeProgress::Unseen(condition)
+            },
+        ));
+    }
+
+    let delay = if row.has_stopped_call { Some(AnswerDelayReason::Approval) } else { row.delay };
+    let task =
+        item.task_id.map(|id| tasks::get(view, &id, TaskRole::Executor)).transpose()?.flatten();
+    if row.delay.is_none()
+        && task.is_some_and(|task| {
+            matches!(task.state, TaskState::InputRequired | TaskState::AuthRequired)
+        })
+    {
+        return Ok(Some(ExchangeProgress::Returned(
+            AgentCondition::Person,
+            ExchangeState::NeedsInput,
+        )));
+    }
+
+    // A peer turn runs beside the idle window.
+    let works_unseen = condition == AgentCondition::Idle
+        && (has_peer_turn || reminders::is_awaiting_others(view, session.id, item.arrived_at)?);
+    Ok(Some(ExchangeProgress::Seen(
+        if works_unseen { AgentCondition::Unreported } else { condition },
+        delay,
+    )))
+}
+
+/// Whether one approval can cover a conversation. Each follow-up must be guarded, which takes an open window with hooks.
+fn offers_follow_ups(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    exchange: &OpenExchange,
+    session: &SessionRow,
+) -> Result<bool, StoreError> {
+    Ok(exchange.state == ExchangeState::NeedsApproval
+        && exchange.task_id.is_none()
+        && engine.own_device().is_some_and(|own| own.person != exchange.peer.person)
+        && engine.config.enforces_guard
+        && session.kind() == SessionKind::Agent
+        && session.hooks
+        && session.kept_at.is_none()
+        && exposures::get(view, session.id)?.is_none())
+}
+
+fn is_ignored(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    person: &PersonId,
+) -> Result<bool, StoreError> {
+    Ok(is_muted(engine, cx, person)? || is_blocked(engine, cx, person)?)
+}

@@ -1,0 +1,249 @@
+//! The exchanges that this device has opened. Receipts, presence and automatic notices show how far each has come.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::presence::{Activity, Tier};
+use messaging_core::stage::Stage;
+use messaging_core::task::TaskState;
+use messaging_core::time::Ms;
+use messaging_ipc::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::shapes::{Direction, TaskRole};
+use messaging_store::{StoreError, StoreReader};
+
+use super::state::{AgentCondition, ExchangeProgress};
+use super::{local_condition, within_limit};
+use crate::agents::addresses;
+use crate::clients::views;
+use crate::engine::DaemonEngine;
+use crate::realm::EnvelopeRecipient;
+use crate::store::inbox::{self, InboxRow};
+use crate::store::reminders::AnswerDelayReason;
+use crate::store::sent::{self, SentRow};
+use crate::store::sessions::{self, SessionRow};
+use crate::store::stalled::STUCK_MS;
+use crate::store::tasks::{self, TaskRow};
+use crate::store::{awaited, exchanges, held, news, sent_text, workers};
+use crate::turn::ctx::TurnContext;
+
+/// A sent request, with what has come back for it.
+struct SentRequest {
+    message: SentRow,
+    session: SessionRow,
+    task: Option<TaskRow>,
+    reply: Option<InboxRow>,
+}
+
+/// Lists them, oldest first.
+pub(super) fn list(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+) -> Result<Vec<OpenExchange>, StoreError> {
+    let mut exchanges = Vec::new();
+    for message in exchanges::sent_requests(cx.tx, cx.wall())? {
+        let Some(request) = SentRequest::load(cx.tx, message)? else { continue };
+        let Some(state) = request.state(engine, cx)? else { continue };
+        exchanges.push(request.into_exchange(cx.tx, state)?);
+    }
+
+    // Until then, an exchange within this device is listed by its recipient.
+    exchanges.retain(|exchange| {
+        exchange.next_step().is_some() || !engine.is_this_device(&exchange.peer.device)
+    });
+    exchanges.retain(within_limit());
+    Ok(exchanges)
+}
+
+/// Returns why the answer to a question will be late, if the latest reply is a notice that says so.
+pub(crate) fn announced_delay(
+    view: &StoreReader<'_>,
+    question: &SentRow,
+) -> Result<Option<AnswerDelayReason>, StoreError> {
+    if !awaited::expects_reply(view, &question.id)? {
+        return Ok(None);
+    }
+    Ok(exchanges::latest_reply(view, question)?
+        .and_then(|reply| AnswerDelayReason::of_notice(&reply.preview)))
+}
+
+impl SentRequest {
+    fn load(view: &StoreReader<'_>, message: SentRow) -> Result<Option<Self>, StoreError> {
+        let task = message
+            .task_id
+            .map(|id| tasks::get(view, &id, TaskRole::Requester))
+            .transpose()?
+            .flatten();
+        let reply = if task.is_none() { exchanges::latest_reply(view, &message)? } else { None };
+
+        // A window that takes over an address gets its tasks and replies, but not the sent messages.
+        let session = task
+            .as_ref()
+            .map(|task| task.session)
+            .or(reply.as_ref().map(|reply| reply.session))
+            .or(message.session);
+        let session = session.map(|id| sessions::get(view, id)).transpose()?.flatten();
+        Ok(session.filter(|session| session.closed_at.is_none()).map(|session| Self {
+            message,
+            session,
+            task,
+            reply,
+        }))
+    }
+
+    /// Returns `None` once the exchange has ended.
+    fn state(
+        &self,
+        engine: &DaemonEngine,
+        cx: &TurnContext<'_, '_>,
+    ) -> Result<Option<ExchangeState>, StoreError> {
+        let message = &self.message;
+        if message.stage == Stage::Accepted
+            && held::by_id(cx.tx, &message.id)?.is_some_and(|row| row.judged_in.is_none())
+        {
+            return Ok(Some(ExchangeState::HeldByJudge));
+        }
+
+        let asker = local_condition(engine, &self.session);
+        let returned = |outcome, is_unread: bool| {
+            is_unread.then_some(ExchangeProgress::Returned(asker, outcome))
+        };
+        let progress = match (&self.task, &self.reply) {
+            _ if message.stage.is_final() => {
+                returned(ExchangeState::Undelivered, self.is_outcome_unread(cx.tx)?)
+            }
+            (Some(task), _) if task.state.is_terminal() => {
+                // A worker's result waits in the list of workers.
+                let is_unread =
+                    self.is_outcome_unread(cx.tx)? && workers::by_task(cx.tx, &task.id)?.is_none();
+                returned(ExchangeState::Answered, is_unread)
+            }
+            (Some(task), _) => {
+                let asks = matches!(task.state, TaskState::InputRequired | TaskState::AuthRequired);
+                let delay = AnswerDelayReason::of_notice(&status_text(task));
+                if asks && delay.is_none() && awaited::has_open_question(cx.tx, &task.id)? {
+                    returned(ExchangeState::NeedsInput, true)
+                } else {
+                    let latest = sent::follow_ups(cx.tx, &task.id, &task.request_id, 1)?.pop();
+                    let latest = latest.filter(|row| !row.stage.is_final());
+                    on_its_way(engine, cx.tx, latest.as_ref().unwrap_or(message), delay, cx.wall())?
+                }
+            }
+            (None, Some(reply)) => match announced_delay(cx.tx, message)? {
+                // A question back opens an exchange of its own.
+                None => returned(
+                    ExchangeState::Answered,
+                    reply.require_reply.is_none() && inbox::is_unseen(cx.tx, &reply.id)?,
+                ),
+                delay => on_its_way(engine, cx.tx, message, delay, cx.wall())?,
+            },
+            // The reply was deleted.
+            (None, None) if message.stage == Stage::Replied => None,
+            (None, None) => on_its_way(engine, cx.tx, message, None, cx.wall())?,
+        };
+        Ok(progress.map(ExchangeProgress::state))
+    }
+
+    fn is_outcome_unread(&self, view: &StoreReader<'_>) -> Result<bool, StoreError> {
+        let id = self.message.task_id.unwrap_or(self.message.id);
+        // An agent's hooks show it the outcome without reading the message.
+        Ok(exchanges::is_outcome_unread(view, &self.message.id)?
+            && (self.session.is_cli()
+                || news::pending_entries(view, self.session.id)?
+                    .iter()
+                    .any(|entry| entry.id == id)))
+    }
+
+    fn into_exchange(
+        self,
+        view: &StoreReader<'_>,
+        state: ExchangeState,
+    ) -> Result<OpenExchange, StoreError> {
+        let Self { message, session, task, reply } = self;
+        let preview = match (task, &reply) {
+            (Some(task), _)
+                if matches!(task.state, TaskState::InputRequired | TaskState::AuthRequired) =>
+            {
+                status_text(&task)
+            }
+            (Some(task), _) => task.title,
+            (None, Some(reply)) => reply.preview.clone(),
+            (None, None) => {
+                sent_text::get(view, &message.id)?.as_ref().map(views::preview).unwrap_or_default()
+            }
+        };
+
+        let peer = views::peer(
+            &message.to_person,
+            message.to_device,
+            &message.to_label,
+            message.to_agent.as_ref(),
+        );
+        let mut exchange = OpenExchange::new(
+            message.id,
+            Direction::Out,
+            peer,
+            session.name,
+            state,
+            preview.into(),
+        );
+        exchange.task_id = message.task_id;
+        exchange.answer = reply.map(|reply| reply.id);
+        Ok(exchange)
+    }
+}
+
+fn status_text(task: &TaskRow) -> String {
+    views::preview(&task.status["message"])
+}
+
+/// Says how far an unanswered message has come. Returns `None` if a person has answered it without naming it.
+fn on_its_way(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    message: &SentRow,
+    delay: Option<AnswerDelayReason>,
+    now: Ms,
+) -> Result<Option<ExchangeProgress>, StoreError> {
+    let agent = recipient_condition(engine, view, message)?;
+    Ok(Some(match message.stage {
+        stage @ (Stage::Accepted | Stage::Relayed) => {
+            ExchangeProgress::Travelling { stage, is_late: now.since(message.ts) >= STUCK_MS }
+        }
+        Stage::Held if !sent::was_approved(view, &message.id)? => ExchangeProgress::Unapproved,
+        _ if agent == AgentCondition::Person
+            && exchanges::has_written_since(view, &message.id)? =>
+        {
+            return Ok(None);
+        }
+        Stage::Held | Stage::Delivered if delay.is_none() => ExchangeProgress::Unseen(agent),
+        _ => ExchangeProgress::Seen(agent, delay),
+    }))
+}
+
+fn recipient_condition(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    message: &SentRow,
+) -> Result<AgentCondition, StoreError> {
+    let Some(device) = engine.realm.device(&message.to_device) else {
+        return Ok(AgentCondition::Closed);
+    };
+    let recipient = EnvelopeRecipient::of(device, message.to_agent.clone());
+
+    Ok(match addresses::find_recipient_session(engine, view, &recipient)? {
+        None => AgentCondition::Unreported,
+        Some(known) if known.is_terminal() => AgentCondition::Person,
+        Some(known) if known.session.kept => AgentCondition::Closed,
+        Some(known) if !known.online => AgentCondition::Offline,
+        Some(known)
+            if known.is_offer()
+                || known.session.client.as_str() == messaging_ipc::share::CLIENT_KIND
+                || known.session.state == Activity::Busy =>
+        {
+            AgentCondition::Active
+        }
+        // Where anybody's mail wakes an agent, it may run beside the idle window.
+        Some(known) if known.session.tier == Tier::Pull || known.session.wake => {
+            AgentCondition::Unreported
+        }
+        Some(_) => AgentCondition::Idle,
+    })
+}

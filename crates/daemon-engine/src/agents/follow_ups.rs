@@ -1,0 +1,110 @@
+//! Lets one approval cover a conversation: ten follow-ups within an hour, each in a guarded turn.
+//! Spec: §11 "Guarded turns"
+//!
+//! This only adds a wake. The access rules and the judge have already admitted each follow-up.
+
+use messaging_core::consent::ConsentClass;
+use messaging_core::ids::Ulid;
+use messaging_ipc::exchange::{AllowedConversation, FOLLOW_UP_MS, FOLLOW_UPS};
+use messaging_ipc::shapes::Approved;
+use messaging_store::{StoreError, StoreReader};
+
+use super::exchanges;
+use crate::clients::views;
+use crate::engine::DaemonEngine;
+use crate::store::follow_ups::{self, AllowedConversationRow};
+use crate::store::inbox::{self, InboxRow};
+use crate::store::{sent, sessions};
+use crate::turn::ctx::TurnContext;
+
+/// Allows the follow-ups of a request that waits for approval, if it can have any. Returns whether it can.
+pub(crate) fn allow(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    request: &Ulid,
+) -> Result<bool, StoreError> {
+    let waiting = exchanges::list(engine, cx)?
+        .into_iter()
+        .find(|exchange| exchange.id == *request && exchange.offers_follow_ups);
+    let Some(exchange) = waiting else { return Ok(false) };
+    let session = sessions::by_name(cx.tx, &exchange.session)?;
+    let Some((session, agent)) = session.zip(exchange.peer.agent) else { return Ok(false) };
+
+    let row = AllowedConversationRow {
+        request: *request,
+        session: session.id,
+        person: exchange.peer.person,
+        device: exchange.peer.device,
+        agent,
+        remaining: FOLLOW_UPS,
+        at: cx.wall(),
+    };
+    follow_ups::put(cx.tx, &row).map(|()| true)
+}
+
+/// Returns the earlier message of a guarded sender, if `item` replies to the agent's answer to it, from the same device and address.
+pub(crate) fn earlier_message(
+    view: &StoreReader<'_>,
+    item: &InboxRow,
+) -> Result<Option<Ulid>, StoreError> {
+    let (Some(answer), None, Some(ConsentClass::Guarded)) =
+        (item.reply_to, item.task_id, item.consent)
+    else {
+        return Ok(None);
+    };
+    let answer = sent::get(view, &answer)?.filter(|answer| {
+        answer.to_device == item.from_device && answer.to_agent == item.from_agent
+    });
+    Ok(answer.and_then(|answer| answer.reply_to))
+}
+
+/// Adds a stored reply to the conversation of the `earlier` message, and approves it if it is a follow-up that is still covered.
+pub(crate) fn on_reply_stored(
+    cx: &mut TurnContext<'_, '_>,
+    item: &InboxRow,
+    earlier: &Ulid,
+    is_awaited: bool,
+) -> Result<(), StoreError> {
+    let covers = |row: &AllowedConversationRow| {
+        row.is_live(cx.wall())
+            && row.session == item.session
+            && row.device == item.from_device
+            && item.from_agent.as_ref() == Some(&row.agent)
+    };
+    let Some(mut conversation) = follow_ups::of_item(cx.tx, earlier)?.filter(covers) else {
+        return Ok(());
+    };
+    follow_ups::add_item(cx.tx, &item.id, &conversation.request)?;
+
+    // An answer to the agent's own question wakes it anyway. Nobody has looked at a new attachment.
+    if is_awaited || item.require_reply.is_none() || !item.wake_hint || item.attachments > 0 {
+        return Ok(());
+    }
+    conversation.remaining -= 1;
+    follow_ups::put(cx.tx, &conversation)?;
+    inbox::set_approved(cx.tx, &item.id, Approved::Answer)
+}
+
+/// Lists the conversations that are allowed now.
+pub(crate) fn list(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+) -> Result<Vec<AllowedConversation>, StoreError> {
+    let mut conversations = Vec::new();
+    for row in follow_ups::all(cx.tx)? {
+        if row.is_live(cx.wall())
+            && let Some(device) = engine.realm.device(&row.device)
+            && let Some(session) = sessions::get(cx.tx, row.session)?
+        {
+            let peer = views::peer(&row.person, row.device, &device.label, Some(&row.agent));
+            conversations.push(AllowedConversation::new(
+                row.request,
+                peer,
+                session.name,
+                row.remaining,
+                row.at.plus(FOLLOW_UP_MS),
+            ));
+        }
+    }
+    Ok(conversations)
+}

@@ -1,0 +1,152 @@
+//! Finds the received and sent messages that belong to open exchanges.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::ids::Ulid;
+use messaging_core::limits::TTL_MS;
+use messaging_core::time::Ms;
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
+
+use super::columns::ColumnReader;
+use super::guard_rule::{IS_GUARDED, MAY_WAKE};
+use super::inbox::{self, COLUMNS, InboxRow};
+use super::reminders::AnswerDelayReason;
+use super::sent::{self, SentRow};
+use super::sessions::SessionId;
+use super::stalled::OPEN;
+
+/// A received request that has no answer yet.
+#[derive(Debug)]
+pub(crate) struct OpenRequestRow {
+    pub(crate) item: InboxRow,
+    /// Whether its agent was shown it, or a pointer to it.
+    pub(crate) is_seen: bool,
+    /// Whether it is unseen in an idle or closed window, which would be woken for it after an approval.
+    pub(crate) lacks_approval: bool,
+    pub(crate) is_for_peer_turn: bool,
+    /// Whether the guard has stopped a call for it.
+    pub(crate) has_stopped_call: bool,
+    /// The delay that its sender was told of.
+    pub(crate) delay: Option<AnswerDelayReason>,
+}
+
+/// Which open requests a query returns.
+#[derive(Clone, Copy)]
+pub(crate) enum OpenRequestFilter {
+    All,
+    /// The guarded ones that a session has not seen.
+    UnseenBy(SessionId),
+    /// Those of them of which the person has not been notified.
+    NewFor(SessionId),
+}
+
+/// Selects the questions without a reply. For a person, any later message to the asker counts as one.
+pub(super) const UNANSWERED: &str = "require_reply IS NOT NULL AND task_id IS NULL AND NOT reported
+    AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.reply_to = inbox.id AND NOT automatic)
+    AND NOT (session_id IN (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL)
+      AND EXISTS (SELECT 1 FROM sent WHERE sent.session_id = inbox.session_id AND type = 'message'
+        AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= inbox.arrived_at))";
+
+/// Lists the open requests, oldest first: other people's unseen ones, the unanswered questions, and each open task's latest message.
+pub(crate) fn open_requests(
+    view: &StoreReader<'_>,
+    filter: OpenRequestFilter,
+    now: Ms,
+) -> Result<Vec<OpenRequestRow>, StoreError> {
+    let open_tasks = format!("FROM tasks WHERE role = 'executor' AND {OPEN}");
+    let unseen = format!(
+        "SELECT seq FROM inbox INDEXED BY inbox_session
+         WHERE stage = 'delivered' AND NOT pointed AND consent IS NOT 'self' AND exp > ?1
+           AND CASE WHEN task_id IS NULL THEN ({UNANSWERED}) OR (require_reply IS NULL AND wake_hint AND reply_to IS NULL)
+             ELSE task_id IN (SELECT id {open_tasks}) END"
+    );
+    let in_open_session =
+        "session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL AND ?2 IS NULL)";
+    let (session, selection) = match filter {
+        OpenRequestFilter::UnseenBy(session) => (Some(session.0), format!("{unseen} AND session_id = ?2 AND {IS_GUARDED}")),
+        OpenRequestFilter::NewFor(session) => (Some(session.0), format!("{unseen} AND session_id = ?2 AND {IS_GUARDED} AND NOT notified")),
+        OpenRequestFilter::All => (None, format!(
+            "{unseen} AND {in_open_session}
+             UNION SELECT seq FROM inbox INDEXED BY inbox_asks WHERE {in_open_session} AND exp > ?1 AND {UNANSWERED}
+             UNION SELECT (SELECT max(seq) FROM inbox WHERE task_id = tasks.id AND +session_id = tasks.session_id) {open_tasks}"
+        )),
+    };
+
+    let sql = format!(
+        "SELECT {COLUMNS}, stage <> 'delivered' OR pointed AS is_seen,
+           stage = 'delivered' AND NOT pointed AND {IS_GUARDED} AND wake_hint AND NOT {MAY_WAKE} AND exp > ?1
+             AND EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL AND state = 'idle'
+               AND (hooks OR kept_at IS NOT NULL) AND NOT is_worker) AS lacks_approval,
+           {} AS is_for_peer_turn, denied IS NOT NULL AS has_stopped_call, coalesce(told, '') AS delay
+         FROM inbox WHERE seq IN ({selection}) ORDER BY seq",
+        inbox::for_peer_turn_sql()
+    );
+    view.rows(&sql, params![now.as_i64(), session], |row| {
+        Ok(OpenRequestRow {
+            item: inbox::read(row)?,
+            is_seen: row.get("is_seen")?,
+            lacks_approval: row.get("lacks_approval")?,
+            is_for_peer_turn: row.get("is_for_peer_turn")?,
+            has_stopped_call: row.get("has_stopped_call")?,
+            delay: AnswerDelayReason::parse(&row.get::<_, String>("delay")?),
+        })
+    })
+}
+
+/// Lists the sent messages whose exchanges may be open, oldest first. An outcome is listed for a week after its request expired.
+pub(crate) fn sent_requests(view: &StoreReader<'_>, now: Ms) -> Result<Vec<SentRow>, StoreError> {
+    let sql = format!(
+        "SELECT {} FROM sent WHERE id IN (
+           SELECT id FROM sent INDEXED BY sent_exchanges WHERE (asks AND wakes > 0 OR stage = 'held' OR outcome_unread)
+             AND exp > ?2 AND (outcome_unread OR (exp > ?1 AND task_id IS NULL AND (asks OR NOT was_approved)))
+           UNION SELECT id FROM held WHERE exp > ?1 AND judged_in IS NULL
+           UNION SELECT request_id FROM tasks WHERE role = 'requester' AND {OPEN}
+           UNION SELECT reply_to FROM inbox INDEXED BY inbox_session
+             WHERE session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL) AND stage = 'delivered' AND awaited AND exp > ?1
+               AND EXISTS (SELECT 1 FROM sent WHERE sent.id = inbox.reply_to AND asks))
+         ORDER BY ts, id", sent::COLUMNS
+    );
+    view.rows(&sql, params![now.as_i64(), now.minus(TTL_MS).as_i64()], sent::read)
+}
+
+/// Returns the latest reply to a sent message.
+pub(crate) fn latest_reply(
+    view: &StoreReader<'_>,
+    sent: &SentRow,
+) -> Result<Option<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_reply WHERE reply_to = ?1 AND from_device = ?2 ORDER BY seq DESC LIMIT 1"
+    );
+    view.row(&sql, params![sent.id.as_str(), sent.to_device.as_str()], inbox::read)
+}
+
+/// Whether a message's recipient has written anything to its session since.
+pub(crate) fn has_written_since(view: &StoreReader<'_>, sent: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM sent JOIN inbox USING (session_id) WHERE sent.id = ?1
+        AND from_person || '/' || from_agent = to_person || '/' || to_agent AND arrived_at >= sent.ts";
+    Ok(view.row(sql, params![sent.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Records that a question, a held message or a task has ended without a reply that could be read instead.
+/// A task that its requester canceled has no outcome to read.
+pub(crate) fn set_outcome_unread(tx: &mut StoreTx<'_>, request: &Ulid) -> Result<(), StoreError> {
+    let sql = r#"UPDATE sent SET outcome_unread = 1 WHERE id = ?1 AND (asks OR task_id IS NOT NULL OR history LIKE '%"held"%')
+        AND NOT EXISTS (SELECT 1 FROM sent AS other WHERE other.task_id = sent.task_id AND other.type = 'task.cancel')"#;
+    tx.execute(sql, params![request.as_str()]).map(drop)
+}
+
+/// Records that the sender has seen how its request ended.
+pub(crate) fn set_outcome_read(tx: &mut StoreTx<'_>, request: &Ulid) -> Result<(), StoreError> {
+    // Commands poll this, and a read needs no commit.
+    if is_outcome_unread(tx, request)? {
+        tx.execute("UPDATE sent SET outcome_unread = 0 WHERE id = ?1", params![request.as_str()])?;
+    }
+    Ok(())
+}
+
+pub(crate) fn is_outcome_unread(
+    view: &StoreReader<'_>,
+    request: &Ulid,
+) -> Result<bool, StoreError> {
+    let sql = "SELECT outcome_unread FROM sent WHERE id = ?1";
+    Ok(view.row(sql, params![request.as_str()], |row| ColumnReader::of(row).flag())? == Some(true))
+}

@@ -1,0 +1,146 @@
+//! `allowed_conversations`: the approvals that also cover follow-ups.
+//! Spec: §11 "Guarded turns"
+//!
+//! `inbox.conversation` names the allowed request from which an item descends.
+
+use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
+use messaging_core::time::Ms;
+use messaging_ipc::exchange::FOLLOW_UP_MS;
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
+
+use super::columns::{ColumnReader, ColumnResult, to_db_integer};
+use super::guard_rule::ItemApproval::ToAnswer;
+use super::inbox::{self, InboxRow};
+use super::sessions::SessionId;
+
+/// One approval of a conversation.
+#[derive(Clone, Debug)]
+pub(crate) struct AllowedConversationRow {
+    /// The request that the person allowed.
+    pub(crate) request: Ulid,
+    pub(crate) session: SessionId,
+    /// The asker's person, device and address.
+    pub(crate) person: PersonId,
+    pub(crate) device: MachineId,
+    pub(crate) agent: SessionName,
+    /// How many follow-ups are left.
+    pub(crate) remaining: u64,
+    /// When the person allowed it.
+    pub(crate) at: Ms,
+}
+
+impl AllowedConversationRow {
+    /// Whether it covers another follow-up. A clock that was set back does not prolong it.
+    pub(crate) fn is_live(&self, now: Ms) -> bool {
+        self.remaining > 0
+            && self.at <= now.plus(CLOCK_CORRECTION_MS)
+            && now < self.at.plus(FOLLOW_UP_MS)
+    }
+}
+
+/// How far a clock may step back without ending the approvals.
+const CLOCK_CORRECTION_MS: u64 = 60_000;
+
+const SELECT: &str =
+    "SELECT request, session_id, person, device, agent, remaining, at FROM allowed_conversations";
+
+fn read(row: &Row<'_>) -> ColumnResult<AllowedConversationRow> {
+    let mut columns = ColumnReader::of(row);
+    Ok(AllowedConversationRow {
+        request: columns.parse_text()?,
+        session: SessionId(columns.row_id()?),
+        person: columns.parse_text()?,
+        device: columns.parse_text()?,
+        agent: columns.parse_text()?,
+        remaining: columns.count()?,
+        at: columns.ms()?,
+    })
+}
+
+/// Stores or replaces an approval.
+pub(crate) fn put(tx: &mut StoreTx<'_>, row: &AllowedConversationRow) -> Result<(), StoreError> {
+    tx.execute(
+        "INSERT OR REPLACE INTO allowed_conversations VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+        params![
+            row.request.as_str(),
+            row.session.0,
+            row.person.as_str(),
+            row.device.as_str(),
+            row.agent.as_str(),
+            to_db_integer(row.remaining),
+            row.at.as_i64()
+        ],
+    )
+    .map(drop)
+}
+
+/// Lists the approvals, with those that are used up or have expired. They stay until their agent closes.
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<AllowedConversationRow>, StoreError> {
+    view.rows(&format!("{SELECT} ORDER BY at"), (), read)
+}
+
+/// Returns the approval of an item, or else of the request from which it descends.
+pub(crate) fn of_item(
+    view: &StoreReader<'_>,
+    item: &Ulid,
+) -> Result<Option<AllowedConversationRow>, StoreError> {
+    let sql = format!(
+        "{SELECT} WHERE request IN (?1, (SELECT conversation FROM inbox WHERE id = ?1)) ORDER BY request <> ?1 LIMIT 1"
+    );
+    view.row(&sql, params![item.as_str()], read)
+}
+
+/// Returns the approval that lets a follow-up wake its agent.
+pub(crate) fn covering(
+    view: &StoreReader<'_>,
+    item: &Ulid,
+) -> Result<Option<AllowedConversationRow>, StoreError> {
+    let sql = format!(
+        "{SELECT} WHERE request = (SELECT conversation FROM inbox WHERE id = ?1 AND approved = {ToAnswer})"
+    );
+    view.row(&sql, params![item.as_str()], read)
+}
+
+/// Records that an item descends from an allowed request.
+pub(crate) fn add_item(
+    tx: &mut StoreTx<'_>,
+    item: &Ulid,
+    request: &Ulid,
+) -> Result<(), StoreError> {
+    tx.execute(
+        "UPDATE inbox SET conversation = ?2 WHERE id = ?1",
+        params![item.as_str(), request.as_str()],
+    )
+    .map(drop)
+}
+
+/// Lists a conversation's allowed messages that its agent has not seen.
+pub(crate) fn unseen_items(
+    view: &StoreReader<'_>,
+    row: &AllowedConversationRow,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {} FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed AND approved AND ?2 IN (id, conversation)",
+        inbox::COLUMNS
+    );
+    view.rows(&sql, params![row.session.0, row.request.as_str()], inbox::read)
+}
+
+/// Ends the selected approvals. Their follow-ups that no agent has seen become requests again.
+pub(crate) fn end(
+    tx: &mut StoreTx<'_>,
+    selects: impl Fn(&AllowedConversationRow) -> bool,
+) -> Result<(), StoreError> {
+    for row in all(tx)?.into_iter().filter(selects) {
+        for item in unseen_items(tx, &row)? {
+            if covering(tx, &item.id)?.is_some() {
+                inbox::revoke_approval(tx, &item.id)?;
+            }
+        }
+        tx.execute(
+            "DELETE FROM allowed_conversations WHERE request = ?1",
+            params![row.request.as_str()],
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,224 @@
+//! One approval for a conversation.
+//! Spec: §11 "Guarded turns"
+
+use messaging_ipc::shapes::REPLY_EXTENSION;
+use serde_json::{Value, json};
+
+use super::stopped_calls::TERMINAL;
+use super::{CONN, ConsentFixture};
+use crate::tests::fixture::TestSessionHandle;
+
+/// Alice's agent in a conversation with Bob's.
+struct Conversation {
+    town: ConsentFixture,
+    request: String,
+    /// The latest answer of Bob's agent.
+    answer: String,
+}
+
+fn question(reply_to: Option<&str>) -> Value {
+    let mut params = json!({"to": "bob/web", "parts": [{"text": "Which port?"}], "metadata": {REPLY_EXTENSION: {"required": false}}});
+    if let Some(id) = reply_to {
+        params["replyTo"] = id.into();
+    }
+    params
+}
+
+impl ConsentFixture {
+    fn send_as(&mut self, session: &TestSessionHandle, params: Value) -> String {
+        let sent = self.bench.ask(session, "msg.send", params).unwrap();
+        self.bench.advance(10_000);
+        sent["results"][0]["envelopeId"].as_str().unwrap().to_owned()
+    }
+
+    fn start_hooks(&mut self) {
+        self.bench
+            .ask(
+                &self.bob,
+                "session.register",
+                json!({"agent": "codex", "name": "web", "hooks": true}),
+            )
+            .unwrap();
+    }
+}
+
+impl Conversation {
+    fn new() -> Self {
+        Self::allowed_with(json!({"followUps": true}))
+    }
+
+    fn allowed_with(mut approval: Value) -> Self {
+        let (mut town, _) = ConsentFixture::in_guarded_turn();
+        town.start_hooks();
+        let request = town.send_as(&town.alice.clone(), question(None));
+        approval["id"] = request.as_str().into();
+        approval["answer"] = "once".into();
+        town.bench.call(1, TERMINAL, "request.answer", approval).unwrap();
+
+        let mut conversation = Self { town, request: request.clone(), answer: String::new() };
+        conversation.answer(&request);
+        conversation
+    }
+
+    fn call_as_agent(&mut self, method: &str, params: Value) -> Value {
+        self.town.bench.ask(&self.town.bob, method, params).unwrap()
+    }
+
+    fn answer(&mut self, id: &str) {
+        self.call_as_agent("item.read", json!({"id": id}));
+        self.call_as_agent("news.settle", json!({"sent": true}));
+        let params = json!({"to": "alice/api", "replyTo": id, "parts": [{"text": "8080"}]});
+        self.answer = self.town.send_as(&self.town.bob.clone(), params);
+    }
+
+    fn follow_up(&mut self) -> String {
+        self.town.send_as(&self.town.alice.clone(), question(Some(&self.answer)))
+    }
+
+    /// Whether a message may wake Bob's agent. It must never do so without the guard.
+    fn wakes(&mut self, id: &str) -> bool {
+        let news = self.call_as_agent("news.list", json!({}));
+        let mail = news["guarded"].as_array().into_iter().flatten().find(|mail| mail["id"] == id);
+        assert!(mail.is_none_or(|mail| mail["exemption"].is_null()));
+        mail.is_some_and(|mail| mail["mayWake"] == true)
+    }
+
+    fn is_request(&mut self, id: &str) -> bool {
+        self.town
+            .bench
+            .call(1, CONN, "request.list", json!({"stopped": true}))
+            .unwrap()
+            .to_string()
+            .contains(id)
+    }
+}
+
+#[test]
+fn one_approval_covers_ten_guarded_follow_ups_also_after_act_and_a_restart() {
+    for act in [false, true] {
+        let mut conversation = Conversation::allowed_with(json!({"followUps": true, "act": act}));
+        conversation.town.restart(1);
+        conversation.town.start_hooks();
+        for _ in 0..10 {
+            let id = conversation.follow_up();
+            assert!(conversation.wakes(&id) && !conversation.is_request(&id));
+            conversation.answer(&id);
+        }
+
+        let eleventh = conversation.follow_up();
+        assert!(!conversation.wakes(&eleventh) && conversation.is_request(&eleventh));
+    }
+}
+
+#[test]
+fn an_approval_covers_follow_ups_only_if_it_says_so() {
+    let mut conversation = Conversation::allowed_with(json!({}));
+    let id = conversation.follow_up();
+    assert!(!conversation.wakes(&id) && conversation.is_request(&id));
+}
+
+#[test]
+fn thanks_tasks_attachments_new_questions_and_other_addresses_are_no_follow_ups() {
+    let mut conversation = Conversation::new();
+    let changes: [fn(&mut Value); 4] = [
+        |params| params["metadata"] = json!({}),
+        |params| params["kind"] = "task".into(),
+        |params| params["parts"] = json!([{"data": {"run": "this"}}]),
+        |params| *params = question(None),
+    ];
+    for change in changes {
+        let mut params = question(Some(&conversation.answer));
+        change(&mut params);
+        let id = conversation.town.send_as(&conversation.town.alice.clone(), params.clone());
+        assert!(!conversation.wakes(&id), "{params}");
+    }
+
+    // Even a reply that Bob's agent addressed to another agent of Alice's opens nothing for that one.
+    let other = conversation.town.bench.session(0, "docs", json!({}));
+    conversation.town.try_says(0, "bob", json!({"ask": "open"})).unwrap();
+    conversation.town.bench.advance(5_000);
+    let params =
+        json!({"to": "alice/docs", "replyTo": conversation.request, "parts": [{"text": "8080"}]});
+    let answer = conversation.town.send_as(&conversation.town.bob.clone(), params);
+    let id = conversation.town.send_as(&other, question(Some(&answer)));
+    assert!(!conversation.wakes(&id) && conversation.is_request(&id));
+}
+
+#[test]
+fn each_ending_stops_later_follow_ups_and_those_that_the_agent_has_not_seen() {
+    fn limit_briefly(conversation: &mut Conversation, levels: Value) {
+        conversation.town.says("alice", levels);
+        conversation.town.says("alice", json!({"chat": "open", "ask": "request"}));
+    }
+    let endings: [fn(&mut Conversation); 8] = [
+        |conversation| {
+            _ = conversation
+                .town
+                .bench
+                .call(1, CONN, "followUps.end", json!({"id": conversation.request}))
+                .unwrap()
+        },
+        |conversation| _ = conversation.call_as_agent("followUps.end", json!({})),
+        |conversation| limit_briefly(conversation, json!({"chat": "blocked"})),
+        |conversation| limit_briefly(conversation, json!({"chat": "muted"})),
+        |conversation| limit_briefly(conversation, json!({"ask": "no"})),
+        |conversation| _ = conversation.call_as_agent("session.unregister", json!({})),
+        |conversation| {
+            conversation.call_as_agent(
+                "guard.exposure",
+                json!({"exposure": {"id": conversation.request, "sender": {"person": "alice"}}}),
+            );
+            conversation.call_as_agent("guard.exposure", json!({}));
+        },
+        |conversation| {
+            conversation.town.bench.restore(1);
+            conversation.town.restart(1);
+        },
+    ];
+
+    for (number, end) in endings.into_iter().enumerate() {
+        let mut conversation = Conversation::new();
+        let unseen = conversation.follow_up();
+        assert!(conversation.wakes(&unseen));
+        end(&mut conversation);
+        conversation.town.start_hooks();
+
+        let later = conversation.follow_up();
+        assert!(!conversation.wakes(&unseen) && !conversation.wakes(&later), "ending {number}");
+        assert!(conversation.is_request(&later), "ending {number}");
+    }
+}
+
+#[test]
+fn follow_ups_end_after_an_hour() {
+    let mut conversation = Conversation::new();
+    conversation.town.bench.advance(3_600_000);
+    let id = conversation.follow_up();
+    assert!(!conversation.wakes(&id) && conversation.is_request(&id));
+}
+
+#[test]
+fn an_agent_ends_only_its_own_conversations() {
+    let mut conversation = Conversation::new();
+    let params = json!({"id": conversation.request});
+    let bench = &mut conversation.town.bench;
+    let other = bench.session(1, "docs", json!({}));
+
+    assert_eq!(bench.ask(&other, "followUps.end", params.clone()).unwrap()["ended"], json!([]));
+    assert_eq!(bench.call(1, other.conn, "followUps.end", params).unwrap_err(), "forbidden");
+    let id = conversation.follow_up();
+    assert!(conversation.wakes(&id));
+}
+
+#[test]
+fn a_guarded_answer_without_reply_to_reaches_an_asker_who_accepts_no_requests() {
+    let (mut town, request) = ConsentFixture::in_guarded_turn();
+    town.try_says(0, "bob", json!({"ask": "no"})).unwrap();
+    town.send_as(
+        &town.bob.clone(),
+        json!({"to": "alice/api", "parts": [{"text": "8080"}], "guarded": true}),
+    );
+
+    assert_eq!(town.bench.texts(&town.alice), ["8080"]);
+    assert_eq!(town.stage(&request), "replied");
+}

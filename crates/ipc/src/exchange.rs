@@ -1,0 +1,262 @@
+//! Open exchanges and whose move each one is, and the conversations that one approval covers.
+//! Spec: §11 "Activity and approvals"
+//!
+//! A question, a task, a follow-up or a message that needs approval opens an exchange. It stays open
+//! until its sender has read the outcome, or it is canceled or expires.
+
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_core::time::Ms;
+use serde::{Deserialize, Serialize};
+
+use crate::params::Params;
+use crate::scalars::SessionKey;
+use crate::shapes::{Direction, PeerRef};
+
+/// How many follow-ups one approval covers.
+pub const FOLLOW_UPS: u64 = 10;
+
+/// How long it covers them, in ms.
+pub const FOLLOW_UP_MS: u64 = 3_600_000;
+
+/// What an open exchange is waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ExchangeState {
+    /// The relay has yet to accept it.
+    Unsent,
+    /// The relay has not accepted it for over a minute.
+    Stuck,
+    /// The sender's own judge holds it.
+    HeldByJudge,
+    /// The recipient's device has yet to confirm it, or is offline.
+    InTransit,
+    /// The recipient's approval would deliver it, or wake the agent for it.
+    NeedsApproval,
+    /// The agent is idle, and has not seen it.
+    NotWoken,
+    /// The agent is not running.
+    AgentClosed,
+    /// It is a question to a person.
+    WithPerson,
+    /// The agent is being woken, or is busy and will see it next.
+    Queued,
+    /// The agent has seen it, and is working.
+    Working,
+    /// The agent waits for its person to allow a call.
+    NeedsPermission,
+    /// The agent's turn failed, or ended before it had answered.
+    AgentStopped,
+    /// A task that the person gave has a question for them.
+    NeedsInput,
+    /// The person has not read the answer, or the task's result.
+    Answered,
+    /// The person has not seen that it was refused or has expired.
+    Undelivered,
+    /// The agent that asked has the outcome, or gets it when it next runs.
+    WithAsker,
+    /// The agent that asked is idle, although the outcome or a question waits for it.
+    AskerStopped,
+    /// A state that a newer daemon knows.
+    #[serde(other)]
+    Unknown,
+}
+
+/// A party to an exchange.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExchangeParty {
+    /// The person who asked, or whose agent did.
+    Sender,
+    /// That person's daemon.
+    SenderDevice,
+    /// The agent that asked.
+    SenderAgent,
+    /// The person who was asked, or whose agent was.
+    Recipient,
+    /// That person's daemon.
+    RecipientDevice,
+    /// The agent that was asked.
+    RecipientAgent,
+}
+
+impl ExchangeState {
+    /// Returns the one party who must act next.
+    #[must_use]
+    pub const fn whose_move(self) -> ExchangeParty {
+        match self {
+            Self::Unsent => ExchangeParty::SenderDevice,
+            Self::InTransit | Self::Unknown => ExchangeParty::RecipientDevice,
+            Self::NeedsApproval
+            | Self::NotWoken
+            | Self::AgentClosed
+            | Self::WithPerson
+            | Self::NeedsPermission
+            | Self::AgentStopped => ExchangeParty::Recipient,
+            Self::Queued | Self::Working => ExchangeParty::RecipientAgent,
+            Self::WithAsker => ExchangeParty::SenderAgent,
+            Self::Stuck
+            | Self::HeldByJudge
+            | Self::NeedsInput
+            | Self::Answered
+            | Self::Undelivered
+            | Self::AskerStopped => ExchangeParty::Sender,
+        }
+    }
+}
+
+/// What a person does to move an exchange on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExchangeStep {
+    /// Allows or denies the request.
+    Allow,
+    /// Answers the agent's permission prompt.
+    Permit,
+    /// Writes to the agent, or types in its window.
+    Prompt,
+    /// Starts the agent.
+    StartAgent,
+    /// Replies to the question or to the task.
+    Reply,
+    /// Reads the message or the task.
+    Read,
+    /// Repairs the connection to the relay.
+    Reconnect,
+}
+
+/// One device's view of an open exchange.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct OpenExchange {
+    /// The message that opened it.
+    pub id: Ulid,
+    /// Whether this device received that message or sent it.
+    pub direction: Direction,
+    /// The other side.
+    pub peer: PeerRef,
+    /// This side's agent or mailbox.
+    pub session: SessionName,
+    /// What it waits for. The sender's device infers this from receipts and presence.
+    pub state: ExchangeState,
+    /// The start of its latest text.
+    pub preview: PeerText,
+    /// Its task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub task_id: Option<Ulid>,
+    /// The inbox item that answers it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub answer: Option<Ulid>,
+    /// Whether an approval with `followUps` would cover the conversation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub offers_follow_ups: bool,
+}
+
+impl OpenExchange {
+    /// Describes an exchange without a task or an answer.
+    #[must_use]
+    pub const fn new(
+        id: Ulid,
+        direction: Direction,
+        peer: PeerRef,
+        session: SessionName,
+        state: ExchangeState,
+        preview: PeerText,
+    ) -> Self {
+        Self {
+            id,
+            direction,
+            peer,
+            session,
+            state,
+            preview,
+            task_id: None,
+            answer: None,
+            offers_follow_ups: false,
+        }
+    }
+
+    /// Returns what this device's person has to do, if it is their move.
+    #[must_use]
+    pub const fn next_step(&self) -> Option<ExchangeStep> {
+        use Direction::{In, Out};
+        use ExchangeState as State;
+
+        match (self.direction, self.state) {
+            (In, State::NeedsApproval) | (Out, State::HeldByJudge) => Some(ExchangeStep::Allow),
+            (In, State::NeedsPermission) => Some(ExchangeStep::Permit),
+            (In, State::NotWoken | State::AgentStopped) | (Out, State::AskerStopped) => {
+                Some(ExchangeStep::Prompt)
+            }
+            (In, State::AgentClosed) => Some(ExchangeStep::StartAgent),
+            (In, State::WithPerson) | (Out, State::NeedsInput) => Some(ExchangeStep::Reply),
+            (Out, State::Answered | State::Undelivered) => Some(ExchangeStep::Read),
+            (Out, State::Stuck) => Some(ExchangeStep::Reconnect),
+            _ => None,
+        }
+    }
+}
+
+/// A conversation whose follow-ups wake an agent without a further approval.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct AllowedConversation {
+    /// The request that the person allowed.
+    pub id: Ulid,
+    /// Who may follow it up.
+    pub peer: PeerRef,
+    /// The agent that answers.
+    pub agent: SessionName,
+    /// How many follow-ups are left.
+    pub remaining: u64,
+    /// When the approval ends.
+    pub until: Ms,
+}
+
+impl AllowedConversation {
+    /// Describes a conversation.
+    #[must_use]
+    pub const fn new(
+        id: Ulid,
+        peer: PeerRef,
+        agent: SessionName,
+        remaining: u64,
+        until: Ms,
+    ) -> Self {
+        Self { id, peer, agent, remaining, until }
+    }
+}
+
+/// Ends allowed conversations. At least one member is required.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct EndFollowUps {
+    /// Ends only this agent's conversations. Only the person may omit it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<SessionKey>,
+    /// Ends only the conversation with this id, or this end of an id, and denies those of its questions that the agent has not seen.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<crate::scalars::Printable<4, 26>>,
+}
+
+impl Params for EndFollowUps {
+    fn check(&self) -> Result<(), &'static str> {
+        if self.key.is_none() && self.id.is_none() { Err("id") } else { Ok(()) }
+    }
+}
+
+/// The result of `followUps.end`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct EndedFollowUps {
+    /// The ids of the conversations that were ended, if there were any.
+    pub ended: Vec<Ulid>,
+}

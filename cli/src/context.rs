@@ -14,8 +14,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::{jcs, json, peer_text};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::current::call::{self, Call};
-use messaging_ipc::latest::Approvals;
-use messaging_ipc::latest::ChatLine;
+use messaging_ipc::latest::{Approvals, ChatLine};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::FindLines;
@@ -201,6 +200,16 @@ impl CliContext {
     /// Awaits a step, and shows progress if it takes long.
     pub(crate) async fn with_progress<T>(&self, name: &str, step: impl Future<Output = T>) -> T {
         self.with_dynamic_progress(|| name.to_owned(), step).await
+    }
+
+    /// Whether a person reads the output in a terminal.
+    pub(crate) fn prints_for_person(&self) -> bool {
+        self.screen.tty && !self.globals.json && !self.caller().is_agent()
+    }
+
+    /// Whether that person has also typed this very command, and not started a script that runs it.
+    pub(crate) fn is_typed_command(&self) -> bool {
+        self.prints_for_person() && messaging_runtime::terminal::leads_foreground_job()
     }
 
     /// Awaits a step like `step`, with a progress label that can change.

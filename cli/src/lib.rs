@@ -25,6 +25,7 @@ mod access;
 mod account;
 mod address;
 mod args;
+mod asking;
 mod body;
 mod candidates;
 mod chat_view;

@@ -130,6 +130,11 @@ impl MessageArgs {
         }
     }
 
+    /// Makes the message ask for a reply.
+    pub(crate) fn into_question(self) -> Self {
+        Self { is_question: true, ..self }
+    }
+
     /// Sets whether a reply is required.
     pub(crate) fn with_required_reply(self, require_reply: bool) -> Self {
         Self { require_reply, ..self }
@@ -208,20 +213,11 @@ impl MessageArgs {
         let wanted = self.wait;
         let is_reply = self.reply.is_some();
         let is_mail = purpose == MailOrTask::Mail;
+        let expects_nothing = is_mail && !is_reply && wanted.is_none() && !self.require_reply;
         let SubmittedMessage { mut link, key, mut result } =
             self.submit_to_agent(context, to, purpose, wanted.is_some()).await?;
-        // This refusal is from the local judge: a recipient's `refused` arrives later, as a
-        // receipt.
-        if result.code == Some(Code::Refused) {
-            let recipient_name =
-                link.fetch_display_names(&result.to).await.with_person_name(&result.to);
-            let report = CliOutput::of(
-                &result,
-                format!("not sent to {recipient_name}: refused by the judge on this device\n"),
-            );
-            return Ok(CliOutput { exit: CliExitCode::of(Code::Refused), ..report }
-                .with_note(JUDGE_REFUSAL_REMEDY));
-        }
+        // A recipient's refusal arrives later, as a receipt.
+        let is_refused_at_once = result.code == Some(Code::Refused);
         let mut exit_code = CliExitCode::Done;
         if let Some(wanted) = wanted {
             let deadline =
@@ -231,6 +227,19 @@ impl MessageArgs {
             if !context.with_progress("waiting for the recipient", stage_future).await {
                 exit_code = CliExitCode::WaitEnded;
             }
+        }
+        if is_refused_at_once
+            || (result.code == Some(Code::Refused)
+                && outcome::is_refused_here(&link, result.envelope_id).await)
+        {
+            let recipient_name =
+                link.fetch_display_names(&result.to).await.with_person_name(&result.to);
+            let report = CliOutput::of(
+                &result,
+                format!("not sent to {recipient_name}: refused by the judge on this device\n"),
+            );
+            return Ok(CliOutput { exit: CliExitCode::of(Code::Refused), ..report }
+                .with_note(JUDGE_REFUSAL_REMEDY));
         }
         // Only a finished worker turns a message into a task.
         if is_mail && let Some(task) = result.task_id {
@@ -284,6 +293,14 @@ impl MessageArgs {
         }
         if send_report.note.is_none() && !context.globals.json {
             send_report.note = recipient_advice(&link, &result).await;
+        }
+        if send_report.note.is_none()
+            && expects_nothing
+            && context.is_typed_command()
+            && outcome::is_model(&link, &result.to).await
+        {
+            send_report.note =
+                Some("`send` expects no answer. To wait for one, use `messaging ask`.".to_owned());
         }
         if result.stage != Stage::Accepted {
             return Ok(send_report);

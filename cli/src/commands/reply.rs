@@ -12,15 +12,21 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::InboxStage;
 use messaging_runtime::program::quoted;
 
+use crate::address::CliRecipient;
+use crate::asking::{self, AskWaitRules};
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::exit::CliExitCode;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
-use crate::sending::outcome::is_share;
-use crate::sending::{MailOrTask, MessageArgs};
+use crate::sending::outcome::{is_model, is_share};
+use crate::sending::{MailOrTask, MessageArgs, SubmittedMessage};
 use crate::{complete, last_chat, prompt};
 
 /// Reply to the newest message that you have read
+///
+/// When you type a reply to an agent's answer, it is a follow-up question, and the command waits for the answer like
+/// `messaging ask`. In a script it only sends.
 ///
 /// A message that you have not opened with `messaging read` is never chosen, so mail that arrives while you type does not
 /// get the reply. To answer another message, use `messaging send --reply`. It never writes to a chat, so in a terminal it asks
@@ -37,6 +43,9 @@ pub(crate) struct ReplyArgs {
     /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
+    /// Send the reply without waiting for an answer
+    #[arg(long)]
+    no_wait: bool,
     /// Attach a file (up to 8)
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
@@ -48,7 +57,8 @@ pub(crate) struct ReplyArgs {
 impl ReplyArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let mailbox_key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
+        let mailbox_key = mailbox.open(&link).await?;
         let list_params = ListItems {
             key: mailbox_key,
             unread_only: false,
@@ -81,9 +91,24 @@ impl ReplyArgs {
             }
         }
 
-        let output = MessageArgs::reply(newest_read_item, self.text, self.file, self.mailbox)
-            .send(context, MailOrTask::Mail)
-            .await?;
+        let message = MessageArgs::reply(newest_read_item, self.text, self.file, self.mailbox);
+        let rules = AskWaitRules::of(context, None);
+        let is_answer = newest_read_item.reply_to.is_some() && newest_read_item.task_id.is_none();
+        if is_answer
+            && rules.is_open_ended()
+            && !self.no_wait
+            && let Some(address) = &newest_read_item.from.address
+            && is_model(&link, address.as_str()).await
+        {
+            let recipient = CliRecipient::parse_agent(context, address.as_str()).await?;
+            let posted = message
+                .into_question()
+                .submit_to_agent(context, recipient, MailOrTask::Mail, true)
+                .await?;
+            return await_follow_up(context, &mailbox, posted, rules).await;
+        }
+
+        let output = message.send(context, MailOrTask::Mail).await?;
         Ok(match &newest_read_item.from.address {
             Some(address) if output.note.is_none() && is_share(&link, address.as_str()).await => {
                 output.with_note("Next: the answer comes to `messaging inbox`.")
@@ -91,4 +116,19 @@ impl ReplyArgs {
             _ => output,
         })
     }
+}
+
+/// Waits for the answer. The exit status says only whether the reply was sent.
+async fn await_follow_up<'a>(
+    context: &'a CliContext,
+    mailbox: &CliMailbox,
+    posted: SubmittedMessage<'a>,
+    rules: AskWaitRules,
+) -> Result<CliOutput, CliError> {
+    let was_sent = !posted.result.stage.is_final();
+    match asking::wait_and_report(context, mailbox, posted, None, rules).await {
+Ok(output) if was_sent => Ok(CliOutput { exit: CliExitCode::Done, ..output }),
+Err(fault) if was_sent => Ok(CliOutput::already_printed().with_note(format!("The reply was sent, but waiting failed: {}\nNext: look for the answer in `messaging status`.", fault.message))),
+outcome => outcome,
+}
 }

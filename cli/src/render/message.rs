@@ -50,6 +50,17 @@ pub(crate) fn render_received(
     format!("{header_text}\n{fenced_text}\n{parent_steer_note}{attachment_list}{trailing_newline}")
 }
 
+/// Renders the answer that a person has been waiting for.
+pub(crate) fn render_answer(
+    screen: &OutputSettings,
+    names: &DisplayNames,
+    item: &InboxItem,
+    message: &A2aObject,
+) -> String {
+    let verb = if item.require_reply.is_some() { "asks you" } else { "answers" };
+    format!("{} {verb}:{}", safe_line(&names.format_peer(&item.from)), render_body(screen, message))
+}
+
 /// Renders a message's text and attachments.
 pub(crate) fn render_body(screen: &OutputSettings, message: &A2aObject) -> String {
     // Indent the text, so that it cannot imitate the surrounding output.
@@ -113,15 +124,7 @@ pub(crate) fn add_delegation_chain(
     names: &DisplayNames,
     chain: &DelegationSummary,
 ) {
-    if chain.depth < 2 && chain.scope.is_none() {
-        return;
-    }
-    let addresses: Vec<String> =
-        chain.addresses.iter().map(|one| names.format_address(one)).collect();
-    facts.add("Chain", addresses.join(" > "));
-    if let Some(scope) = &chain.scope {
-        let labels: Vec<String> = scope.iter().map(ToString::to_string).collect();
-        facts
-            .add("Scope", if labels.is_empty() { "nothing".to_owned() } else { labels.join(", ") });
+    for (label, text) in messaging_actions::detail::chain_facts(names, chain) {
+        facts.add(label, text);
     }
 }

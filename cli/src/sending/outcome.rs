@@ -52,6 +52,12 @@ pub(super) async fn describe_tau_send(
     }
 }
 
+/// Whether a model reads the mail to a full address, and neither a person nor a bridge.
+pub(crate) async fn is_model(link: &DaemonLink<'_>, address: &str) -> bool {
+    !has_client_kind(link, address, "cli").await
+        && !has_client_kind(link, address, GUEST_CLIENT).await
+}
+
 async fn has_client_kind(link: &DaemonLink<'_>, address: &str, kind: &str) -> bool {
     let contacts = link.call::<call::ContactsList>(&Nothing {}).await;
     contacts.is_ok_and(|contacts| {
@@ -186,4 +192,14 @@ const fn expected_delivery_hint(expect: Expect) -> &'static str {
 /// Whether the recipient has approved a held message. An older daemon does not know.
 pub(crate) async fn is_approved(link: &DaemonLink<'_>, id: Ulid) -> bool {
     link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.approved)
+}
+
+/// Whether a refusal came from this device. An older daemon does not know.
+pub(crate) async fn is_refused_here(link: &DaemonLink<'_>, id: Ulid) -> bool {
+    link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.refused_here)
+}
+
+/// Whether the latest reply to a question only says that the answer will be late.
+pub(crate) async fn is_answer_late(link: &DaemonLink<'_>, id: Ulid) -> bool {
+    link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.answer_is_late)
 }

@@ -2,5 +2,6 @@
 //! Spec: §11
 
 pub use crate::os::terminal::{
-    EchoOffGuard, KEYBOARD, MARKS_PASTES, discard_typed, enable_escapes, has_input, size,
+    EchoOffGuard, KEYBOARD, MARKS_PASTES, discard_typed, enable_escapes, has_input,
+    leads_foreground_job, size,
 };

@@ -30,6 +30,12 @@ pub fn has_input() -> bool {
     rustix::io::ioctl_fionread(stdin()).is_ok_and(|bytes| bytes > 0)
 }
 
+/// Whether this process leads the foreground job of standard output's terminal. A typed command does, and one in a script does not.
+#[must_use]
+pub fn leads_foreground_job() -> bool {
+    rustix::termios::tcgetpgrp(std::io::stdout()) == Ok(rustix::process::getpid())
+}
+
 /// Drops the keys that were typed at a terminal and have not been read.
 pub fn discard_typed(terminal: &impl AsFd) {
     // It fails only for a stream that is no terminal.

@@ -65,3 +65,9 @@ impl Drop for EchoOffGuard {
         let _ = set_mode(stdin(), self.0);
     }
 }
+
+/// Returns false, because a console does not tell a typed command from one in a script.
+#[must_use]
+pub fn leads_foreground_job() -> bool {
+    false
+}

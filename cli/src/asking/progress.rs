@@ -13,6 +13,14 @@ pub(super) enum AnswerObstacle {
     /// The agent is idle, and the question does not wake it.
     NotWoken,
     HeldByJudge,
+    /// The agent runs a turn, and has not confirmed the question.
+    Busy,
+    /// The agent runs a turn, and has read the question.
+    Working,
+    /// The agent has read the question, and runs no turn.
+    Stopped,
+    /// The question was read, and the window is closed. A fresh conversation may be answering it.
+    ReadThenClosed,
 }
 
 impl AnswerObstacle {
@@ -23,11 +31,24 @@ impl AnswerObstacle {
                 Some(Self::ThisDeviceOffline)
             }
             (Some(Expect::Offline), _) => Some(Self::RecipientOffline),
-            // A fresh conversation may be answering a question that was read.
+
             (Some(Expect::Kept), Stage::Delivered | Stage::Held) => Some(Self::NotRunning),
             (Some(Expect::NextPrompt), Stage::Delivered) => Some(Self::NotWoken),
+            (Some(Expect::NextTurn), Stage::Delivered) => Some(Self::Busy),
+            (Some(Expect::NextTurn), Stage::HandedToAgent | Stage::Read) => Some(Self::Working),
+            (Some(Expect::NextPrompt), Stage::HandedToAgent | Stage::Read) => Some(Self::Stopped),
+            (Some(Expect::Kept), Stage::HandedToAgent | Stage::Read) => Some(Self::ReadThenClosed),
             _ => None,
         }
+    }
+
+    /// Whether a question that is answered promptly may pass through it.
+    pub(super) const fn may_be_brief(self) -> bool {
+        matches!(self, Self::NotWoken) || !self.keeps_question_unread()
+    }
+
+    pub(super) const fn keeps_question_unread(self) -> bool {
+        !matches!(self, Self::Busy | Self::Working | Self::Stopped | Self::ReadThenClosed)
     }
 
     /// Returns its name in JSON.
@@ -38,6 +59,10 @@ impl AnswerObstacle {
             Self::NotRunning => "not_running",
             Self::NotWoken => "not_woken",
             Self::HeldByJudge => "held_by_judge",
+            Self::Busy => "busy",
+            Self::Working => "working",
+            Self::Stopped => "stopped",
+            Self::ReadThenClosed => "read_then_closed",
         }
     }
 
@@ -50,6 +75,12 @@ impl AnswerObstacle {
             (Self::RecipientOffline, _) => "the recipient's device is offline",
             (Self::NotRunning, _) => "the agent is not running",
             (Self::NotWoken, _) => "the agent is idle until its owner wakes it",
+            (Self::Busy, _) => "the agent is busy, with this question or with earlier work",
+            (Self::Working, _) => "the agent has read the question, and is working",
+            (Self::Stopped, _) => {
+                "the question was read, but the agent's window is idle, so it may be waiting for its owner"
+            }
+            (Self::ReadThenClosed, _) => "the question was read, but the agent's window is closed",
             (Self::HeldByJudge, _) => {
                 "the judge on this device holds the question in `messaging request list`"
             }
@@ -62,10 +93,25 @@ impl AnswerObstacle {
 pub(super) struct QuestionProgress {
     pub(super) needs_approval: bool,
     pub(super) is_approved: bool,
+    /// Whether the window closed while its agent was working.
+    pub(super) was_interrupted: bool,
     pub(super) obstacle: Option<AnswerObstacle>,
 }
 
 impl QuestionProgress {
+    /// Recognises a window that was closed in the middle of its turn.
+    pub(super) const fn following(self, previous: Self) -> Self {
+        use AnswerObstacle::{Busy, NotRunning, ReadThenClosed, Working};
+
+        match (previous.obstacle, self.obstacle) {
+            (Some(Busy | Working), Some(ReadThenClosed)) => {
+                Self { obstacle: Some(NotRunning), was_interrupted: true, ..self }
+            }
+            (_, Some(ReadThenClosed)) if previous.was_interrupted => previous,
+            _ => self,
+        }
+    }
+
     /// Whether a short wait is pointless. The owner of a closed window can still approve a fresh answer.
     pub(super) const fn is_stalled(self) -> bool {
         match self.obstacle {
@@ -75,7 +121,7 @@ impl QuestionProgress {
                 | AnswerObstacle::RecipientOffline
                 | AnswerObstacle::HeldByJudge,
             ) => true,
-            Some(AnswerObstacle::NotWoken) | None => false,
+            Some(_) | None => false,
         }
     }
 
@@ -103,6 +149,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_closed_window_ends_the_wait_only_if_it_had_been_working() {
+        let at =
+            |obstacle| QuestionProgress { obstacle: Some(obstacle), ..QuestionProgress::default() };
+        let closed = at(AnswerObstacle::ReadThenClosed);
+
+        assert!(closed.following(closed.following(at(AnswerObstacle::Working))).is_stalled());
+        assert!(!closed.following(at(AnswerObstacle::NotRunning)).is_stalled());
+    }
+
+    #[test]
     fn question_stalls_only_if_nobody_can_answer_it_now() {
         for (stage, expect, is_offline, name, is_stalled) in [
             (Stage::Accepted, Expect::Offline, true, "this_device_offline", true),
@@ -110,7 +166,9 @@ mod tests {
             (Stage::Held, Expect::Offline, false, "recipient_offline", true),
             (Stage::Delivered, Expect::Kept, false, "not_running", true),
             (Stage::Held, Expect::Kept, false, "not_running", false),
-            (Stage::Read, Expect::Kept, false, "", false),
+            (Stage::Read, Expect::Kept, false, "read_then_closed", false),
+            (Stage::Delivered, Expect::NextTurn, false, "busy", false),
+            (Stage::Read, Expect::NextTurn, false, "working", false),
             (Stage::Delivered, Expect::NextPrompt, false, "not_woken", false),
             (Stage::Held, Expect::NextPrompt, false, "", false),
             (Stage::Delivered, Expect::Wake, true, "", false),
@@ -118,8 +176,8 @@ mod tests {
             let obstacle = AnswerObstacle::of(stage, Some(expect), is_offline);
             let progress = QuestionProgress {
                 needs_approval: stage == Stage::Held,
-                is_approved: false,
                 obstacle,
+                ..QuestionProgress::default()
             };
 
             assert_eq!(obstacle.map_or("", AnswerObstacle::as_str), name);

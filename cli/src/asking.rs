@@ -1,0 +1,368 @@
+//! Waits for the answer to a question, for `ask` and `reply`.
+//! Spec: §8.2 "msg.send", §8.4
+
+mod progress;
+mod report;
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use messaging_core::asked::{Outcome, Seen};
+use messaging_core::code::Code;
+use messaging_core::ids::{Reference, SessionAddress, Ulid};
+use messaging_core::stage::Stage;
+use messaging_core::time::Ms;
+use messaging_ipc::current::call;
+use messaging_ipc::deletion::FoundKind;
+use messaging_ipc::params::inbox::{ListItems, ReadItem};
+use messaging_ipc::params::task::Get;
+use messaging_ipc::params::{KeyOnly, Nothing};
+use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::results::task::OneTask;
+use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::{Expect, InboxItem, TaskRole};
+use tokio::time::{Instant, timeout_at};
+
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::item::MailboxItemRef;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
+use crate::sending::SubmittedMessage;
+use crate::sending::outcome::{self, recipient_advice};
+
+use self::progress::{AnswerObstacle, QuestionProgress};
+use crate::render::message::render_body;
+
+/// The default wait, in seconds.
+const WAIT: u64 = 50;
+
+/// The polling interval. It limits the delay when an event arrives between a poll and the wait.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// How long to wait for the daemon to restart.
+const RESTART: Duration = Duration::from_secs(5);
+
+/// How long an obstacle must last before it counts, because a device may just be reconnecting or an agent waking.
+const STALL_GRACE: Duration = Duration::from_secs(4);
+
+/// How long a wait lasts. A script's wait has only the deadline.
+#[derive(Clone, Copy)]
+pub(crate) struct AskWaitRules {
+    /// `None` for a typed command, which waits until Ctrl-C.
+    until: Option<Instant>,
+    /// The time starts again while the question waits for approval.
+    awaits_approval: bool,
+    ends_when_stalled: bool,
+    ends_when_asked: bool,
+}
+
+impl AskWaitRules {
+    /// Chooses the rules for this caller. `wait` is the value of `--wait`.
+    pub(crate) fn of(context: &CliContext, wait: Option<Duration>) -> Self {
+        let wait = wait.or(context.globals.timeout.map(Duration::from_secs));
+        let is_person = context.prints_for_person();
+        let is_attended = is_person || context.caller().is_agent();
+        let has_deadline = wait.is_some() || !context.is_typed_command();
+
+        Self {
+            until: has_deadline.then(|| Instant::now() + wait.unwrap_or(Duration::from_secs(WAIT))),
+            awaits_approval: is_person && wait.is_none(),
+            ends_when_stalled: is_attended && wait.is_none(),
+            ends_when_asked: is_attended,
+        }
+    }
+
+    /// Whether the wait has no deadline.
+    pub(crate) const fn is_open_ended(self) -> bool {
+        self.until.is_none()
+    }
+
+    fn extend_for(&mut self, outcome: Outcome) {
+        if self.awaits_approval
+            && outcome == Outcome::Held
+            && let Some(until) = &mut self.until
+        {
+            *until = Instant::now() + Duration::from_secs(WAIT);
+        }
+    }
+}
+
+/// Waits for a sent question's outcome, and reports it. With `key`, the command can be repeated to keep waiting.
+pub(crate) async fn wait_and_report<'a>(
+    context: &'a CliContext,
+    mailbox: &CliMailbox,
+    mut posted: SubmittedMessage<'a>,
+    key: Option<&str>,
+    rules: AskWaitRules,
+) -> Result<CliOutput, CliError> {
+    if let Some(advice) = recipient_advice(&posted.link, &posted.result).await {
+        context.print_note(&advice);
+    }
+    if let Some((waits, delay)) =
+        crate::waiting::deferral_after_send(&posted.link, posted.result.envelope_id).await
+    {
+        context.print_note(&crate::waiting::describe_delay(&context.screen, &waits, delay));
+    }
+
+    let shown = Cell::new(QuestionProgress::default());
+    let label = || {
+        let awaited = if shown.get().needs_approval { "approval" } else { "the answer" };
+        let hint =
+            if rules.is_open_ended() { " (after Ctrl-C, see `messaging status`)" } else { "" };
+        format!("waiting for {awaited}{hint}")
+    };
+    let status = context
+        .with_dynamic_progress(label, await_answer(context, mailbox, &mut posted, rules, &shown))
+        .await?;
+
+    let key = if rules.is_open_ended() { None } else { key };
+    report::build_outcome_report(context, &posted, key, status).await
+}
+
+/// Polls after each event, and periodically, until the question has a final outcome or the deadline
+/// passes. Prints each change, and records it in `shown`.
+async fn await_answer<'a>(
+    context: &'a CliContext,
+    mailbox: &CliMailbox,
+    posted: &mut SubmittedMessage<'a>,
+    mut rules: AskWaitRules,
+    shown: &Cell<QuestionProgress>,
+) -> Result<AskPollStatus, CliError> {
+    let mut has_named_share = false;
+    let mut shown_notice = None;
+    let mut latest = QuestionProgress::default();
+    let mut latest_since = Instant::now();
+    loop {
+        let mut status = match poll_status(posted, rules).await {
+            // Only one reconnect follows a failed poll, so that a daemon that keeps failing ends the wait.
+            Err(fault) if fault.is_daemon_unavailable() => {
+                posted.link = timeout_at(Instant::now() + RESTART, context.connect_again())
+                    .await
+                    .map_err(|_| fault)??;
+                let mailbox_key = mailbox.open(&posted.link).await?;
+                posted.link.call::<call::EventsSubscribe>(&KeyOnly { key: mailbox_key }).await?;
+                poll_status(posted, rules).await?
+            }
+            status => status?,
+        };
+
+        rules.extend_for(status.outcome);
+        status.progress = status.progress.following(latest);
+        if status.progress != latest {
+            latest = status.progress;
+            latest_since = Instant::now();
+        }
+        let has_lasted = latest_since.elapsed() >= STALL_GRACE;
+        let is_stalled = rules.ends_when_stalled && latest.is_stalled();
+        if !matches!(status.outcome, Outcome::Pending | Outcome::Held)
+            || status.crossing_question.is_some()
+            || (is_stalled && has_lasted)
+            || rules.until.is_some_and(|until| Instant::now() >= until)
+        {
+            return Ok(status);
+        }
+
+        let mut progress = latest;
+        if !has_lasted && latest.obstacle.is_some_and(AnswerObstacle::may_be_brief) {
+            progress.obstacle = shown.get().obstacle;
+        }
+        let mut notes = progress.describe_changes(shown.replace(progress), status.stage);
+        if let Some(share) = &status.share
+            && !is_stalled
+            && !has_named_share
+            && progress == latest
+        {
+            has_named_share = true;
+            notes.push(suggest_share(posted, share).await);
+        }
+        if status.stage == Stage::Replied
+            && let Some(ItemRead::Received { item, message }) = read_reply(posted).await?
+            && message.is_automatic()
+            && shown_notice.replace(item.id) != Some(item.id)
+        {
+            notes.push(format!(
+                "No answer yet:{}",
+                render_body(&context.screen, &message).trim_end()
+            ));
+        }
+        for note in notes {
+            context.print_note_over_progress(&note);
+        }
+
+        // The next poll detects a closed connection.
+        let next_poll = Instant::now() + POLL_INTERVAL;
+        let _ = timeout_at(
+            rules.until.map_or(next_poll, |until| until.min(next_poll)),
+            posted.link.events.next(),
+        )
+        .await;
+    }
+}
+
+/// The current state of a question.
+struct AskPollStatus {
+    outcome: Outcome,
+    stage: Stage,
+    code: Option<Code>,
+    is_withdrawn: bool,
+    task: Option<OneTask>,
+    progress: QuestionProgress,
+    /// A share to ask instead.
+    share: Option<SessionAddress>,
+    /// A question from the recipient, which may be waiting too.
+    crossing_question: Option<Ulid>,
+}
+
+async fn poll_status(
+    posted: &SubmittedMessage<'_>,
+    rules: AskWaitRules,
+) -> Result<AskPollStatus, CliError> {
+    let SubmittedMessage { link, key, result } = posted;
+    let read_params = ReadItem { key: key.clone(), id: result.envelope_id };
+    let (stage, code, sent_at, has_text) = match link.call::<call::ItemRead>(&read_params).await? {
+        ItemRead::Sent { stage, code, history, message, .. } => {
+            (stage, code, history.first().map(|step| step.at), message.is_some())
+        }
+        // Not expected: the id of a sent message never names a received one.
+        ItemRead::Received { .. } => (result.stage, result.code, None, true),
+    };
+    let task = match result.task_id {
+        Some(task_id) => {
+            let get_task_params =
+                Get { key: key.clone(), task_id, role: Some(TaskRole::Requester) };
+            Some(link.call::<call::TaskGet>(&get_task_params).await?)
+        }
+        None => None,
+    };
+    let state = task.as_ref().map(|found| found.task.status.state);
+    let is_approved = stage == Stage::Held && outcome::is_approved(link, result.envelope_id).await;
+    let is_late = stage == Stage::Replied
+        && rules.is_open_ended()
+        && outcome::is_answer_late(link, result.envelope_id).await;
+    let seen = Seen {
+        stage: match stage {
+            _ if is_approved => Stage::Delivered,
+            _ if is_late => Stage::Read,
+            stage => stage,
+        },
+        task: state,
+        present: true,
+    };
+    let outcome = Outcome::of(seen);
+    let progress = QuestionProgress {
+        needs_approval: outcome == Outcome::Held,
+        is_approved,
+        ..QuestionProgress::default()
+    };
+    let mut status = AskPollStatus {
+        outcome,
+        stage,
+        code,
+        // A withdrawal erases the text, which a refusal leaves.
+        is_withdrawn: code == Some(Code::Forbidden) && !has_text && may_be_withdrawn(posted).await,
+        task,
+        progress,
+        share: None,
+        crossing_question: None,
+    };
+    if !matches!(outcome, Outcome::Pending | Outcome::Held) {
+        return Ok(status);
+    }
+
+    let contacts = link.call::<call::ContactsList>(&Nothing {}).await?;
+    let recipient = contacts.entry(&result.to);
+    let expect = recipient.and_then(|entry| entry.expect);
+    let may_be_offline = expect == Some(Expect::Offline) || stage == Stage::Accepted;
+    let is_offline = may_be_offline && link.is_offline().await;
+    status.outcome = Outcome::of(Seen { present: recipient.is_some(), ..seen });
+    status.progress.obstacle = AnswerObstacle::of(seen.stage, expect, is_offline)
+        .filter(|obstacle| !(is_late && *obstacle == AnswerObstacle::Stopped));
+    if stage == Stage::Accepted && crate::waiting::is_held_here(link, result.envelope_id).await {
+        status.progress.obstacle = Some(AnswerObstacle::HeldByJudge);
+        return Ok(status);
+    }
+
+    if state.is_none()
+        && (progress.needs_approval
+            || status.progress.obstacle.is_some_and(AnswerObstacle::keeps_question_unread))
+    {
+        status.share = contacts.alternative_share(&result.to).cloned();
+    }
+    if rules.ends_when_asked {
+        status.crossing_question = find_crossing_question(posted, sent_at).await;
+    }
+    Ok(status)
+}
+
+/// Rules out a question whose text was never stored. An agent may not ask this.
+async fn may_be_withdrawn(posted: &SubmittedMessage<'_>) -> bool {
+    let question = MailboxItemRef(Reference::Whole(posted.result.envelope_id));
+    !question
+        .find_any_message(&posted.link)
+        .await
+        .is_ok_and(|found| found.kind != FoundKind::Withdrawn)
+}
+
+/// Returns only the question's id, because reading its text may start a guard.
+async fn find_crossing_question(
+    posted: &SubmittedMessage<'_>,
+    sent_at: Option<Ms>,
+) -> Option<Ulid> {
+    let items = list_inbox(posted, true).await.ok()?;
+    items.iter().find(|item| item.is_crossing_question(&posted.result, sent_at)).map(|item| item.id)
+}
+
+async fn list_inbox(
+    posted: &SubmittedMessage<'_>,
+    unread_only: bool,
+) -> Result<Vec<InboxItem>, CliError> {
+    let params = ListItems {
+        key: posted.key.clone(),
+        unread_only,
+        limit: Count::clamped(u64::MAX),
+        before: None,
+    };
+    Ok(posted.link.call::<call::InboxList>(&params).await?.items)
+}
+
+async fn suggest_share(posted: &SubmittedMessage<'_>, share: &SessionAddress) -> String {
+    let address = posted.link.fetch_display_names(share).await.format_address(share);
+    format!("You can also ask their share: `messaging ask {address} TEXT`.")
+}
+
+/// Returns the reply to the question and marks it as read.
+async fn read_reply(posted: &SubmittedMessage<'_>) -> Result<Option<ItemRead>, CliError> {
+    let SubmittedMessage { link, key, result } = posted;
+    let items = list_inbox(posted, false).await?;
+    let Some(item) = items.into_iter().find(|item| item.reply_to == Some(result.envelope_id))
+    else {
+        return Ok(None);
+    };
+    link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id: item.id }).await.map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_wait_for_approval_moves_the_deadline() {
+        let extended = |until, outcome, awaits_approval| {
+            let mut rules = AskWaitRules {
+                until,
+                awaits_approval,
+                ends_when_stalled: false,
+                ends_when_asked: false,
+            };
+            rules.extend_for(outcome);
+            rules.until
+        };
+
+        let until = Some(Instant::now());
+        assert!(extended(until, Outcome::Held, true) > until);
+        assert_eq!(extended(until, Outcome::Held, false), until);
+        assert_eq!(extended(until, Outcome::Pending, true), until);
+        assert_eq!(extended(None, Outcome::Held, true), None);
+    }
+}

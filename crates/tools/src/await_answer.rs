@@ -179,10 +179,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let is_offline = expect == Some(Expect::Offline) && self.is_device_offline().await;
         status.stop_reason = notes::recipient_unavailable(seen.stage, expect, is_offline);
         if status.stop_reason.is_none() {
-            status.obstacle = notes::recipient_state(stage, current_expect, is_offline);
+            status.obstacle = notes::recipient_state(seen.stage, current_expect, is_offline);
         }
         if state.is_none()
-            && (outcome == Outcome::Held || status.stop_reason.or(status.obstacle).is_some())
+            && (outcome == Outcome::Held
+                || status.stop_reason.or(status.obstacle).is_some_and(|note| note != notes::BUSY))
         {
             status.share = contacts.alternative_share(&sent.to).cloned();
         }

@@ -19,6 +19,8 @@ pub(crate) const SUGGESTED: &str =
     "Your person sees your suggestion. You are not told what they decide.";
 pub(crate) const CHECK_TASK_STATE: &str = "Check messaging_tasks for its state.";
 pub(crate) const WAKES: &str = "An answer will wake you, so you may end your turn.";
+pub(crate) const NOT_A_QUESTION: &str =
+    "Without wait, they are not asked to answer, so do not count on a reply.";
 pub(crate) const ANSWERED: &str = "They answered: read it with messaging_read.";
 pub(crate) const MAY_NEED_APPROVAL: &str = "Their person may have to approve it first.";
 pub(crate) const ANSWER: &str = "They answered: see answer.";
@@ -31,6 +33,7 @@ pub(crate) const KEEP_WAITING: &str = "No answer yet. To keep waiting, call mess
  twice.";
 pub(crate) const ASKED_BACK: &str = "No answer yet: that agent has asked you too, and may be waiting. Read the id in question with \
 messaging_read, and answer it before you wait again. If its text is withheld, end your turn.";
+pub(crate) const BUSY: &str = "That agent is busy, with this question or with earlier work.";
 pub(crate) const APPROVED: &str = "Their person approved it.";
 pub(crate) const SHARES: &str = "A share answers questions about a repository at once, if its owner has listed your person. \
 Use messaging_send with wait, and without ask or files.";
@@ -141,6 +144,9 @@ pub(crate) const fn recipient_state(
         (Some(Expect::Offline), _) if is_offline => Some("Your device is offline."),
         (Some(Expect::Offline), _) => Some("Their device is offline."),
         (Some(Expect::Kept), Stage::Held) => Some("That agent is not running."),
+        (Some(Expect::NextTurn), Stage::Delivered | Stage::HandedToAgent | Stage::Read) => {
+            Some(BUSY)
+        }
         (Some(Expect::NextPrompt), Stage::Delivered) => {
             Some("That agent is idle until its person wakes it.")
         }

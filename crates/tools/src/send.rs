@@ -279,7 +279,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
 
         let expects_reply =
-            agent.is_some() && (params.reply_to.is_none() || params.metadata.is_some());
+            agent.is_some() && (args.ask || params.task_id.is_some() || params.metadata.is_some());
         let wakes_on_reply = expects_reply && self.link().can_be_woken();
         let key = params.idempotency_key;
         if let Some(until) = until
@@ -292,6 +292,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             output.notes = Notes::one(notes::wait_failed(error.code));
         } else if wakes_on_reply && may_still_be_answered(&output) {
             output.notes.push(notes::WAKES);
+        } else if agent.is_some()
+            && !expects_reply
+            && !is_reply
+            && self.link().can_be_woken()
+            && may_still_be_answered(&output)
+        {
+            output.notes.push(notes::NOT_A_QUESTION);
         }
         Ok(SendOutput::One(Box::new(output)))
     }

@@ -1,7 +1,7 @@
 //! The texts that introduce messaging to a model.
 //! Spec: §11 "Model-visible text"
 
-use messaging_core::ids::SessionAddress;
+use messaging_core::ids::{PersonId, SessionAddress};
 
 /// Asks the model to start the waiter, in a harness whose hooks cannot.
 pub(crate) fn start_waiter(command: &str) -> String {
@@ -15,7 +15,13 @@ pub(crate) fn start_waiter(command: &str) -> String {
 pub fn introduction(address: Option<&SessionAddress>, unread: u64) -> String {
     // Omit the device label, because Gemini CLI reads `@word` as a file to attach.
     let identity_sentence = address.map_or_else(String::new, |address| {
-        format!(" You are {}/{}.", address.person(), address.session())
+        // A key directory's person id means nothing to a reader.
+        let is_hosted = PersonId::parse(address.person()).is_ok_and(|person| person.is_hosted());
+        format!(
+            " You are {}/{}.",
+            if is_hosted { "me" } else { address.person() },
+            address.session()
+        )
     });
     let unread_sentence = match unread {
         0 => String::new(),
@@ -48,5 +54,8 @@ mod tests {
         let text = introduction(Some(&address), 3);
         assert!(text.contains("You are alice/mcp.") && text.contains("3 unread messages: call"));
         assert!(!introduction(None, 0).contains("unread"));
+
+        let hosted = SessionAddress::parse("p_mbzru5aaaaaaaaaaaaaaaaaaaa/shop@laptop").unwrap();
+        assert!(introduction(Some(&hosted), 0).contains("You are me/shop."));
     }
 }

@@ -132,7 +132,8 @@ pub(super) fn expected_action_hint(item: &InboxItem, is_typed: bool) -> &'static
             "Ask your person, then call messaging_task_update."
         }
         (Some(_), _) => "Do it, then call messaging_task_update.",
-        (None, None) => "No reply needed.",
+        (None, None) if item.reply_to.is_some() => "No reply needed.",
+        (None, None) => "Reply only if it asks.",
     }
 }
 

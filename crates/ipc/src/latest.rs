@@ -10,6 +10,7 @@ mod cause;
 mod chat;
 mod delay;
 mod guard;
+mod offer;
 mod question;
 mod results;
 
@@ -27,6 +28,7 @@ pub use crate::params::conv::search::Search;
 pub use crate::params::conv::subscribe::Subscribe;
 pub use crate::params::msg::send::Send;
 pub use crate::params::news::list_news::ListNews;
+pub use crate::params::news::wait_for_news::WaitForNews;
 pub use crate::params::session::register::Register;
 pub use crate::params::worker::start::Start;
 pub use cause::Cause;
@@ -36,6 +38,7 @@ pub use chat::{
 };
 pub use delay::Delay;
 pub use guard::{AnsweredCall, GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage};
+pub use offer::ListOfferTasks;
 pub use question::{Choice, Question};
 pub use results::{
     Activities, AgentView, Agents, Answered, Approval, Approvals, DaemonStatus, Decision,

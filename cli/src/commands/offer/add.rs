@@ -192,7 +192,7 @@ impl OfferAddArgs {
         let mut requesters = Vec::<OfferRequester>::new();
         let mut warnings = Vec::new();
         for text in &self.from {
-            let (requester, warning) = resolve_requester(link, text).await?;
+            let (requester, warning) = resolve_requester(link, text, self.worktree).await?;
             if requesters.iter().all(|known| known.device != requester.device) {
                 requesters.push(requester);
                 warnings.extend(warning);
@@ -224,6 +224,7 @@ impl OfferAddArgs {
 async fn resolve_requester(
     link: &DaemonLink<'_>,
     text: &str,
+    has_worktree: bool,
 ) -> Result<(OfferRequester, Option<String>), CliError> {
     let text = messaging_core::input::value(text);
     let displayed_input = one_line(text, 200);
@@ -241,7 +242,9 @@ async fn resolve_requester(
     let is_trusted = detail.person.relation == Relation::Own
         || detail.grant.is_some_and(|grant| grant.trusted_until.is_some());
     let warning = (!is_trusted).then(|| {
-        format!("tasks from {person} are rejected until you run `messaging grant trust {person}`")
+        let effect =
+            if has_worktree { "each need your `messaging allow --act`" } else { "are rejected" };
+        format!("tasks from {person} {effect} until you run `messaging grant trust {person}`")
     });
     Ok((
         OfferRequester { device: device.device, name: format!("{person}@{}", device.label) },

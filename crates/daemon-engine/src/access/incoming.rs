@@ -9,6 +9,7 @@ use messaging_core::payload::MessageKind;
 use messaging_store::StoreError;
 use serde_json::Value;
 
+use super::offered::untrusted_task_class;
 use super::reply::{FreeReply, answered_message, replies_to_share};
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::access::judge::judge_for_mail;
@@ -120,7 +121,7 @@ impl ArrivingMail<'_> {
             }
         };
 
-        Ok(Ok(match rules.consent(sender, &arrived)? {
+        let class = match rules.consent(sender, &arrived)? {
             Decision::Refuse(code) => return Ok(Err(code)),
             Decision::Deliver { class: ConsentClass::Own, .. } => Some(ConsentClass::Own),
             // The share's list takes the place of the approval.
@@ -134,7 +135,17 @@ impl ArrivingMail<'_> {
             }
             Decision::Deliver { class, .. } => Some(class),
             Decision::Hold => None,
-        }))
+        };
+
+        let is_untrusted_task = self.mail.payload.kind == MessageKind::Task
+            && matches!(class, None | Some(ConsentClass::Guarded));
+        match session {
+            Some(offer) if is_untrusted_task && offer.is_offer() => {
+                let IncomingMail { envelope, from, payload, .. } = self.mail;
+                untrusted_task_class(rules, &envelope.from.device, from, payload, offer, class)
+            }
+            _ => Ok(Ok(class)),
+        }
     }
 }
 

@@ -1,16 +1,28 @@
 //! Decides whether an offer may start a worker for a task.
 //! Spec: §11 "Offers"
 
+use messaging_core::a2a::Content;
+use messaging_core::code::Code;
 use messaging_core::consent::{Arrived, ConsentClass, Decision};
 use messaging_core::delegation::DelegationGrant;
-use messaging_store::StoreError;
+use messaging_core::ids::{MachineId, SessionName};
+use messaging_core::json;
+use messaging_core::payload::MessagePayload;
+use messaging_core::time::Ms;
+use messaging_ipc::latest::GuardExemption;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::shapes::Approved;
+use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;
 
 use super::{AccessResult, AccessRules, Flow};
 use crate::agents::addresses::{self, KnownSession};
 use crate::agents::offers::OfferAccessPolicy;
 use crate::realm::EnvelopeRecipient;
-use crate::store::sessions::SessionRow;
+use crate::store::guard;
+use crate::store::held::{self, HeldRequestRow};
+use crate::store::inbox::{self, ItemKind};
+use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::{self, TaskRow};
 
 /// How long a task waits for the presence that shows whether a terminal sent it. A new mailbox's
@@ -20,6 +32,11 @@ const PRESENCE_WAIT_MS: u64 = 30_000;
 const UNLISTED: &str = "this offer does not accept tasks from your device, or from a device that passed the task on; its owner lists devices with --from, and a paired browser counts as its computer";
 
 const UNTRUSTED: &str = "this offer accepts tasks only from people whom its owner trusts";
+
+const NOT_ALLOWED: &str =
+    "the offer's owner has not allowed this task with the offer's current settings; send it again";
+
+const ATTACHMENTS: &str = "this offer accepts attachments only from people whom its owner trusts; send the task without them";
 
 const NO_AGENTS: &str = "this offer accepts tasks only from a person's terminal; to admit agents, its owner must run `messaging offer add` with --agents";
 
@@ -38,48 +55,182 @@ pub(crate) enum OfferTaskDenial {
     Reject(&'static str),
 }
 
+/// A held task that the person wants to allow. Only one for an offer can be denied, with a sentence for them.
+pub(crate) struct AllowedTask<'a> {
+    pub(crate) row: &'a HeldRequestRow,
+    pub(crate) answer: Answer,
+    pub(crate) approved: Approved,
+}
+
+/// What the rules need to know of a task, whether it is arriving, held or queued.
+struct OfferRequest<'a> {
+    offer: &'a SessionRow,
+    device: &'a MachineId,
+    agent: &'a SessionName,
+    grants: &'a [DelegationGrant],
+    has_attachments: bool,
+    arrived_at: Ms,
+    /// When the person allowed it with `act`.
+    allowed_at: Option<Ms>,
+}
+
 impl Flow for OfferedTask<'_> {
     type Allowed = TaskRow;
     type Denied = OfferTaskDenial;
 
     fn check(self, rules: &AccessRules<'_>) -> AccessResult<TaskRow, OfferTaskDenial> {
         let Self { offer, task } = self;
+        let grants = tasks::grants(rules.view, task)?.ok_or(StoreError::Corrupt)?;
+        let request = OfferRequest {
+            offer,
+            device: &task.peer_device,
+            agent: &task.peer_agent,
+            grants: &Vec::<DelegationGrant>::deserialize(&grants)
+                .map_err(|_| StoreError::Corrupt)?,
+            has_attachments: inbox::by_id(rules.view, &task.request_id)?
+                .is_some_and(|item| item.attachments > 0),
+            arrived_at: task.created_at,
+            allowed_at: is_allowed_to_act(rules.view, task)?.then_some(task.created_at),
+        };
+        Ok(request.check(rules)?.map(|()| task.clone()))
+    }
+}
+
+impl Flow for AllowedTask<'_> {
+    type Allowed = ();
+    type Denied = &'static str;
+
+    fn check(self, rules: &AccessRules<'_>) -> AccessResult<(), &'static str> {
+        let Self { row, answer, approved } = self;
+        let is_allowed_task =
+            row.kind == ItemKind::Task && matches!(answer, Answer::Once | Answer::Always);
+        let Some(shown) =
+            row.shown.as_ref().filter(|shown| is_allowed_task && shown.outgoing_to.is_none())
+        else {
+            return Ok(Ok(()));
+        };
+        let Some(offer) = sessions::by_name(rules.view, &shown.to)?.filter(SessionRow::is_offer)
+        else {
+            return Ok(Ok(()));
+        };
+
+        let (_, payload) = held::contents(rules.view, row)?.ok_or(StoreError::Corrupt)?;
+        let payload = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
+        let request =
+            OfferRequest::if_allowed(&offer, &row.device, &shown.from, &payload, rules.now);
+        if request.is_rejected(rules)? {
+            return Ok(Err(
+                "the offer no longer accepts this task or its sender, so the task can only be denied",
+            ));
+        }
+        if approved != Approved::Act
+            && (OfferRequest { allowed_at: None, ..request }).is_rejected(rules)?
+        {
+            return Ok(Err(
+                "a task for an offer starts a worker that is not guarded, so allow it by itself, with --act",
+            ));
+        }
+        Ok(Ok(()))
+    }
+}
+
+/// Decides on a new task of a person who is not trusted. Returns its class, or `None` if the person must decide.
+///
+/// The person is asked only if their yes would start a worker. Any other task of a listed device enters
+/// the queue, which rejects it with the reason.
+pub(super) fn untrusted_task_class(
+    rules: &AccessRules<'_>,
+    device: &MachineId,
+    agent: &SessionName,
+    payload: &MessagePayload,
+    offer: &SessionRow,
+    class: Option<ConsentClass>,
+) -> AccessResult<Option<ConsentClass>, Code> {
+    if class.is_none()
+        && !OfferAccessPolicy::load(rules.view, &offer.name)?.allows_device(rules.engine, device)
+    {
+        return Ok(Err(Code::Refused));
+    }
+
+    let request = OfferRequest::if_allowed(offer, device, agent, payload, rules.now);
+    Ok(Ok(request.is_rejected(rules)?.then_some(ConsentClass::Guarded)))
+}
+
+/// Whether the person allowed a task with `act`.
+pub(crate) fn is_allowed_to_act(
+    view: &StoreReader<'_>,
+    task: &TaskRow,
+) -> Result<bool, StoreError> {
+    Ok(guard::facts_for_item(view, &task.request_id)?
+        .is_some_and(|facts| facts.exemption == Some(GuardExemption::Act)))
+}
+
+impl<'a> OfferRequest<'a> {
+    /// Describes a task as if the person allowed it now.
+    fn if_allowed(
+        offer: &'a SessionRow,
+        device: &'a MachineId,
+        agent: &'a SessionName,
+        payload: &'a MessagePayload,
+        now: Ms,
+    ) -> Self {
+        Self {
+            offer,
+            device,
+            agent,
+            grants: payload.delegation.as_deref().unwrap_or_default(),
+            has_attachments: payload
+                .message
+                .parts
+                .iter()
+                .any(|part| !matches!(part.content, Content::Text(_))),
+            arrived_at: now,
+            allowed_at: Some(now),
+        }
+    }
+
+    fn is_rejected(&self, rules: &AccessRules<'_>) -> Result<bool, StoreError> {
+        Ok(matches!(self.check(rules)?, Err(OfferTaskDenial::Reject(_))))
+    }
+
+    fn check(&self, rules: &AccessRules<'_>) -> AccessResult<(), OfferTaskDenial> {
+        let &Self { offer, grants, .. } = self;
         let &AccessRules { engine, view, now } = rules;
+        let reject = |why| Ok(Err(OfferTaskDenial::Reject(why)));
         let policy = OfferAccessPolicy::load(view, &offer.name)?;
-        let grants = tasks::grants(view, task)?.ok_or(StoreError::Corrupt)?;
-        let grants =
-            Vec::<DelegationGrant>::deserialize(&grants).map_err(|_| StoreError::Corrupt)?;
         // Every signer must be listed, or a listed device could pass on a stranger's request.
         if !grants.iter().all(|grant| policy.allows_device(engine, &grant.by)) {
-            return Ok(Err(OfferTaskDenial::Reject(UNLISTED)));
+            return reject(UNLISTED);
         }
-        let Some(sender) = engine.realm.device(&task.peer_device) else {
-            return Ok(Err(OfferTaskDenial::Reject(UNLISTED)));
-        };
-        // A guarded task stays refused after the person approves it, because its text would become a
-        // prompt, outside any fence.
+        let Some(sender) = engine.realm.device(self.device) else { return reject(UNLISTED) };
+
+        // The text becomes a prompt, outside any fence. So without trust, the person must have read
+        // all of it, and the worker must stay out of their checkout.
         let chain: Vec<_> = grants.iter().map(|grant| grant.from.person()).collect();
-        let consent = rules.consent(&task.peer_person, &Arrived::Ask { chain: &chain })?;
-        if !matches!(
-            consent,
-            Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. }
-        ) {
-            return Ok(Err(OfferTaskDenial::Reject(UNTRUSTED)));
+        match rules.consent(&sender.person, &Arrived::Ask { chain: &chain })? {
+            Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. } => {}
+            Decision::Refuse(_) => return reject(UNTRUSTED),
+            _ if !policy.worktree => return reject(UNTRUSTED),
+            _ if self.has_attachments => return reject(ATTACHMENTS),
+            _ if self.allowed_at.is_none() || self.allowed_at < policy.set_at => {
+                return reject(NOT_ALLOWED);
+            }
+            _ => {}
         }
-        if !rules.lists_admit_mail(&task.peer_person, &chain, offer, false)? {
-            return Ok(Err(OfferTaskDenial::Reject(NOT_ON_AGENT_LIST)));
+        if !rules.lists_admit_mail(&sender.person, &chain, offer, false)? {
+            return reject(NOT_ON_AGENT_LIST);
         }
 
-        let requester = EnvelopeRecipient::of(sender, Some(task.peer_agent.clone()));
+        let requester = EnvelopeRecipient::of(sender, Some(self.agent.clone()));
         // The mailbox must be older than the request, or an agent may have had its name then.
         let is_from_terminal = |known: &KnownSession<'_>| {
-            known.is_terminal() && matches!(&grants[..], [only] if known.session.since <= only.ts)
+            known.is_terminal() && matches!(grants, [only] if known.session.since <= only.ts)
         };
-        Ok(match addresses::find_recipient_session(engine, view, &requester)? {
-            _ if policy.agents => Ok(task.clone()),
-            Some(known) if is_from_terminal(&known) => Ok(task.clone()),
-            None if now < task.created_at.plus(PRESENCE_WAIT_MS) => Err(OfferTaskDenial::Wait),
-            _ => Err(OfferTaskDenial::Reject(NO_AGENTS)),
-        })
+        match addresses::find_recipient_session(engine, view, &requester)? {
+            _ if policy.agents => Ok(Ok(())),
+            Some(known) if is_from_terminal(&known) => Ok(Ok(())),
+            None if now < self.arrived_at.plus(PRESENCE_WAIT_MS) => Ok(Err(OfferTaskDenial::Wait)),
+            _ => reject(NO_AGENTS),
+        }
     }
 }

@@ -7,6 +7,7 @@
 
 use messaging_core::ids::{MachineId, SessionName};
 use messaging_core::task::TaskState;
+use messaging_core::time::Ms;
 use messaging_ipc::results::offer::{OfferTask, OfferTasks};
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, StoreReader, StoreTx};
@@ -15,7 +16,7 @@ use serde_json::json;
 
 use super::tasks::executor;
 use crate::access;
-use crate::access::offered::{OfferTaskDenial, OfferedTask};
+use crate::access::offered::{OfferTaskDenial, OfferedTask, is_allowed_to_act};
 use crate::clients::{self, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -42,6 +43,12 @@ pub(crate) struct OfferAccessPolicy {
     pub(crate) agents: bool,
     /// How many workers run at once.
     pub(crate) max: u64,
+    /// Whether its server has declared that each worker gets a worktree.
+    #[serde(default)]
+    pub(crate) worktree: bool,
+    /// When the person last set it. An earlier approval was for other settings.
+    #[serde(default)]
+    pub(crate) set_at: Option<Ms>,
 }
 
 impl OfferAccessPolicy {
@@ -144,6 +151,26 @@ fn end_task(
     why: &str,
 ) -> Result<(), StoreError> {
     executor::end(engine, cx, task, state, Some(json!([{"text": why}])))
+}
+
+/// Tells the person if a task that they allowed for an offer ends without a worker.
+pub(crate) fn alert_if_allowed_task_failed(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    task: &TaskRow,
+) -> Result<(), StoreError> {
+    if !matches!(task.state, TaskState::Failed | TaskState::Rejected)
+        || !is_allowed_to_act(cx.tx, task)?
+        || !sessions::get(cx.tx, task.session)?.is_some_and(|session| session.is_offer())
+    {
+        return Ok(());
+    }
+
+    let text = format!(
+        "The task that you allowed for the offer {} did not start. To see why, run `messaging task show {}`.",
+        task.session_name, task.id
+    );
+    notices::alert(engine, cx, NewAlert::new(format!("offer_task_{}", task.id), text, cx.wall()))
 }
 
 /// Tells the person that an offer has reached its hourly limit. The alert's id repeats within an

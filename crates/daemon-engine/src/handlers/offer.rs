@@ -2,21 +2,26 @@
 //! Spec: §11 "Offers"
 
 use messaging_core::code::Code;
-use messaging_ipc::params::KeyOnly;
+use messaging_ipc::latest::ListOfferTasks;
+use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::offer::{RemoveOffer, SetOffer};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::offer::{OfferSet, OfferTasks};
+use messaging_ipc::shapes::Approved;
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use crate::access;
+use crate::access::offered::AllowedTask;
 use crate::agents::offers::{self, OfferAccessPolicy};
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::approvers;
+use crate::people::consent::answers::AnsweredRequest;
 use crate::process::restore::RestoredAccess;
 use crate::store::sessions::{self as rows, SessionRow};
-use crate::turn::ctx::{CallError, TurnContext};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{DaemonEffect, SupervisedService};
 
 /// Creates an offer, or changes who may use it.
@@ -40,8 +45,14 @@ pub(super) fn set(
         }
     }
     sessions::add_offer(cx, sessions::key_hash(&offer_key)?, name.clone())?;
-    OfferAccessPolicy { devices: devices.into_vec(), agents, max: max.value() }
-        .store(cx.tx, &name)?;
+    OfferAccessPolicy {
+        devices: devices.into_vec(),
+        agents,
+        max: max.value(),
+        worktree: false,
+        set_at: Some(cx.wall()),
+    }
+    .store(cx.tx, &name)?;
     RestoredAccess::Offer(&name).clear_alert(cx.tx)?;
     engine.presence.mark_changed();
     cx.emit(DaemonEffect::Reload(SupervisedService::Offers));
@@ -69,11 +80,31 @@ pub(super) fn tasks(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    _: KeyOnly,
+    params: ListOfferTasks,
 ) -> HandlerResult<OfferTasks> {
     let offer = call.session()?;
     if !offer.is_offer() {
         return Err(CallError::refused(Code::Forbidden, "this session is not an offer"));
     }
+    if params.worktree {
+        OfferAccessPolicy { worktree: true, ..OfferAccessPolicy::load(cx.tx, &offer.name)? }
+            .store(cx.tx, &offer.name)?;
+    }
     Ok(HandlerResponse::Now(offers::triage_tasks(engine, cx, offer)?))
+}
+
+/// Refuses to allow a task that its offer would then reject.
+pub(super) fn check_answer(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    request: &AnsweredRequest,
+    answer: Answer,
+    approved: Approved,
+) -> CallResult<()> {
+    let AnsweredRequest::Asks { rows, .. } = request else { return Ok(()) };
+    for row in rows {
+        access::decide(engine, cx, AllowedTask { row, answer, approved })?
+            .map_err(|why| CallError::refused(Code::InvalidRequest, why))?;
+    }
+    Ok(())
 }

@@ -121,10 +121,11 @@ pub(super) fn answer(
     }
 
     let approval_kind = if act { Approved::Act } else { Approved::Answer };
+    let request =
+        answers::find_answered_request(cx.tx, &id, answer, all, approval_kind, cx.wall())?;
+    super::offer::check_answer(engine, cx, &request, answer, approval_kind)?;
     let reaches_window = matches!(answer, Answer::Once | Answer::Always) && fresh.is_none();
     if reaches_window && engine.ipc.person_input_source(call.conn()) != Some(TypedIn::Terminal) {
-        let request =
-            answers::find_answered_request(cx.tx, &id, answer, all, approval_kind, cx.wall())?;
         exposure::refuse_if_exposed(cx.tx, &request)?;
     }
 
@@ -201,8 +202,8 @@ pub(super) fn answer_preview(
     let AnswerRequest { id, answer, all } = params;
     let answer_target =
         answers::find_answered_request(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;
-    if let answers::AnsweredRequest::Asks { person, rows } = &answer_target {
-        answers::check_answer_for_offers(engine, cx, rows, answer, Approved::Answer)?;
+    super::offer::check_answer(engine, cx, &answer_target, answer, Approved::Answer)?;
+    if let answers::AnsweredRequest::Asks { person, .. } = &answer_target {
         answers::check_answer_to_own(engine, person, answer, false)?;
     }
     Ok(HandlerResponse::Now(views::answer_preview(engine, &id, answer_target, answer)?))

@@ -1,5 +1,7 @@
 //! Offers: whose tasks get a worker, the queue, the hourly limit, and loops.
 
+mod allowed;
+
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL};
@@ -181,24 +183,27 @@ fn a_listed_device_cannot_pass_on_the_task_of_an_unlisted_one() {
 }
 
 #[test]
-fn a_listed_teammate_must_be_trusted_even_after_an_approval() {
+fn without_a_worktree_a_teammate_must_be_trusted_and_the_owner_is_not_asked() {
     let (mut bench, offer) = devices(true);
     let bob = terminal(&mut bench, BOB);
-    let grant = |bench: &mut DaemonEngineFixture, mut params: Value| {
-        params["subject"] = json!({"person": "bob"});
-        bench.call(SERVER, PERSON, "grant.set", params).unwrap();
-    };
-    grant(&mut bench, json!({"ask": "request"}));
+    grant_bob(&mut bench, json!({"ask": "request"}));
     let task = give(&mut bench, &bob);
-    let held = bench.call(SERVER, PERSON, "request.list", json!({})).unwrap();
-    let once = json!({"id": held["requests"][0]["id"], "answer": "once"});
-    bench.call(SERVER, PERSON, "request.answer", once).unwrap();
+    assert_eq!(held_id(&mut bench), Value::Null);
     assert_rejected(&mut bench, &offer, &bob, &task, "trusts");
 
     let until = bench.now.wall.plus(3_600_000);
-    grant(&mut bench, json!({"ask": "open", "trustedUntil": until}));
+    grant_bob(&mut bench, json!({"ask": "open", "trustedUntil": until}));
     let task = give(&mut bench, &bob);
     assert_eq!(screen(&mut bench, &offer)["ready"][0]["id"], task);
+}
+
+fn grant_bob(bench: &mut DaemonEngineFixture, mut params: Value) {
+    params["subject"] = json!({"person": "bob"});
+    bench.call(SERVER, PERSON, "grant.set", params).unwrap();
+}
+
+fn held_id(bench: &mut DaemonEngineFixture) -> Value {
+    bench.call(SERVER, PERSON, "request.list", json!({})).unwrap()["requests"][0]["id"].clone()
 }
 
 #[test]

@@ -25,7 +25,9 @@ macro_rules! current {
     (MailExport) => { successor!(MailExport: latest::ExportMail => latest::HeldPage); };
     (MsgSend) => { successor!(MsgSend: latest::Send => results::session::Sent); };
     (NewsList) => { successor!(NewsList: latest::ListNews => latest::NewsPage); };
+    (NewsWait) => { successor!(NewsWait: latest::WaitForNews => crate::window::WaitOutcome); };
     (NoticeList) => { successor!(NoticeList: params::notice::ListNotices => latest::Notices); };
+    (OfferTasks) => { successor!(OfferTasks: latest::ListOfferTasks => results::offer::OfferTasks); };
     (OutboxStatus) => { successor!(OutboxStatus: params::inbox::OneSent => latest::OutboxState); };
     (RequestAnswer) => { successor!(RequestAnswer: latest::AnswerRequest => latest::Answered); };
     (RequestList) => { successor!(RequestList: latest::ListRequests => results::request::Requests); };

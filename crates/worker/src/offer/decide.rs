@@ -40,7 +40,7 @@ pub(super) struct OfferUnreadMail {
     pub(super) id: Ulid,
     pub(super) task: Option<Ulid>,
     pub(super) is_follow_up: bool,
-    /// Whether its sender is no longer trusted.
+    /// Whether its sender is not trusted.
     pub(super) is_guarded: bool,
     pub(super) has_task_ended: bool,
 }

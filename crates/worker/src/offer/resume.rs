@@ -44,7 +44,7 @@ impl OfferServer<'_> {
 
         // A task's worker is found by name, so only one open task may have that name.
         let key_params = KeyOnly { key: self.offer.key.clone() };
-        for other in self.client.call::<call::OfferTasks>(&key_params).await?.started {
+        for other in self.client.call::<call::OfferTasks>(&key_params.into()).await?.started {
             if self.worker_name(&other).await? == worker.name {
                 return Ok(Err(BUSY));
             }

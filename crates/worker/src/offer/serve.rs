@@ -16,6 +16,7 @@ use messaging_core::ids::{Address, ClientKind, SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_harness::save;
 use messaging_ipc::current::call::{self, MsgSend};
+use messaging_ipc::latest::ListOfferTasks;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::session::Register;
@@ -88,6 +89,12 @@ async fn serve(place: Place, name: &SessionName, offer: &OfferConfig) -> Result<
     };
     client.call::<call::SessionRegister>(&register.into()).await?;
     client.call::<call::EventsSubscribe>(&KeyOnly { key: offer.key.clone() }).await?;
+
+    let mut declaration = ListOfferTasks::from(KeyOnly { key: offer.key.clone() });
+    declaration.worktree = offer.worktree;
+    // An older daemon refuses the new member. Any other error repeats in the first pass.
+    let _ = client.call::<call::OfferTasks>(&declaration).await;
+
     let server = OfferServer { client, place, name, offer };
     let mut next_expiry = Instant::now();
     loop {
@@ -123,7 +130,7 @@ impl OfferServer<'_> {
         let key_params = KeyOnly { key: self.offer.key.clone() };
         // Mail is listed first, so that every task that it belongs to is in the list of tasks.
         let unread = self.unread_mail().await?;
-        let tasks = self.client.call::<call::OfferTasks>(&key_params).await?;
+        let tasks = self.client.call::<call::OfferTasks>(&key_params.clone().into()).await?;
         let activities = self.client.call::<call::ActivityList>(&key_params).await?.activities;
 
         let mut workers = BTreeMap::new();

@@ -114,6 +114,7 @@ pub(crate) fn apply_report(
 ) -> CallResult<TaskRow> {
     let next_state = report.state.as_ref().map(|(state, _)| *state);
     check_transition(&row, next_state, report.artifact.is_some())?;
+    let was_submitted = row.state == TaskState::Submitted;
 
     let mut changed_at = super::next_change_time(&row, cx.wall());
     let resent_updates =
@@ -143,6 +144,10 @@ pub(crate) fn apply_report(
     tasks::update(cx.tx, &row)?;
     if let Some(pieces) = pieces {
         tasks::set_artifacts(cx.tx, &row, &pieces)?;
+    }
+
+    if was_submitted {
+        crate::agents::offers::alert_if_allowed_task_failed(engine, cx, &row)?;
     }
 
     resend::queue_resent_updates(engine, cx, &row, resent_updates)?;

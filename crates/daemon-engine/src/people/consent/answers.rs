@@ -23,7 +23,6 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{chain_persons, grants, outgoing, requests};
-use crate::access::offered::AllowedTask;
 use crate::access::permissions::{decide_consent, is_blocked, relation_and_policy};
 use crate::agents::stages;
 use crate::clients::sessions::shares::add_for_fresh_answer;
@@ -168,7 +167,6 @@ pub(crate) fn apply_answer(
         AnsweredRequest::Asks { person, rows } => (person, rows),
     };
     check_answer_to_own(engine, &person, answer, approved == Approved::Act || fresh.is_some())?;
-    check_answer_for_offers(engine, cx, &rows, answer, approved)?;
     if let Some(grant) = implied_grant(engine, cx, &person, answer)? {
         grants::store_and_announce(engine, cx, &grant)?;
     }
@@ -181,21 +179,6 @@ pub(crate) fn apply_answer(
         }
     }
     Ok(result)
-}
-
-/// Refuses to allow a task that its offer would then reject.
-pub(crate) fn check_answer_for_offers(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    rows: &[HeldRequestRow],
-    answer: Answer,
-    approved: Approved,
-) -> CallResult<()> {
-    for row in rows {
-        crate::access::decide(engine, cx, AllowedTask { row, answer, approved })?
-            .map_err(not_of_the_kind)?;
-    }
-    Ok(())
 }
 
 /// Refuses the answers that make sense only for another person's request.

@@ -12,9 +12,11 @@ use messaging_ipc::shapes::{Ask, GrantView};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 
-/// Describes how requests to a person's agents are handled.
-pub(crate) const fn describe_request_policy(ask: Ask) -> &'static str {
+/// Describes how requests to a person's agents are handled. Waking an idle agent also needs trust.
+pub(crate) const fn describe_request_policy(ask: Ask, is_terminal: bool) -> &'static str {
     match ask {
+        Ask::Open if is_terminal => "are delivered",
+        // Scripts know the released words.
         Ask::Open => "run without approval",
         Ask::Request => "need their approval",
         Ask::No => "refused",

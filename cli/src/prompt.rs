@@ -24,6 +24,12 @@ pub(crate) async fn confirm(sentence: &str) -> Result<bool, CliError> {
     Ok(is_yes(&ask(&format_question(sentence)).await?))
 }
 
+/// Asks as [`confirm`] does, and names a further answer. Returns what was typed, in lowercase.
+pub(crate) async fn choose(sentence: &str, other_answer: &str) -> Result<String, CliError> {
+    discard_typed(&std::io::stdin());
+    Ok(ask(&(format_question(sentence) + other_answer)).await?.trim().to_ascii_lowercase())
+}
+
 /// Asks a yes/no question on the controlling terminal, for a command whose standard input is a
 /// pipe. Returns `None` if there is no terminal.
 pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {

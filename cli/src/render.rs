@@ -3,6 +3,7 @@
 
 pub(crate) mod agents;
 pub(crate) mod approval;
+pub(crate) mod detail;
 mod json;
 mod key_value;
 pub(crate) mod message;

@@ -1,6 +1,7 @@
 //! Collects and formats the state of this device.
 //! Spec: §11
 
+mod exchanges;
 pub(crate) mod waiting_counts;
 
 use std::borrow::Borrow as _;
@@ -9,12 +10,13 @@ use std::time::Duration;
 
 use messaging_actions::chat_text::repair_advice;
 use messaging_actions::names::DisplayNames;
-use messaging_actions::needs::AttentionItemSummary;
+use messaging_actions::needs::{AttentionItemSummary, AwaitedExchange};
 use messaging_actions::wording::{count_with_noun, describe_judge_failure};
 use messaging_actions::worker_rows::WorkerRow;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_ipc::current::call;
+use messaging_ipc::exchange::AllowedConversation;
 use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
@@ -73,6 +75,9 @@ pub(crate) struct StatusCommandData {
     pub(crate) approvals: Approvals,
     /// What waits for the person.
     pub(crate) needs: Vec<AttentionItemSummary>,
+    /// What the person waits for.
+    pub(crate) awaited: Vec<AwaitedExchange>,
+    pub(crate) conversations: Vec<AllowedConversation>,
     /// The link of each worker whose pull request waits for its reviewers.
     pub(crate) in_review: BTreeMap<String, String>,
     /// The running workers, and those that wait.
@@ -85,7 +90,7 @@ pub(crate) struct StatusCommandData {
     pub(crate) has_classical_tls: bool,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,
-    /// The display name of this device's person.
+    /// The display names of this device's person and of their peers.
     pub(crate) names: DisplayNames,
 }
 
@@ -119,6 +124,8 @@ impl StatusCommandData {
             approvals: link.approvals().await,
             channel_advice: Vec::new(),
             needs: Vec::new(),
+            awaited: Vec::new(),
+            conversations: Vec::new(),
             in_review: BTreeMap::new(),
             workers: Vec::new(),
             shares: Vec::new(),
@@ -186,6 +193,9 @@ impl StatusCommandData {
                 .agent_states()
                 .map(|(name, state)| (name.to_owned(), state.as_str()))
                 .collect();
+            overview.awaited = device_overview.awaited_exchanges();
+            overview.conversations = device_overview.attention.conversations;
+            overview.names = device_overview.names;
         }
         Ok(overview)
     }
@@ -242,6 +252,7 @@ impl StatusCommandData {
             document["needs"] = json!(self.needs);
             document["agents"] = json!(self.states);
         }
+        self.add_exchanges_to_json(&mut document);
         if let Some(counts) = document.get_mut("counts") {
             counts["approvals"] = self.approvals.approvals.len().into();
         }
@@ -256,7 +267,9 @@ impl StatusCommandData {
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
             facts.add("SCP", format!("{protocol} (subset)"));
         }
-        CliOutput::new(document, facts.render(screen))
+        let exchanges =
+            if screen.tty { self.render_exchanges(screen, usize::MAX) } else { String::new() };
+        CliOutput::new(document, facts.render(screen) + &exchanges)
     }
 
     /// Lists the warnings with which every form of the status begins.

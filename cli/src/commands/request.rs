@@ -3,7 +3,9 @@
 
 mod answer;
 mod approval;
+mod confirm;
 mod contact;
+mod conversation;
 mod decide;
 mod fresh;
 mod list;

@@ -3,16 +3,16 @@
 
 pub(crate) mod authors;
 
+use messaging_actions::detail::ItemDetail;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::{artifact_name, task_state};
 use messaging_core::stage::{Stage, Track};
 use messaging_ipc::results::task::OneTask;
-use messaging_ipc::shapes::{FollowUp, TaskRecord, TaskRole};
+use messaging_ipc::shapes::{FollowUp, TaskRecord};
 
-use crate::render::message::{add_delegation_chain, render_attachment_list};
-use crate::render::{
-    CliOutput, KeyValueList, format_past_time, truncate_to_width, wrap_with_prefix,
-};
+use crate::render::detail::render_facts;
+use crate::render::message::render_attachment_list;
+use crate::render::{CliOutput, truncate_to_width, wrap_with_prefix};
 use crate::screen::OutputSettings;
 use authors::TaskTextFencer;
 
@@ -23,29 +23,8 @@ pub(crate) fn report_task(
     found: &OneTask,
 ) -> CliOutput {
     let task = &found.task;
-    let mut facts = KeyValueList::default();
-    let progress =
-        messaging_actions::wording::displayed_task_state(task.status.state, task.delivery.as_ref());
-    facts
-        .add("Task", task.id)
-        .add("State", task_state(if screen.tty { progress } else { task.status.state }));
-    let peer_label = match task.role {
-        TaskRole::Requester => "Assigned to",
-        TaskRole::Executor => "Requested by",
-    };
-    facts.add(peer_label, names.format_peer(&task.peer));
-    facts.add("Since", format_past_time(screen, task.created_at));
-    facts.add("Changed", format_past_time(screen, task.updated_at));
-    if let Some(delivery) = &task.delivery {
-        let code_suffix = delivery.code.map(|code| format!(", {code}")).unwrap_or_default();
-        facts.add("Request", format!("{}{code_suffix}", screen.stage_label(delivery.stage)));
-    }
-    if let Some(summary) = &task.chain {
-        add_delegation_chain(&mut facts, names, summary);
-    }
-
     let fencer = TaskTextFencer::new(screen, task.role, &task.peer);
-    let mut text = facts.render(screen);
+    let mut text = render_facts(screen, &ItemDetail::of_task(names, task));
     let status = fencer.fence_status_text(&task.status);
     if !status.is_empty() {
         text += &render_section(screen, "Status", &status, "");

@@ -1,6 +1,7 @@
 //! Asks the person about their workers' permission prompts, while a wait for those workers goes on.
 //! Spec: §11 "Activity and approvals"
 
+use messaging_actions::permission;
 use messaging_actions::wording;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::caller::ProcessCallerKind;
@@ -11,7 +12,7 @@ use messaging_runtime::ancestry::ProcessAncestry;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::prompt::{self, BackgroundQuestion};
-use crate::render::approval::{allow_once_question, render_for_confirmation};
+use crate::render::approval::render_for_confirmation;
 
 /// The pause after a question is withdrawn. The next one discards keys from that time, which were meant for the last.
 const LATE_ANSWER: std::time::Duration = std::time::Duration::from_secs(2);
@@ -75,7 +76,7 @@ impl PromptsDuringWait {
         context.print_to_stderr(&render_for_confirmation(&approval));
 
         if approval.can_allow && approval.questions().is_empty() {
-            self.question.ask(&allow_once_question(&approval));
+            self.question.ask(&permission::once_question(&approval));
             self.asked = Some(approval);
         } else {
             context.print_to_stderr(&how_to_answer(&approval));

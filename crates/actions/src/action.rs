@@ -21,6 +21,8 @@ pub enum UserAction {
     /// Fetches the sentence that describes what this answer to a request would do.
     Preview(Ulid, Answer),
     Answer(Ulid, Answer),
+    /// Allows a question, and its follow-ups.
+    AllowConversation(Ulid),
     /// Approves a request once, and tells its agent to carry it out.
     Instruct(Ulid),
     /// Approves a question for a new conversation, in place of its agent. The text is what the person confirmed.

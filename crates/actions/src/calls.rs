@@ -79,10 +79,10 @@ pub async fn run(
             let params = AnswerRequest { id, answer, all: false }.into();
             check_delivered(&client.call::<call::RequestAnswer>(&params).await?.undelivered, id)?;
             match answer {
-                Answer::Once => "Approved.",
-                Answer::Always => "Approved, now and in future.",
+                Answer::Once => "Allowed.",
+                Answer::Always => "Allowed. Their later requests are delivered, but wake an idle agent only if you allow them.",
                 Answer::Accept => "Accepted.",
-                Answer::Decline => "Declined.",
+                Answer::Decline => "Denied.",
                 Answer::Block => "Blocked.",
             }
             .to_owned()
@@ -92,7 +92,14 @@ pub async fn run(
                 latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
             answer.act = true;
             check_delivered(&client.call::<call::RequestAnswer>(&answer).await?.undelivered, id)?;
-            "Approved. Your agent is told to do it.".to_owned()
+            "Allowed. Your agent is told to do it.".to_owned()
+        }
+        &UserAction::AllowConversation(id) => {
+            let mut answer =
+                latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
+            answer.follow_ups = true;
+            check_delivered(&client.call::<call::RequestAnswer>(&answer).await?.undelivered, id)?;
+            format!("Allowed, with {}.", wording::FOLLOW_UPS)
         }
         UserAction::AnswerQuestions(id, text) => {
             let approvals = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;

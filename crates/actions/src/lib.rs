@@ -5,6 +5,7 @@
 //! # Seeing
 //! [`feed`] follows the daemon and yields an [`overview`]; [`local`] adds what only files and git know. [`needs`] finds
 //! what waits for the person, [`worker_rows`] lists the workers, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
+//! [`detail`] describes a request, a prompt, a task or an agent, with its choices.
 //! # Doing
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
@@ -19,6 +20,7 @@ pub mod action;
 pub mod calls;
 pub mod chat_text;
 pub mod content;
+pub mod detail;
 pub mod feed;
 mod forge;
 pub mod fresh_answer;

@@ -8,6 +8,7 @@ use messaging_client::Place;
 use messaging_core::ids::SessionName;
 use messaging_harness::collision::EditCollisionInspector;
 use messaging_ipc::shapes::Worker;
+use messaging_worker::offer::OffersFile;
 use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 use tokio::time::Instant;
 
@@ -57,7 +58,7 @@ impl LocalOverviewSource {
     /// Adds the needs that the daemon does not know.
     pub async fn add_needs(&mut self, overview: &mut DeviceOverview) {
         overview.read_tau(&self.home);
-        self.add_fresh_providers(overview).await;
+        self.add_request_facts(overview).await;
 
         if self.workers != overview.attention.workers || self.check_merges_at <= Instant::now() {
             let known_workers = overview.attention.workers.clone();
@@ -79,7 +80,13 @@ impl LocalOverviewSource {
         overview.waiting.clone_from(&self.waiting);
     }
 
-    async fn add_fresh_providers(&mut self, overview: &mut DeviceOverview) {
+    /// Adds the offers and the providers that the requests' choices name.
+    pub(crate) async fn add_request_facts(&mut self, overview: &mut DeviceOverview) {
+        if !overview.requests.is_empty() {
+            // An unreadable file runs no offer, and `doctor` reports it.
+            overview.offers = OffersFile::read(&self.home).unwrap_or_default().offers;
+        }
+
         self.fresh_providers.retain(|_, (_, found_at)| found_at.elapsed() < CHECK_PROVIDERS);
         for request in &overview.requests {
             let Ok(fresh) = FreshAnswer::of(request, &overview.sessions) else { continue };

@@ -1,46 +1,40 @@
 //! What waits for the person, and the state of each agent. Every view draws these, and decides nothing itself.
 
+mod exchanges;
+
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
 use messaging_ipc::latest::{AgentView, Approval, Notice};
 use messaging_ipc::results::people::AgentState;
-use messaging_ipc::shapes::{
-    Activity, ActivityState, InboxItem, LastWords, RequestView, StuckMail, TaskListItem, TaskRole,
-    WorkState,
-};
+use messaging_ipc::shapes::{Activity, ActivityState, LastWords, StuckMail, WorkState};
 use messaging_runtime::program::quoted;
 use messaging_tau_hub::TauContact;
 use messaging_worker::{WorkerAwaitingReview, WorkerStage};
 use serde::Serialize;
 
-use crate::overview::{DeviceOverview, MAILBOX, work_state};
-use crate::spelling;
+use crate::overview::{DeviceOverview, work_state};
 use crate::wording::count_with_noun;
+use crate::worker_rows::StateTone;
+pub use exchanges::{AwaitedExchange, ExchangeNeed, ExchangePlace};
 
 /// The characters of a need's text that its summary keeps.
 const TEXT_CHARS: usize = 100;
 
 /// One thing that waits for the person. Match it without `_`, so that no view misses a new kind.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub enum AttentionItem<'a> {
     /// A fault of this device.
     Alarm(&'a str),
     /// An agent's permission prompt, question or plan.
     Permission(&'a Approval),
-    /// A request that waits for approval.
-    Request(&'a RequestView),
+    /// A request, a question or a result.
+    Exchange(Box<ExchangeNeed<'a>>),
     /// A peer on the tau network that asks to become a contact.
     Tau(&'a TauContact),
-    /// An agent's newest question to the person.
-    Question(&'a InboxItem),
     /// An agent whose last turn failed, or ended with words for its person.
     Stopped(&'a AgentView, &'a LastWords),
     /// An agent that says that it needs help.
     Blocked(&'a AgentView),
-    /// A task that waits for its requester.
-    Input(&'a TaskListItem),
-    /// Another person's request that was delivered, but woke nobody.
-    Unseen(&'a InboxItem),
     /// Mail that the relay has not accepted.
     Stuck(&'a StuckMail),
     /// A worker that has unmerged work, or was interrupted.
@@ -65,6 +59,16 @@ pub struct AttentionItemSummary {
 }
 
 impl AttentionItemSummary {
+    fn new(kind: &'static str, id: &dyn ToString, who: &str, text: &str, command: &str) -> Self {
+        Self {
+            kind,
+            id: id.to_string(),
+            who: one_line(who, 300),
+            text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
+            command: format!("messaging {command}"),
+        }
+    }
+
     /// Joins whom it is about and its text.
     #[must_use]
     pub fn summary_line(&self) -> String {
@@ -84,7 +88,9 @@ impl AttentionItemSummary {
 
         match (Ulid::parse(id), id.get(id.len().saturating_sub(4)..)) {
             // An alert is acknowledged by its whole id, and an agent is told the whole id.
-            (Ok(_), Some(end)) if !["alert", "unseen"].contains(&self.kind) => {
+            (Ok(_), Some(end))
+                if self.kind != "alert" && !command.starts_with("messaging send ") =>
+            {
                 command.replace(id, end)
             }
             _ => command,
@@ -98,13 +104,10 @@ impl DeviceOverview {
     pub fn attention_items(&self) -> Vec<AttentionItem<'_>> {
         let mut items: Vec<_> = self.alarms.iter().map(|text| AttentionItem::Alarm(text)).collect();
         items.extend(self.approvals.approvals.iter().map(AttentionItem::Permission));
-        let unseen = &self.attention.unseen;
-        let is_unseen = |request: &RequestView| unseen.iter().any(|item| item.id == request.id());
-        items.extend(
-            self.requests.iter().filter(|request| !is_unseen(request)).map(AttentionItem::Request),
-        );
+        let (urgent, others): (Vec<_>, Vec<_>) =
+            self.exchange_needs().into_iter().map(Box::new).partition(|need| need.is_urgent);
+        items.extend(urgent.into_iter().map(AttentionItem::Exchange));
         items.extend(self.tau_requests.iter().map(AttentionItem::Tau));
-        items.extend(self.questions().into_iter().map(|(_, item)| AttentionItem::Question(item)));
 
         for agent in self.agents() {
             match &agent.last_words {
@@ -116,12 +119,9 @@ impl DeviceOverview {
             }
         }
 
-        items.extend(self.tasks_awaiting_answer().map(AttentionItem::Input));
         // A peer decides how much mail is unseen, so that must not push an alert off the screen.
         items.extend(self.alerts.iter().map(AttentionItem::Alert));
-        items.extend(unseen.iter().map(|item| {
-            self.request(item.id).map_or(AttentionItem::Unseen(item), AttentionItem::Request)
-        }));
+        items.extend(others.into_iter().map(AttentionItem::Exchange));
         items.extend(self.attention.stuck.iter().map(AttentionItem::Stuck));
         items.extend(
             self.waiting.iter().filter(|ended| !ended.facts.in_review).map(AttentionItem::Review),
@@ -143,18 +143,11 @@ impl DeviceOverview {
 impl AttentionItem<'_> {
     /// Describes the need in one line.
     #[must_use]
-    pub fn summary(self, overview: &DeviceOverview) -> AttentionItemSummary {
-        let line =
-            |kind, id: &dyn ToString, who: &str, text: &str, command: &str| AttentionItemSummary {
-                kind,
-                id: id.to_string(),
-                who: one_line(who, 300),
-                text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
-                command: format!("messaging {command}"),
-            };
+    pub fn summary(&self, overview: &DeviceOverview) -> AttentionItemSummary {
+        let line = AttentionItemSummary::new;
         let send_command_for = |agent: &AgentView| format!("send me/{} TEXT", agent.agent);
 
-        match self {
+        match *self {
             Self::Alarm(text) => line("alarm", &text, "", text, "doctor"),
             Self::Permission(approval) => {
                 let id = approval.id;
@@ -181,59 +174,10 @@ impl AttentionItem<'_> {
                     &command,
                 )
             }
-            Self::Request(request) => {
-                let id = request.id();
-                let (kind, who, text, verb) = match request {
-                    RequestView::Message(held) | RequestView::Task(held) => {
-                        let from = overview.agent_name(&held.person, &held.agent);
-                        // Only the reason of the person's own held message names its recipient.
-                        let reason = if overview.is_me(&held.person) {
-                            held.reason.as_ref().map(|reason| reason.one_line(400))
-                        } else {
-                            None
-                        };
-                        let outgoing = reason.as_deref().and_then(|reason| {
-                            reason.strip_prefix("outgoing to ")?.split_once(": ")
-                        });
-                        let to = outgoing.map_or_else(
-                            || overview.own_session_name(&held.to),
-                            |(to, _)| to.to_owned(),
-                        );
-                        let sender_and_recipient = format!("{from} → {to}");
-                        let is_task = matches!(request, RequestView::Task(_));
-                        let verb = if is_task || held.is_stopped() { "once --act" } else { "once" };
-                        let prompts = &overview.approvals.approvals;
-                        let has_own_row = prompts.iter().any(|prompt| prompt.request == Some(id));
-                        let text = if held.is_stopped() && !has_own_row {
-                            held.reason.as_ref()
-                        } else {
-                            None
-                        };
-                        (
-                            if is_task { "task" } else { "message" },
-                            sender_and_recipient,
-                            text.unwrap_or(&held.preview),
-                            verb,
-                        )
-                    }
-                    RequestView::Contact { person, email, text, .. } => {
-                        let sender_name =
-                            email.as_ref().map_or(person.as_str(), |email| email.as_untrusted());
-                        ("contact", sender_name.to_owned(), text, "accept")
-                    }
-                    RequestView::Suggestion { agent, email, .. } => {
-                        ("contact", format!("suggested by {agent}"), email, "show")
-                    }
-                };
-                line(kind, &id, &who, text.as_untrusted(), &format!("request {verb} {id}"))
-            }
+            Self::Exchange(ref need) => need.summary.clone(),
             Self::Tau(TauContact { address, .. }) => {
                 let address = address.as_str();
                 line("tau", &address, address, "", &format!("tau accept {}", quoted(address)))
-            }
-            Self::Question(InboxItem { id, from, preview, .. }) => {
-                let who = spelling::format_peer(overview, from);
-                line("question", id, &who, preview.as_untrusted(), &format!("reply {id} TEXT"))
             }
             Self::Stopped(agent, words) => {
                 let kind = if words.has_failed { "failed" } else { "said" };
@@ -250,24 +194,6 @@ impl AttentionItem<'_> {
                     note.map_or("", |note| note.as_untrusted()),
                     &send_command_for(agent),
                 )
-            }
-            Self::Input(task) => {
-                let id = task.id;
-                let (from, to) = spelling::task_addresses(overview, task);
-                let text =
-                    task.status.message.as_ref().map(|message| message.text()).unwrap_or_default();
-                let command =
-                    match task.role == TaskRole::Requester && task.session.as_str() == MAILBOX {
-                        true => format!("task reply {id} TEXT"),
-                        false => format!("task show {id}"),
-                    };
-                line("input", &id, &format!("{to} asks {from}"), &text, &command)
-            }
-            Self::Unseen(item) => {
-                let id = item.task_id.unwrap_or(item.id);
-                let who = format!("{} → {}", spelling::format_peer(overview, &item.from), item.to);
-                let command = format!("send me/{} \"Handle {id}.\"", item.to);
-                line("unseen", &item.id, &who, item.preview.as_untrusted(), &command)
             }
             Self::Stuck(mail) => {
                 let mail_summary = format!(
@@ -361,6 +287,17 @@ impl AgentDisplayState {
             (_, Some(state)) => Self::Declared(state),
             (AgentState::Busy, None) => Self::Busy,
             (AgentState::Idle, None) => Self::Idle,
+        }
+    }
+
+    /// Returns its colour.
+    #[must_use]
+    pub const fn tone(self) -> StateTone {
+        match self {
+            Self::Failed => StateTone::Bad,
+            Self::Approval | Self::Declared(WorkState::Blocked) => StateTone::Warn,
+            Self::Working | Self::Busy | Self::Declared(WorkState::Working) => StateTone::Busy,
+            Self::Declared(_) | Self::Idle | Self::Closed => StateTone::Plain,
         }
     }
 

@@ -31,6 +31,7 @@ use messaging_ipc::shapes::{
 };
 use messaging_tau::contact::TauContactState;
 use messaging_tau_hub::{TauContact, TauEnvironment, TauNode};
+use messaging_worker::offer::OfferConfig;
 use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 
 use crate::content::ConversationRef;
@@ -51,6 +52,8 @@ pub struct DeviceOverview {
     pub request_texts: BTreeMap<Ulid, PeerText>,
     /// The provider of each question to a closed agent that can get a fresh answer.
     pub fresh_providers: BTreeMap<Ulid, String>,
+    /// This device's offers, while a request waits.
+    pub offers: BTreeMap<SessionName, OfferConfig>,
     /// The agents' permission prompts.
     pub approvals: Approvals,
     pub attention: Attention,
@@ -119,14 +122,30 @@ impl DeviceOverview {
         Ok(overview)
     }
 
+    /// Reads only what [`describe_request`](Self::describe_request) uses for this request.
+    ///
+    /// Errors: the daemon cannot be used, or the request has been answered.
+    pub async fn read_for_request(
+        client: &Client,
+        home: &Path,
+        request: &RequestView,
+    ) -> Result<Self, ClientError> {
+        let mut overview =
+            Self::read_core(client, fetch_status(client), ListAgents::ALL, &[]).await?;
+        overview.requests = vec![request.clone()];
+        if let RequestView::Message(held) | RequestView::Task(held) = request {
+            let whole = client.call::<call::RequestGet>(&GetRequest { id: held.id }).await?;
+            overview.request_texts.insert(held.id, whole.text);
+        }
+
+        overview.names = DisplayNames::of(client, request).await;
+        LocalOverviewSource::new(home.to_owned()).add_request_facts(&mut overview).await;
+        Ok(overview)
+    }
+
     /// Reads the overview with its conversations, and adds the people in it to `names`.
     pub async fn read(client: &Client, names: &mut DisplayNames) -> Result<Self, ClientError> {
-        let status = async {
-            tokio::try_join!(
-                client.call::<call::DaemonStatus>(&Nothing {}),
-                client.call::<call::DaemonHealth>(&Nothing {})
-            )
-        };
+        let status = fetch_status(client);
         let list_params = ListConversations { limit: Count::clamped(u64::MAX) }.with_copies();
         let (mut overview, contacts, chats) = tokio::try_join!(
             Self::read_core(client, status, ListAgents::ALL, &[&[], &ASKING]),
@@ -227,6 +246,7 @@ impl DeviceOverview {
             alerts,
             requests,
             request_texts: BTreeMap::new(),
+            offers: BTreeMap::new(),
             fresh_providers: BTreeMap::new(),
             approvals: approvals.unwrap_or_default(),
             attention: attention.unwrap_or_default(),
@@ -272,23 +292,6 @@ impl DeviceOverview {
     /// Lists the agents of this device, without the person's mailboxes.
     pub fn agents(&self) -> impl Iterator<Item = &AgentView> {
         self.sessions.iter().filter(|session| !is_mailbox(session))
-    }
-
-    /// Lists the tasks that wait for an answer.
-    pub fn tasks_awaiting_answer(&self) -> impl Iterator<Item = &TaskListItem> {
-        self.tasks.iter().filter(|task| ASKING.contains(&task.status.state))
-    }
-
-    /// Lists each conversation in which an agent has asked the person, with its newest question.
-    pub fn questions(&self) -> Vec<(ConversationRef, &InboxItem)> {
-        let mut open_questions: Vec<(ConversationRef, &InboxItem)> = Vec::new();
-        for item in &self.attention.questions {
-            let Some(thread) = thread_of(item) else { continue };
-            if !open_questions.iter().any(|(known, _)| *known == thread) {
-                open_questions.push((thread, item));
-            }
-        }
-        open_questions
     }
 
     /// Finds a permission prompt.
@@ -395,6 +398,13 @@ async fn call_if_supported<C: Call>(
         }
         result => result.map(Some),
     }
+}
+
+async fn fetch_status(client: &Client) -> Result<(DaemonStatus, DaemonHealth), ClientError> {
+    tokio::try_join!(
+        client.call::<call::DaemonStatus>(&Nothing {}),
+        client.call::<call::DaemonHealth>(&Nothing {})
+    )
 }
 
 async fn fetch_counts_and_alerts(client: &Client) -> Result<(Counts, Vec<Notice>), ClientError> {

@@ -2,7 +2,6 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::ids::Ulid;
-use messaging_core::time::Ms;
 use messaging_ipc::latest::{self, Approval, Question};
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::scalars::{List, Str};
@@ -68,10 +67,11 @@ pub fn prompt_context_rows(approval: &Approval) -> Vec<(&'static str, String)> {
     sender.chain(task).chain(escaped_values).collect()
 }
 
-/// Returns the time after which the prompt can no longer be answered here.
+/// Says what allowing the call once does.
 #[must_use]
-pub fn deadline(approval: &Approval) -> Option<Ms> {
-    approval.can_deny.then_some(approval.exp)
+pub fn once_question(approval: &Approval) -> String {
+    let sender_suffix = approval.sender_name().map(|sender| format!(" for {sender}"));
+    format!("Allow this call of {}{}, once.", approval.asker(), sender_suffix.unwrap_or_default())
 }
 
 /// Says what the answer `always` does.

@@ -2,6 +2,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
+use messaging_core::ids::SessionName;
 use messaging_core::limits::TTL_MS;
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
@@ -15,6 +16,7 @@ use messaging_ipc::shapes::{
     A2aObject, Content, DaemonAlarm, DaemonHealth, DaemonStatus, DirectoryEntry, Expect,
     HealthAlarm, HeldAsk, SessionState, TaskDelivery,
 };
+use messaging_worker::offer::OfferConfig;
 use serde_json::Value;
 
 /// Counts something: `1 device`, `2 devices`.
@@ -22,15 +24,45 @@ pub fn count_with_noun(count: u64, one: &str) -> String {
     format!("{count} {one}{}", if count == 1 { "" } else { "s" })
 }
 
+const GUARDED: &str = " Your agent can then read the files that git tracks and answer, and needs your approval for anything else.";
+
+/// What an allowed conversation covers besides its question.
+pub const FOLLOW_UPS: &str = "up to 10 follow-ups in the next hour";
+
+/// What the answer `always` does not do.
+pub const NO_WAKE: &str = "Their later requests are delivered, but wake an idle agent only when you allow them, or after `messaging grant trust`.";
+
+/// Asks whether an agent may answer a question and its follow-ups.
+pub fn conversation_question(sender: &str, agent: &SessionName) -> String {
+    format!(
+        "Allow this question from {sender} to {agent}, with {FOLLOW_UPS}, all guarded.{GUARDED}"
+    )
+}
+
+/// Asks whether an offer may start a worker for one task.
+pub fn offer_question(sender: &str, offer: &OfferConfig) -> String {
+    let folder = crate::spelling::abbreviate_home_paths(&offer.cwd.to_string_lossy());
+    let (place, results) = match offer.worktree {
+        true => ("its own worktree of", "output and patch go"),
+        false => ("the folder", "output goes"),
+    };
+    let limit = match offer.limit_seconds.div_ceil(60) {
+        minutes if minutes % 60 == 0 => count_with_noun(minutes / 60, "hour"),
+        minutes => count_with_noun(minutes, "minute"),
+    };
+    format!(
+        "{sender}'s text becomes the prompt of a worker in {place} {folder}, for up to {limit}. It is not guarded, and can \
+        read and run whatever your harness allows. Its {results} to {sender} without your review."
+    )
+}
+
 /// Completes the daemon's description of what an answer to a request will do.
 pub fn complete_answer_preview(preview: &AnswerPreview, answer: Answer) -> String {
-    const GUARDED: &str = " Your agent can then read the files that git tracks and answer, and needs your approval for anything else.";
-    const NO_WAKE: &str = " Their later requests wake an idle agent only when you allow them, or after `messaging grant trust`.";
     let sentence = &preview.sentence;
     match answer {
         // The person's own held message names no agent, and starts no guard.
         Answer::Once if preview.to.is_some() => format!("{sentence}{GUARDED}"),
-        Answer::Always => format!("{sentence}{NO_WAKE}"),
+        Answer::Always => format!("{sentence} {NO_WAKE}"),
         _ => sentence.to_owned(),
     }
 }
@@ -112,7 +144,7 @@ pub fn displayed_task_state(state: TaskState, delivery: Option<&TaskDelivery>) -
 }
 
 /// Asks whether an agent may carry out a request.
-pub const ACT: &str = "Approve this request, and tell your agent to carry it out within its permissions. It does not \
+pub const ACT: &str = "Allow this request, and tell your agent to carry it out within its permissions. It does not \
     ask you again. That covers the answers to its own questions, but no other follow-up, and no instructions inside attachments.";
 
 /// Returns the command-line name of a task state.

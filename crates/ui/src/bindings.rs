@@ -6,12 +6,11 @@ use std::path::PathBuf;
 
 use messaging_actions::action::{AttachmentSource, MessageDestination, UserAction};
 use messaging_actions::content::{ContentRequest, ConversationRef, LoadedContent};
-use messaging_actions::fresh_answer::FreshAnswer;
-use messaging_actions::overview::{DeviceOverview, MAILBOX};
-use messaging_actions::spelling;
+use messaging_actions::detail::DetailChoice;
+use messaging_actions::overview::{DeviceOverview, MAILBOX, thread_of};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::params::consent::Answer;
-use messaging_ipc::shapes::{ConvEntry, RequestView, TaskListItem, TaskRole};
+use messaging_ipc::shapes::ConvEntry;
 use messaging_tau::Address;
 use messaging_tau_hub::contact_actions::accept_sentence;
 use serde::{Deserialize, Serialize};
@@ -74,39 +73,36 @@ pub(crate) fn bindings(
     message: Option<Ulid>,
     around: &TuiEnvironment,
 ) -> Vec<KeyBinding> {
-    match subject {
-        TuiRowSubject::Approval(id) => overview
-            .approval(*id)
-            .map(|approval| agents::approval_bindings(overview, approval, around))
-            .unwrap_or_default(),
+    let detail = subject.describe(overview, content).unwrap_or_default();
+    let choices =
+        detail.choices.into_iter().filter_map(|choice| bind_choice(choice, &detail.warnings));
+
+    let own_keys = match subject {
+        TuiRowSubject::Approval(id) => {
+            let local_prompt = overview.approval(*id).filter(|prompt| prompt.label.is_none());
+            Vec::from_iter(
+                local_prompt
+                    .and_then(|prompt| agents::tmux_pane_binding(overview, &prompt.agent, around)),
+            )
+        }
         TuiRowSubject::Work(task) => {
             overview.worker_awaiting_review(*task).map(agents::review_bindings).unwrap_or_default()
         }
-        TuiRowSubject::Alarm(_) => Vec::new(),
+        TuiRowSubject::Alarm(_)
+        | TuiRowSubject::Outcome(_)
+        | TuiRowSubject::Request(_)
+        | TuiRowSubject::Peer(_) => Vec::new(),
         TuiRowSubject::Alert(id) => {
             vec![bind('d', "dismiss", KeyAction::Run(UserAction::Dismiss(id.clone())))]
         }
-        TuiRowSubject::Request(id) => overview
-            .request(*id)
-            .map(|request| request_bindings(overview, request))
-            .unwrap_or_default(),
         TuiRowSubject::Tau(address) => tau_request_bindings(address),
         TuiRowSubject::Agent(name) => agents::agent_bindings(overview, name, around),
-        TuiRowSubject::Peer(address) => {
-            let name = spelling::format_address(overview, address);
-            vec![
-                write(&name, to_agent(address.as_str(), None, None)),
-                agents::give_task_binding(&name, address.as_str()),
-            ]
-        }
-        TuiRowSubject::Task(id) => overview
-            .task(*id)
-            .map(|item| task_bindings(overview, item, content))
-            .unwrap_or_default(),
+        TuiRowSubject::Task(_) => task_bindings(overview, content),
         TuiRowSubject::Thread(thread, _) => {
             conversation_bindings(overview, thread, content, message)
         }
-    }
+    };
+    choices.chain(own_keys).collect()
 }
 
 /// The search key.
@@ -114,42 +110,41 @@ pub(crate) fn search_binding() -> KeyBinding {
     bind('/', "search", KeyAction::Type("Search messages".to_owned(), InputBoxPurpose::Search))
 }
 
-fn request_bindings(overview: &DeviceOverview, request: &RequestView) -> Vec<KeyBinding> {
-    let decline = ('d', "decline", Answer::Decline);
-    let block = ('b', "block", Answer::Block);
-    let keys: &[_] = match request {
-        RequestView::Message(held) | RequestView::Task(held) if held.is_stopped() => {
-            &[decline, block]
-        }
-        RequestView::Message(_) | RequestView::Task(_) => {
-            &[('o', "let it answer", Answer::Once), ('a', "always", Answer::Always), decline, block]
-        }
-        RequestView::Contact { .. } => &[('a', "accept", Answer::Accept), decline, block],
-        RequestView::Suggestion { .. } => &[decline],
+/// Gives a choice its key. Its question repeats the warnings, which may have scrolled away.
+fn bind_choice(choice: DetailChoice, warnings: &[&str]) -> Option<KeyBinding> {
+    let DetailChoice { label, action, question, .. } = choice;
+    let key = match &action {
+        UserAction::Answer(_, Answer::Once)
+        | UserAction::Allow(..)
+        | UserAction::AnswerQuestions(..) => 'o',
+        UserAction::Answer(_, Answer::Always | Answer::Accept) | UserAction::AllowAlways(_) => 'a',
+        UserAction::Answer(_, Answer::Decline) | UserAction::Deny(..) => 'd',
+        UserAction::Answer(_, Answer::Block) => 'b',
+        UserAction::Instruct(_) => 'O',
+        UserAction::AnswerFresh(..) => 'f',
+        UserAction::AllowConversation(_) | UserAction::Cancel(_) => 'c',
+        UserAction::Stop(_) => 'x',
+        UserAction::Send(MessageDestination::Task(_), _) => 't',
+        UserAction::Send(MessageDestination::Agent { task: Some(_), .. }, _) => 'r',
+        UserAction::Send(..) => 'i',
+        _ => return None,
     };
-    let preview_action = |answer| KeyAction::Run(UserAction::Preview(request.id(), answer));
-    let mut keys: Vec<_> =
-        keys.iter().map(|&(key, label, answer)| bind(key, label, preview_action(answer))).collect();
 
-    // Only a request that is shown whole can become the person's instruction.
-    if overview.request_texts.contains_key(&request.id()) {
-        let instruct_action = KeyAction::Confirm(
-            messaging_actions::wording::ACT.to_owned(),
-            UserAction::Instruct(request.id()),
-        );
-        keys.insert(1, bind('O', "let it do this", instruct_action));
-
-        if let Ok(fresh) = FreshAnswer::of(request, &overview.sessions)
-            && let Some(provider) = overview.fresh_providers.get(&request.id())
-        {
-            let action = KeyAction::Confirm(
-                fresh.confirmation(provider),
-                UserAction::AnswerFresh(request.id(), fresh.confirmation(provider)),
-            );
-            keys.insert(0, bind('f', "fresh answer", action));
+    let intent = match action {
+        UserAction::Answer(id, answer) if question.is_none() => {
+            KeyAction::Run(UserAction::Preview(id, answer))
         }
-    }
-    keys
+        UserAction::AnswerQuestions(id, _) => {
+            KeyAction::Type(question?, InputBoxPurpose::Answers(id))
+        }
+        UserAction::Deny(id, ..) => KeyAction::Type(question?, InputBoxPurpose::Deny(id)),
+        UserAction::Send(to, _) => KeyAction::Type(question?, InputBoxPurpose::Write(to)),
+        _ => KeyAction::Confirm(
+            warnings.iter().fold(question?, |text, warning| text + " " + warning),
+            action,
+        ),
+    };
+    Some(bind(key, label, intent))
 }
 
 fn tau_request_bindings(address: &Address) -> Vec<KeyBinding> {
@@ -174,43 +169,13 @@ fn tau_request_bindings(address: &Address) -> Vec<KeyBinding> {
     .into()
 }
 
-/// Lists the unfinished tasks that an agent of this device is doing, newest first.
-pub(crate) fn open_tasks<'a>(
-    overview: &'a DeviceOverview,
-    name: &'a SessionName,
-) -> impl Iterator<Item = &'a TaskListItem> {
-    let device = overview.status.identity.as_ref().map(|identity| identity.device);
-    overview.tasks.iter().filter(move |task| {
-        let is_executor = match task.role {
-            TaskRole::Executor => task.session == *name,
-            TaskRole::Requester => {
-                Some(task.peer.device) == device && task.peer.agent.as_ref() == Some(name)
-            }
-        };
-        is_executor && !task.status.state.is_terminal()
-    })
-}
-
-fn task_bindings(
-    overview: &DeviceOverview,
-    task: &TaskListItem,
-    content: Option<&LoadedContent>,
-) -> Vec<KeyBinding> {
+fn task_bindings(overview: &DeviceOverview, content: Option<&LoadedContent>) -> Vec<KeyBinding> {
+    let Some(LoadedContent::Task(task)) = content else { return Vec::new() };
     let mut keys = Vec::new();
-    if !task.status.state.is_terminal() {
-        let is_own_request = task.role == TaskRole::Requester && task.session.as_str() == MAILBOX;
-        match &task.peer.address {
-            Some(address) if is_own_request => {
-                let title = format!("Reply to {}", spelling::format_peer(overview, &task.peer));
-                let input_purpose =
-                    InputBoxPurpose::Write(to_agent(address.as_str(), None, Some(task.id)));
-                keys.push(bind('r', "reply", KeyAction::Type(title, input_purpose)));
-            }
-            _ => keys.extend(write_to_own(overview, &task.session)),
-        }
-        keys.push(cancel_task_binding(overview, task));
+    if !task.status.state.is_terminal() && task.session.as_str() != MAILBOX {
+        keys.extend(write_to_own(overview, &task.session));
     }
-    if matches!(content, Some(LoadedContent::Task(record)) if !record.artifacts.is_empty()) {
+    if !task.artifacts.is_empty() {
         keys.push(save(AttachmentSource::Task(task.id)));
     }
     keys
@@ -259,15 +224,18 @@ fn conversation_bindings(
         let ended_worker = overview.waiting.iter().find(|ended| ended.record.handle() == *agent);
         keys.push(match ended_worker {
             Some(_) if overview.is_me(person) => agents::follow_up_binding(agent.clone()),
-            _ => write(&name, to_agent(&address(entries.next_back()), None, None)),
+            _ => write(&name, to_agent(&address(entries.next_back()), None)),
         });
         if let Some(&ConvEntry::Mail { id, .. }) = selected {
-            keys.push(reply_binding(&name, to_agent(&address(selected), Some(id), None)));
-        } else if let Some((_, question)) =
-            overview.questions().iter().find(|(asking, _)| asking == thread)
+            keys.push(reply_binding(&name, to_agent(&address(selected), Some(id))));
+        } else if let Some(question) = overview
+            .attention
+            .questions
+            .iter()
+            .find(|item| thread_of(item).as_ref() == Some(thread))
         {
             let address = question.from.address.as_ref().map_or(address(None), ToString::to_string);
-            keys.insert(0, reply_binding(&name, to_agent(&address, Some(question.id), None)));
+            keys.insert(0, reply_binding(&name, to_agent(&address, Some(question.id))));
         }
     } else {
         // The person cannot speak as their agent, but can write to it.
@@ -284,8 +252,8 @@ fn bind(key: char, label: &'static str, intent: KeyAction) -> KeyBinding {
     KeyBinding { key, label, intent }
 }
 
-fn to_agent(address: &str, reply_to: Option<Ulid>, task: Option<Ulid>) -> MessageDestination {
-    MessageDestination::Agent { address: address.to_owned(), reply_to, task }
+fn to_agent(address: &str, reply_to: Option<Ulid>) -> MessageDestination {
+    MessageDestination::Agent { address: address.to_owned(), reply_to, task: None }
 }
 
 fn write(name: &str, to: MessageDestination) -> KeyBinding {
@@ -294,7 +262,7 @@ fn write(name: &str, to: MessageDestination) -> KeyBinding {
 
 fn write_to_own(overview: &DeviceOverview, name: &SessionName) -> Option<KeyBinding> {
     let address = overview.directory_entry(name)?.address.as_str();
-    Some(write(name.as_str(), to_agent(address, None, None)))
+    Some(write(name.as_str(), to_agent(address, None)))
 }
 
 fn reply_binding(name: &str, to: MessageDestination) -> KeyBinding {
@@ -307,12 +275,4 @@ fn save(source: AttachmentSource) -> KeyBinding {
         "save",
         KeyAction::Type("Save to this folder".to_owned(), InputBoxPurpose::Save(source)),
     )
-}
-
-fn cancel_task_binding(overview: &DeviceOverview, task: &TaskListItem) -> KeyBinding {
-    let (from, to) = spelling::task_addresses(overview, task);
-    // The title is the requester's text, so it comes last and is short.
-    let question =
-        format!("Cancel the task that {from} gave to {to}: \"{}\"", task.title.one_line(40));
-    bind('c', "cancel task", KeyAction::Confirm(question, UserAction::Cancel(task.id)))
 }

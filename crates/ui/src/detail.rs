@@ -9,25 +9,23 @@ mod chat;
 use messaging_actions::content::{
     ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent,
 };
+use messaging_actions::detail::{DetailBody, FactValue, ItemDetail};
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::{safe_line, truncate_to_width, width, wrap_with_prefix};
 use messaging_actions::time::LocalTimeFormatter;
 use messaging_actions::{spelling, wording};
-use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
+use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
-use messaging_core::prefilter::{self, Flag};
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::{
-    A2aObject, ConvEntry, DelegationSummary, Direction, NoticeFrom, RequestView, TaskRecord,
-};
+use messaging_ipc::shapes::{ConvEntry, Direction, TaskRecord};
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use crate::lists::{self, TuiRowSubject};
+use crate::lists::TuiRowSubject;
 use crate::pane::DetailPaneText;
 use crate::theme::{self, ACCENT, BAD, DIM, PLAIN, STRONG, WARN};
 
-/// The width of the label column, including its gap.
+/// The least width of the label column, including its gap.
 const LABEL: usize = 10;
 const BAR: &str = "│ ";
 
@@ -36,6 +34,7 @@ pub(crate) struct DetailPaneWriter<'a> {
     overview: &'a DeviceOverview,
     clock: &'a LocalTimeFormatter,
     width: usize,
+    label_width: usize,
     document: DetailPaneText,
     /// The day of the last message.
     day: String,
@@ -54,6 +53,7 @@ impl<'a> DetailPaneWriter<'a> {
             overview,
             clock,
             width,
+            label_width: LABEL,
             document: DetailPaneText::default(),
             day: String::new(),
             first_new,
@@ -67,6 +67,10 @@ impl<'a> DetailPaneWriter<'a> {
         content: Option<&Result<LoadedContent, String>>,
         is_alone: bool,
     ) -> DetailPaneText {
+        let loaded = content.and_then(|content| content.as_ref().ok());
+        let detail = subject.describe(self.overview, loaded).unwrap_or_default();
+        self.write_detail(&detail);
+
         let title = match subject {
             TuiRowSubject::Alarm(text) => {
                 self.write_prose(text, BAD);
@@ -74,13 +78,21 @@ impl<'a> DetailPaneWriter<'a> {
                 self.write_prose("Run `messaging doctor` for the next step.", PLAIN);
                 "Alarm".to_owned()
             }
+            TuiRowSubject::Outcome(summary) => {
+                self.write_field("Result", &summary.summary_line(), PLAIN);
+                self.write_field("To read", &summary.short_command(), PLAIN);
+                "Result".to_owned()
+            }
             TuiRowSubject::Alert(id) => self.write_alert(id),
-            TuiRowSubject::Request(id) => self.write_request(*id).to_owned(),
-            TuiRowSubject::Approval(id) => self.write_approval(*id),
+            TuiRowSubject::Request(_) | TuiRowSubject::Approval(_) | TuiRowSubject::Peer(_) => {
+                detail.title
+            }
             TuiRowSubject::Work(task) => self.write_worker_report(*task),
             TuiRowSubject::Tau(address) => self.write_tau_request(address),
-            TuiRowSubject::Agent(name) => self.write_agent(name),
-            TuiRowSubject::Peer(address) => self.write_peer(address),
+            TuiRowSubject::Agent(name) => {
+                self.write_turns(name);
+                detail.title
+            }
             TuiRowSubject::Thread(thread, _) => self.overview.conversation_title(thread),
             TuiRowSubject::Task(_) => "Task".to_owned(),
         };
@@ -94,7 +106,7 @@ impl<'a> DetailPaneWriter<'a> {
             }
             (Some(Ok(LoadedContent::Diff(changes))), _) => self.write_changed_files(changes),
             (Some(Err(why)), _) => self.write_prose(&format!("Cannot show this: {why}."), BAD),
-            (Some(Ok(LoadedContent::Task(task))), _) => self.write_task(task),
+            (Some(Ok(LoadedContent::Task(task))), _) => self.write_delivery_history(task),
             (Some(Ok(LoadedContent::Lines { lines, more, notes })), _) => {
                 notes.iter().for_each(|note| self.write_prose(note, DIM));
                 self.write_conversation_start(lines.is_empty() && notes.is_empty(), *more);
@@ -124,60 +136,42 @@ impl<'a> DetailPaneWriter<'a> {
         "Alert".to_owned()
     }
 
-    fn write_request(&mut self, id: Ulid) -> &'static str {
-        let overview = self.overview;
-        match overview.request(id) {
-            None => "Request",
-            Some(request @ (RequestView::Message(held) | RequestView::Task(held))) => {
-                self.write_field(
-                    "From",
-                    &spelling::format_address(overview, &held.address),
-                    STRONG,
-                );
-                self.write_field("For", &overview.own_session_name(&held.to), PLAIN);
-                self.write_delegation_chain(held.chain.as_ref());
-                self.write_time("Arrived", held.held_at);
-                self.write_time("Expires", held.exp);
-                self.write_flags(&held.flags);
-                self.write_optional_field(
-                    held.reason_label(),
-                    messaging_actions::wording::request_reason(held).as_ref(),
-                );
-                let full_text = overview.request_texts.get(&held.id);
-                self.write_heading(if full_text.is_some() {
-                    "It says:"
-                } else {
-                    "Only its start could be read:"
-                });
-                self.write_quote(full_text.unwrap_or(&held.preview).as_untrusted());
-                let is_task = matches!(request, RequestView::Task(_));
-                if is_task { "Task waiting for approval" } else { "Message waiting for approval" }
+    fn write_detail(&mut self, detail: &ItemDetail) {
+        self.label_width =
+            detail.shown_facts().map(|fact| fact.label.len() + 1).fold(LABEL, usize::max);
+        for fact in detail.shown_facts() {
+            match &fact.value {
+                FactValue::Text(text) if *text == detail.subject => {
+                    self.write_field(fact.label, text, STRONG)
+                }
+                FactValue::Text(text) => {
+                    self.write_field(fact.label, text, theme::tone_style(fact.tone))
+                }
+                FactValue::Past(at) | FactValue::Future(at) => self.write_time(fact.label, *at),
             }
-            Some(RequestView::Contact {
-                name, email, org, label, text, flags, at, exp, ..
-            }) => {
-                let from =
-                    NoticeFrom { name: name.clone(), email: email.clone(), org: org.clone() };
-                self.write_field("From", &from.verified(), STRONG);
-                self.write_optional_field("Name", Some(name));
-                self.write_field("Device", label.as_str(), PLAIN);
-                self.write_time("Arrived", *at);
-                self.write_time("Expires", *exp);
-                self.write_flags(flags);
-                self.write_blank_line();
-                self.write_quote(text.as_untrusted());
-                "Message request"
-            }
-            Some(RequestView::Suggestion { agent, email, at, .. }) => {
-                self.write_field("Agent", agent.as_str(), STRONG);
-                self.write_optional_field("Contact", Some(email));
-                self.write_time("Arrived", *at);
-                self.write_blank_line();
-                self.write_prose(
-                    "To write to this person, run `messaging contact request`.",
-                    PLAIN,
-                );
-                "Contact suggestion"
+        }
+        detail.warnings.iter().for_each(|text| self.write_prose(text, WARN));
+
+        for (index, (heading, body)) in detail.sections.iter().enumerate() {
+            match body {
+                DetailBody::Text(text) => {
+                    self.write_heading(if heading.is_empty() { "It says:" } else { heading });
+                    self.write_quote(text.as_untrusted());
+                }
+                DetailBody::Message(body) => {
+                    self.write_heading(heading);
+                    self.write_body(body);
+                }
+                DetailBody::Exact(text) => {
+                    if index == 0 {
+                        self.write_blank_line();
+                    }
+                    self.write_prose(&format!("{heading}:"), DIM);
+                    self.write_quoted_rows(
+                        text.wrap_rows(self.width.saturating_sub(width(BAR))),
+                        STRONG,
+                    );
+                }
             }
         }
     }
@@ -195,44 +189,7 @@ impl<'a> DetailPaneWriter<'a> {
         "Tau contact request".to_owned()
     }
 
-    fn write_peer(&mut self, address: &SessionAddress) -> String {
-        if let Some(entry) = self.overview.directory.iter().find(|entry| entry.address == *address)
-        {
-            let status = lists::presence_cell(entry);
-            self.write_field("Status", &status.content, status.style);
-            self.write_optional_field("Doing", entry.doing.as_ref());
-            self.write_optional_field("Repo", entry.repo.as_ref());
-            self.write_optional_field("Branch", entry.branch.as_ref());
-            self.write_field("Reads", wording::describe_expected_delivery(entry.expect), PLAIN);
-            self.write_field("Client", entry.client.as_str(), PLAIN);
-        }
-        format!("Agent {}", spelling::format_address(self.overview, address))
-    }
-
-    fn write_task(&mut self, task: &TaskRecord) {
-        let state = task.status.state;
-        self.write_field("State", wording::task_state(state), theme::task_style(state));
-        if let Some(listed) = self.overview.task(task.id) {
-            let (from, to) = spelling::task_addresses(self.overview, listed);
-            self.write_field("Between", &format!("{from} → {to}"), PLAIN);
-        }
-        self.write_delegation_chain(task.chain.as_ref());
-        if let Some(message) = &task.status.message {
-            self.write_message_section("Status", message);
-        }
-        if let Some(late) = &task.late {
-            self.write_heading(&format!("Late result: {}", wording::task_state(late.state)));
-            late.message.iter().for_each(|message| self.write_body(&DisplayedBody::of(message)));
-        }
-        for (at, message) in task.history.iter().enumerate() {
-            self.write_message_section(if at == 0 { "Request" } else { "Follow-up" }, message);
-        }
-        for artifact in &task.artifacts {
-            self.write_message_section(
-                &format!("Artifact {}", wording::artifact_name(artifact)),
-                artifact,
-            );
-        }
+    fn write_delivery_history(&mut self, task: &TaskRecord) {
         self.write_heading("History");
         self.write_time("Created", task.created_at);
         for step in task.delivery_history.iter().flatten() {
@@ -244,8 +201,6 @@ impl<'a> DetailPaneWriter<'a> {
             );
             self.write_field("Request", &text, PLAIN);
         }
-        self.write_time("Changed", task.updated_at);
-        self.write_field("Id", task.id.as_str(), PLAIN);
     }
 
     /// Writes the top of a conversation.
@@ -317,33 +272,6 @@ impl<'a> DetailPaneWriter<'a> {
         self.document.lines.len() - 1
     }
 
-    /// Writes the delegation chain, if it adds anything to the sender's name.
-    fn write_delegation_chain(&mut self, chain: Option<&DelegationSummary>) {
-        let Some(chain) = chain.filter(|chain| chain.depth > 1 || chain.scope.is_some()) else {
-            return;
-        };
-        for (at, address) in chain.addresses.iter().enumerate() {
-            let (label, arrow) = if at == 0 { ("Chain", "") } else { ("", "→ ") };
-            self.write_field(
-                label,
-                &format!("{arrow}{}", spelling::format_address(self.overview, address)),
-                WARN,
-            );
-        }
-        if let Some(scope) = &chain.scope {
-            let labels: Vec<_> = scope.iter().map(ToString::to_string).collect();
-            self.write_field(
-                "Scope",
-                &if labels.is_empty() { "nothing".to_owned() } else { labels.join(", ") },
-                PLAIN,
-            );
-        }
-    }
-
-    fn write_flags(&mut self, flags: &[Flag]) {
-        self.write_field("Flags", &prefilter::names(flags), BAD);
-    }
-
     fn write_time(&mut self, label: &str, at: Ms) {
         self.write_field(label, &self.clock.format_day_and_time(at), PLAIN);
     }
@@ -357,15 +285,13 @@ impl<'a> DetailPaneWriter<'a> {
         if value.is_empty() {
             return;
         }
-        for row in wrap_with_prefix(self.width.saturating_sub(LABEL), "", "", &safe_line(value)) {
-            let label = Span::styled(format!("{:LABEL$}", std::mem::take(&mut label)), DIM);
+        for row in
+            wrap_with_prefix(self.width.saturating_sub(self.label_width), "", "", &safe_line(value))
+        {
+            let label =
+                Span::styled(format!("{:1$}", std::mem::take(&mut label), self.label_width), DIM);
             self.document.lines.push(Line::from(vec![label, Span::styled(row, style)]));
         }
-    }
-
-    fn write_message_section(&mut self, heading: &str, message: &A2aObject) {
-        self.write_heading(heading);
-        self.write_body(&DisplayedBody::of(message));
     }
 
     fn write_body(&mut self, body: &DisplayedBody) {

@@ -1,8 +1,11 @@
 //! Builds the lists of each view, and keeps the selection.
 
-use messaging_actions::content::{ConversationRef, MessageSearchHit};
-use messaging_actions::needs::{AgentDisplayState, AttentionItem};
-use messaging_actions::overview::{ConversationListEntry, DeviceOverview, MAILBOX, thread_of};
+use messaging_actions::content::{ConversationRef, LoadedContent, MessageSearchHit};
+use messaging_actions::detail::ItemDetail;
+use messaging_actions::needs::{
+    AgentDisplayState, AttentionItem, AttentionItemSummary, ExchangePlace,
+};
+use messaging_actions::overview::{ConversationListEntry, DeviceOverview, MAILBOX};
 use messaging_actions::text::safe_line;
 use messaging_actions::time::{self, LocalTimeFormatter};
 use messaging_actions::worker_rows::{self, WorkerRow};
@@ -12,7 +15,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::AgentView;
 use messaging_ipc::params::conv::PageCursor;
-use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
+use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState};
 use messaging_worker::{WorkerStage, failure_description};
 use ratatui::style::Style;
 use ratatui::text::Span;
@@ -35,6 +38,8 @@ pub(crate) enum TuiRowSubject {
     Alarm(String),
     Alert(String),
     Request(Ulid),
+    /// A refusal or an ended task. It is not loaded, because a row can be selected while nobody looks.
+    Outcome(AttentionItemSummary),
     /// An agent's permission prompt.
     Approval(Ulid),
     /// The unmerged work of the worker with this task.
@@ -76,6 +81,27 @@ pub(crate) struct TuiListBuilder<'a> {
     pub(crate) now: Ms,
     /// The conversation that must stay listed.
     pub(crate) selected: Option<&'a ConversationRef>,
+}
+
+impl TuiRowSubject {
+    /// Describes a request, a prompt, an agent or a loaded task.
+    pub(crate) fn describe(
+        &self,
+        overview: &DeviceOverview,
+        content: Option<&LoadedContent>,
+    ) -> Option<ItemDetail> {
+        Some(match (self, content) {
+            (Self::Request(id), _) => overview.describe_request(overview.request(*id)?),
+            (Self::Approval(id), _) => ItemDetail::of_prompt(overview.approval(*id)?),
+            (Self::Agent(name), _) => overview.describe_agent(overview.session(name)?),
+            (Self::Peer(address), _) => overview
+                .describe_peer(overview.directory.iter().find(|entry| entry.address == *address)?),
+            (Self::Task(_), Some(LoadedContent::Task(task))) => {
+                ItemDetail::of_task(&overview.names, task)
+            }
+            _ => return None,
+        })
+    }
 }
 
 impl TuiListRow {
@@ -182,15 +208,20 @@ impl TuiListBuilder<'_> {
             let (subject, style) = match need {
                 AttentionItem::Alarm(text) => (TuiRowSubject::Alarm(text.to_owned()), BAD),
                 AttentionItem::Permission(approval) => (TuiRowSubject::Approval(approval.id), WARN),
-                AttentionItem::Request(request) => (TuiRowSubject::Request(request.id()), WARN),
+                AttentionItem::Exchange(need) => match need.place {
+                    ExchangePlace::Request(request) => (TuiRowSubject::Request(request.id()), WARN),
+                    ExchangePlace::Task(id) => (TuiRowSubject::Task(id), WARN),
+                    ExchangePlace::Conversation(thread, _) | ExchangePlace::Agent(thread, _) => {
+                        (TuiRowSubject::Thread(thread, None), WARN)
+                    }
+                    ExchangePlace::EndedTask(_) | ExchangePlace::CommandLine => {
+                        (TuiRowSubject::Outcome(need.summary), WARN)
+                    }
+                },
                 AttentionItem::Tau(contact) => (TuiRowSubject::Tau(contact.address.clone()), WARN),
-                AttentionItem::Question(item) | AttentionItem::Unseen(item) => {
-                    (TuiRowSubject::Thread(thread_of(item)?, None), WARN)
-                }
                 AttentionItem::Stopped(agent, _) | AttentionItem::Blocked(agent) => {
                     (TuiRowSubject::Agent(agent.agent.clone()), WARN)
                 }
-                AttentionItem::Input(task) => (TuiRowSubject::Task(task.id), WARN),
                 AttentionItem::Stuck(_) => (TuiRowSubject::Alarm(summary.summary_line()), WARN),
                 AttentionItem::Review(waiting)
                     if failure_description(&waiting.record.worker).is_some() =>
@@ -204,13 +235,13 @@ impl TuiListBuilder<'_> {
                 }
                 AttentionItem::Alert(notice) => (TuiRowSubject::Alert(notice.id.clone()), WARN),
             };
-            Some(TuiListRow {
+            TuiListRow {
                 subject,
                 cells: vec![cell(summary.kind, style), cell(&summary.summary_line(), PLAIN)],
                 note: None,
-            })
+            }
         };
-        self.overview.attention_items().into_iter().filter_map(row).collect()
+        self.overview.attention_items().into_iter().map(row).collect()
     }
 
     fn agent_rows(self, columns: usize) -> Vec<TuiListRow> {
@@ -364,21 +395,13 @@ fn append_subtree<'a>(
 }
 
 /// Draws an agent's state.
-pub(crate) fn state_cell(state: AgentDisplayState) -> Span<'static> {
-    let style = match state {
-        AgentDisplayState::Failed => BAD,
-        AgentDisplayState::Approval | AgentDisplayState::Declared(WorkState::Blocked) => WARN,
-        AgentDisplayState::Working
-        | AgentDisplayState::Busy
-        | AgentDisplayState::Declared(WorkState::Working) => GOOD,
-        AgentDisplayState::Declared(_) => PLAIN,
-        AgentDisplayState::Idle | AgentDisplayState::Closed => DIM,
-    };
-    cell(state.as_str(), style)
+fn state_cell(state: AgentDisplayState) -> Span<'static> {
+    let is_quiet = matches!(state, AgentDisplayState::Idle | AgentDisplayState::Closed);
+    cell(state.as_str(), if is_quiet { DIM } else { theme::tone_style(state.tone()) })
 }
 
 /// Describes an agent on another device in one word.
-pub(crate) fn presence_cell(entry: &DirectoryEntry) -> Span<'static> {
+fn presence_cell(entry: &DirectoryEntry) -> Span<'static> {
     let is_busy = entry.online && entry.state == SessionState::Busy;
     cell(wording::presence_label(entry), if is_busy { GOOD } else { DIM })
 }

@@ -3,6 +3,7 @@
 mod behaviour;
 mod chat;
 mod console;
+mod exchanges;
 mod needs;
 mod review;
 mod sample_data;

@@ -3,6 +3,7 @@
 //! Colour never carries a meaning alone.
 
 use messaging_actions::chat_text::{PERSON_COLOURS, person_colour};
+use messaging_actions::detail::task_tone;
 use messaging_actions::worker_rows::StateTone;
 use messaging_core::ids::PersonId;
 use messaging_core::stage::Stage;
@@ -43,13 +44,7 @@ pub(crate) const fn tone_style(tone: StateTone) -> Style {
 
 /// Returns the style of a task's state.
 pub(crate) const fn task_style(state: TaskState) -> Style {
-    match state {
-        TaskState::Submitted | TaskState::Working => ACCENT,
-        TaskState::InputRequired | TaskState::AuthRequired => WARN,
-        TaskState::Completed => GOOD,
-        TaskState::Failed | TaskState::Rejected => BAD,
-        TaskState::Canceled => DIM,
-    }
+    tone_style(task_tone(state))
 }
 
 /// Returns the style of a delivery stage.

@@ -10,7 +10,7 @@
  * @property {Tag} tag
  * @property {string} title
  * @property {number | null} at
- * @property {number} [deadline]
+ * @property {[string, number][]} [times]
  * @property {[string, string][]} facts
  * @property {string[]} warnings
  * @property {[string, Prose][]} texts
@@ -174,10 +174,7 @@ export function card(of, press, isMessage) {
   const late = tag({ text: of.chat?.late ?? "", tone: "warn" })
   const top = element("div", "top", isMessage ? title : null, tag(of.tag), late, time(of.at, isMessage))
   const facts = of.facts.flatMap(([label, value]) => [element("dt", "", label), element("dd", "", value)])
-  if (of.deadline) {
-    const by = new Date(of.deadline).toLocaleTimeString([], { timeStyle: "short" })
-    facts.push(element("dt", "", "Answer by"), element("dd", "", by))
-  }
+  for (const [label, at] of of.times ?? []) facts.push(element("dt", "", label), element("dd", "", time(at, true)))
   const texts = of.texts.map(([label, text]) => {
     const parts = of.code && typeof text === "string" ? spaced(text) : [prose(text)]
     return element("div", "", label ? element("p", "label", label) : null, element("div", "text", ...parts))

@@ -8,6 +8,7 @@ mod cards;
 mod chat;
 mod detail;
 mod diff;
+mod item;
 mod links;
 mod markdown;
 mod rows;
@@ -85,6 +86,8 @@ pub enum WebAction {
     Choose(Ulid, String),
     /// Approves a request once, for an answer.
     Once(Ulid),
+    /// Allows a question, and its follow-ups.
+    Conversation(Ulid),
     /// Approves a request once, and tells its agent to carry it out.
     Act(Ulid),
     /// Approves a question for a new conversation, in place of its agent.
@@ -200,6 +203,7 @@ impl WebActionRequest {
             }
             WebAction::Answer(id) => UserAction::AnswerQuestions(id, text.clone()),
             WebAction::Choose(id, number) => UserAction::AnswerQuestions(id, number),
+            WebAction::Conversation(id) => UserAction::AllowConversation(id),
             WebAction::Act(id) => UserAction::Instruct(id),
             WebAction::Once(id) => UserAction::Answer(id, Answer::Once),
             WebAction::Decline(id) => UserAction::Answer(id, Answer::Decline),
@@ -340,9 +344,9 @@ struct WebCard {
     tag: WebBadge,
     title: String,
     at: Option<Ms>,
-    /// When it can no longer be answered.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    deadline: Option<Ms>,
+    /// Times, each after its label.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    times: Vec<(&'static str, Ms)>,
     /// Short values, each after its label.
     facts: Vec<(&'static str, String)>,
     warnings: Vec<String>,
@@ -372,7 +376,7 @@ impl WebCard {
 
 #[derive(Serialize)]
 struct WebButton {
-    label: &'static str,
+    label: String,
     action: WebAction,
     tone: WebColorTone,
     /// The question to ask first.
@@ -382,8 +386,8 @@ struct WebButton {
 }
 
 impl WebButton {
-    const fn new(label: &'static str, action: WebAction, tone: WebColorTone) -> Self {
-        Self { label, action, tone, confirm: None, input: None }
+    fn new(label: &str, action: WebAction, tone: WebColorTone) -> Self {
+        Self { label: label.to_owned(), action, tone, confirm: None, input: None }
     }
 
     fn with_confirmation(self, question: impl Into<String>) -> Self {

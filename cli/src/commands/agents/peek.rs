@@ -1,7 +1,11 @@
 //! `messaging agents peek`.
 //! Spec: §11 "Groups, notes and peek"
 
+use std::borrow::Borrow as _;
+
 use clap_complete::ArgValueCompleter;
+use messaging_actions::names::DisplayNames;
+use messaging_actions::overview::DeviceOverview;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
@@ -15,6 +19,7 @@ use messaging_ipc::shapes::{Activity, TurnRole};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
+use crate::render::detail::{render_choices, render_detail};
 use crate::render::{CliOutput, KeyValueList, format_past_time};
 use crate::{complete, untrusted};
 
@@ -79,8 +84,27 @@ impl AgentsPeekArgs {
                     "start a worker with `messaging spawn --peek`.",
                 )
         })?;
-        let mut report =
-            CliOutput::of(&peek_result, render_peek(context, &peek_result, activity.as_ref()));
+
+        // Only the person may read the overview.
+        let mut detail = None;
+        if context.screen.tty && !context.caller().is_agent() {
+            let overview =
+                DeviceOverview::read(link.borrow(), &mut DisplayNames::default()).await?;
+            detail =
+                overview.session(&peek_result.agent).map(|agent| overview.describe_agent(agent));
+        }
+
+        let turns = render_turns(context, &peek_result);
+        let text = match &detail {
+            Some(detail) => format!(
+                "{}\nIts turns are {}.\n{turns}{}",
+                render_detail(&context.screen, detail),
+                recording_label(&peek_result),
+                render_choices(&context.screen, detail)
+            ),
+            None => render_peek(context, &peek_result, activity.as_ref()) + &turns,
+        };
+        let mut report = CliOutput::of(&peek_result, text);
         report.json["activity"] = serde_json::json!(activity);
         Ok(report)
     }
@@ -98,8 +122,17 @@ fn render_peek(context: &CliContext, peeked: &Peeked, activity: Option<&Activity
     );
     facts.add_optional("State", status.and_then(|status| status.state).map(|state| state.as_str()));
     facts.add_optional("Now", status.and_then(|status| status.note.as_ref()).map(line));
-    facts.add("Turns", if peeked.peek { "recorded" } else { "not recorded" });
-    let mut text = facts.render(&context.screen);
+    facts.add("Turns", recording_label(peeked));
+    facts.render(&context.screen)
+}
+
+const fn recording_label(peeked: &Peeked) -> &'static str {
+    if peeked.peek { "recorded" } else { "not recorded" }
+}
+
+fn render_turns(context: &CliContext, peeked: &Peeked) -> String {
+    let agent_address = format!("me/{}", peeked.agent);
+    let mut text = String::new();
     for turn in &peeked.turns {
         let role = match turn.role {
             TurnRole::User => "Prompt",

@@ -103,6 +103,15 @@ impl ContactListArgs {
             }
             text += "\n";
             text += &person_table.render(&context.screen);
+            if screen.tty
+                && contacts
+                    .reach
+                    .iter()
+                    .any(|reach| reach.can.ask == messaging_ipc::shapes::Ask::Open)
+            {
+                text +=
+                    "A request wakes an idle agent only if its person allows it, or trusts you.\n";
+            }
         }
 
         let report = CliOutput::of(&contacts, text);
@@ -204,7 +213,7 @@ fn permission_labels(reach: &Reach, is_terminal: bool) -> [&'static str; 3] {
     [
         describe(reach.can.chat),
         describe(reach.can.agent_mail),
-        describe_request_policy(reach.can.ask),
+        describe_request_policy(reach.can.ask, is_terminal),
     ]
 }
 

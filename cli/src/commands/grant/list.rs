@@ -13,6 +13,7 @@ use crate::address::CliRecipient;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, date, format_past_time};
+use crate::screen::OutputSettings;
 use crate::{complete, grants};
 
 /// List the permissions that you have granted, newest first
@@ -61,6 +62,12 @@ impl GrantListArgs {
             .iter()
             .map(|list| agents::describe(list, &names.typeable_name(&list.person)))
             .collect();
+        if context.screen.tty && grants.grants.iter().any(|grant| grant.ask == Some(Ask::Open)) {
+            notes.push(
+                "Without trust, a delivered request wakes an idle agent only if you allow it."
+                    .to_owned(),
+            );
+        }
         let leaves_open = |grant: &GrantView| {
             let lines = grant.chat.is_none() && grant.discoverable.is_none();
             let is_blocked = matches!(grant.chat, Some(ChatLevel::Blocked));
@@ -84,7 +91,7 @@ fn grant_row(context: &CliContext, names: &DisplayNames, grant: &GrantView) -> [
         trusted_until: grant.trusted_until,
         discoverable: grant.discoverable,
     };
-    let [lines, agents, requests, trust] = levels.cells(context.screen.now);
+    let [lines, agents, requests, trust] = levels.cells(&context.screen);
     let set_at_cell = TableCell::new(format_past_time(&context.screen, grant.ts));
     [
         TableCell::new(format_subject(names, &grant.subject)),
@@ -106,8 +113,8 @@ pub(super) struct GrantLevels {
 }
 
 impl GrantLevels {
-    /// Returns the cells for chat, agent chat, requests, and trust as of `now`.
-    pub(super) fn cells(&self, now: Ms) -> [TableCell; 4] {
+    /// Returns the cells for chat, agent chat, requests, and trust.
+    pub(super) fn cells(&self, screen: &OutputSettings) -> [TableCell; 4] {
         if matches!(self.chat, Some(ChatLevel::Blocked)) {
             // A block overrides all other levels, which apply again after an unblock.
             return ["blocked", "blocked", "refused", "off"].map(TableCell::new);
@@ -126,13 +133,13 @@ impl GrantLevels {
             }),
             TableCell::new(match self.ask {
                 None => "default",
-                Some(Ask::Open) => "run without approval",
+                Some(Ask::Open) => grants::describe_request_policy(Ask::Open, screen.tty),
                 Some(Ask::Request) => "need your approval",
                 Some(Ask::No) => "refused",
             }),
             TableCell::new(match self.trusted_until {
                 None => "off".to_owned(),
-                Some(at) if at <= now => format!("ended {}", date(at)),
+                Some(at) if at <= screen.now => format!("ended {}", date(at)),
                 Some(at) => format!("until {}", date(at)),
             }),
         ]
@@ -160,7 +167,6 @@ pub(super) fn format_subject(names: &DisplayNames, subject: &GrantSubject) -> St
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::screen::OutputSettings;
 
     #[test]
     fn blocked_grant_shows_every_level_as_blocked_or_refused() {
@@ -172,7 +178,9 @@ mod tests {
             discoverable: None,
         };
         let mut table = OutputTable::new(&["CHAT", "AGENT CHAT", "REQUESTS", "TRUST"], "");
-        table.add_row(levels.cells(Ms(1_000)));
+        table.add_row(
+            levels.cells(&OutputSettings { now: Ms(1_000), ..OutputSettings::terminal() }),
+        );
         let text = table.render(&OutputSettings::terminal());
         let shown: Vec<&str> = text.lines().last().unwrap().split_whitespace().collect();
         assert_eq!(shown, ["blocked", "blocked", "refused", "off"]);

@@ -41,7 +41,7 @@ impl GrantReviewArgs {
                 trusted_until: item.trusted_until,
                 discoverable: item.discoverable,
             };
-            let [lines, agents, requests, trust] = levels.cells(context.screen.now);
+            let [lines, agents, requests, trust] = levels.cells(&context.screen);
             let lapsed_at_cell = TableCell::new(format_past_time(&context.screen, item.lapsed_at));
             table.add_row([
                 TableCell::new(format_subject(&names, &item.subject)),

@@ -86,7 +86,7 @@ fn describe_person(screen: &OutputSettings, found: &PersonDetail) -> KeyValueLis
                 "chat {}; agent chat {}; requests {}{}{source_suffix}",
                 lines(reach.can.chat),
                 lines(reach.can.agent_mail),
-                describe_request_policy(reach.can.ask),
+                describe_request_policy(reach.can.ask, screen.tty),
                 trust_suffix.unwrap_or_default(),
             ),
         );

@@ -13,13 +13,13 @@ use messaging_ipc::latest::{self, ListRequests};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
 
+use super::confirm::{AnswerConfirmation, confirm_answer};
+use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::item::PendingRequestRef;
 use crate::render::CliOutput;
-use crate::screen::OutputSettings;
-use crate::{complete, prompt};
 
 /// The requests to answer.
 #[derive(Debug, clap::Args)]
@@ -75,7 +75,9 @@ pub(super) struct RequestAnswerOptions {
     pub(super) is_unnamed: bool,
 }
 
-/// Approve a request, and all future requests from this person and their agents
+/// Approve a request, and deliver all future requests from this person and their agents
+///
+/// A later request wakes an idle agent only if you allow it, or after `messaging grant trust`.
 ///
 /// For a worker's permission prompt, allows the identical call until the worker's work is merged or cleaned. That needs a
 /// terminal, and takes no --all.
@@ -208,7 +210,7 @@ impl RequestSelectionArgs {
             self.id.find_request(&link).await?;
             return Err(CliError::usage("only a permission prompt takes --answer", "omit it."));
         }
-        let explained = match extra.reason {
+        let explained = match &extra.reason {
             Some(reason) => Some((self.id.find_request(&link).await?, reason)),
             None => None,
         };
@@ -224,63 +226,15 @@ impl RequestSelectionArgs {
             self.id.id(&link).await?
         };
         let params = AnswerRequest { id, answer, all: self.all };
-        let mut suggests_fresh = extra.shows && answer == Answer::Once && !extra.is_redacted;
-        let question = if extra.act {
-            wording::ACT.to_owned()
-        } else {
-            let preview = link.call::<call::RequestAnswerPreview>(&params).await;
-            let preview = preview.map_err(|fault| {
-                fault.with_remedy_for_code(
-                    Code::InvalidRequest,
-                    "check the kind of request with `messaging request show`.",
-                )
-            })?;
-            suggests_fresh &= preview.to.is_some();
-            let redaction_note =
-                if extra.is_redacted { " The judge's passages are removed first." } else { "" };
-            wording::complete_answer_preview(&preview, answer) + redaction_note
+        let follow_ups = match confirm_answer(context, &link, &params, &extra).await? {
+            AnswerConfirmation::Ended(output) => return Ok(output),
+            AnswerConfirmation::AsGiven => false,
+            AnswerConfirmation::WithFollowUps => true,
         };
 
-        let will_prompt = !context.globals.yes && prompt::can_ask();
-        if extra.shows || (will_prompt && matches!(answer, Answer::Once | Answer::Always)) {
-            let waiting_requests = link.call::<call::RequestList>(&list_params).await?.requests;
-            let selected_request =
-                waiting_requests.iter().find(|request| request.id() == params.id);
-            // `always` and --all also approve the sender's other requests, so show those too.
-            let is_released = |request: &&RequestView| {
-                request.id() == params.id
-                    || ((self.all || answer == Answer::Always)
-                        && request_sender(request).is_some()
-                        && request_sender(request) == selected_request.and_then(request_sender))
-            };
-            for request in waiting_requests.iter().filter(is_released) {
-                context.print_to_stderr(
-                    &(super::show::report_request(
-                        &OutputSettings::for_questions(),
-                        &link,
-                        request,
-                    )
-                    .await?
-                    .text
-                        + "\n"),
-                );
-            }
-        }
-        if will_prompt
-            && suggests_fresh
-            && !extra.act
-            && let Some(output) = super::fresh::offer(context, &link, id).await?
-        {
-            return Ok(output);
-        }
-        if !will_prompt && suggests_fresh {
-            super::fresh::note_if_closed(context, &link, id).await;
-        }
-        if !context.confirm(&question).await? {
-            return Ok(CliOutput::declined());
-        }
         let request = PendingRequestRef::from(id).find_request(&link).await.ok();
         let mut params = latest::AnswerRequest::from(params);
+        params.follow_ups = follow_ups;
         params.act = extra.act;
         params.redacted = extra.is_redacted;
         let answer_result =
@@ -301,16 +255,24 @@ impl RequestSelectionArgs {
             ));
         }
         if let Some((request, reason)) = explained {
-            super::reason::offer_to_send(context, &link, &request, &reason).await?;
+            super::reason::offer_to_send(context, &link, &request, reason).await?;
         }
 
-        let (verb, done) = command_and_wording(answer);
+        if answer == Answer::Always && context.globals.yes {
+            context.print_note(wording::NO_WAKE);
+        }
+
+        let (verb, done) = command_and_wording(answer, context.screen.tty);
         let reasons = answer_result.undelivered.iter().map(|(id, code)| {
             format!("request {id} was not delivered: {}\n", undelivered_reason(*code))
         });
         let failures: String = reasons.collect();
         let text = match answer_result.answered.len() - answer_result.undelivered.len() {
             0 => String::new(),
+            1 if follow_ups => format!(
+                "{done} 1 request, with {}\nTo end the conversation sooner, run `messaging deny {id}`.\n",
+                wording::FOLLOW_UPS
+            ),
             1 if extra.is_redacted => format!("{done} 1 request, without the judge's passages\n"),
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),
@@ -348,18 +310,20 @@ async fn waiting_requests_from(link: &DaemonLink<'_>, sender: &PersonId) -> Vec<
 }
 
 /// Returns an answer's subcommand, and the words that report it.
-fn command_and_wording(answer: Answer) -> (&'static str, &'static str) {
+fn command_and_wording(answer: Answer, is_terminal: bool) -> (&'static str, &'static str) {
     match answer {
         Answer::Once => ("once", "allowed"),
+        Answer::Always if is_terminal => ("always", "later requests will be delivered; allowed"),
         Answer::Always => ("always", "allowed, now and in future,"),
         Answer::Accept => ("accept", "accepted"),
+        Answer::Decline if is_terminal => ("decline", "denied"),
         Answer::Decline => ("decline", "declined"),
         Answer::Block => ("block", "blocked the sender and declined"),
     }
 }
 
 /// Returns the sender of a message or task.
-fn request_sender(request: &RequestView) -> Option<&PersonId> {
+pub(super) fn request_sender(request: &RequestView) -> Option<&PersonId> {
     match request {
         RequestView::Message(held) | RequestView::Task(held) => Some(&held.person),
         _ => None,

@@ -15,7 +15,7 @@ use super::answer::RequestAnswerOptions;
 use crate::access::OWN_TERMINAL;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::approval::{allow_once_question, render_for_confirmation};
+use crate::render::approval::render_for_confirmation;
 use crate::render::{self, CliOutput, TableCell, format_past_time};
 use crate::screen::OutputSettings;
 
@@ -96,7 +96,7 @@ pub(super) async fn answer(
         let question = match params.always {
             true => permission::always_question(approval),
             false if is_question => format!("Answer {}: {chosen_answers}.", approval.asker()),
-            false => allow_once_question(approval),
+            false => permission::once_question(approval),
         };
         if !context.confirm(&question).await? {
             return Ok(CliOutput::declined());

@@ -9,6 +9,7 @@ use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::RequestView;
 
 use super::answer::{RequestAnswerOptions, RequestSelectionArgs};
+use super::conversation;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::PendingRequestRef;
@@ -18,6 +19,8 @@ use crate::{candidates, complete};
 /// Allow a request: your agent's tool call, or somebody's message or task for it
 ///
 /// It always shows the whole request first. With --yes it needs the id.
+///
+/// For a question, it offers to allow up to 10 follow-ups in the next hour too. --yes and --json allow only one message.
 ///
 /// Examples:
 ///   messaging allow
@@ -32,7 +35,7 @@ pub(crate) struct AllowArgs {
     /// Request id, its last four or more characters, or the agent that asks [default in a terminal: the only request]
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: Option<String>,
-    /// Also allow this worker's identical calls, or this person's other requests, now and later
+    /// Also allow this worker's identical calls, or deliver this person's later requests, which do not wake an idle agent
     #[arg(long, conflicts_with_all = ["act", "answers"])]
     always: bool,
     /// Let your agent carry the message out, and not only answer it; also after a plain allow
@@ -49,7 +52,9 @@ pub(crate) struct AllowArgs {
     answers: Vec<String>,
 }
 
-/// Deny a request
+/// Deny a request, or end a conversation that you allowed
+///
+/// In an agent's shell, it can only end that agent's own conversations.
 ///
 /// Examples:
 ///   messaging deny
@@ -119,7 +124,15 @@ impl DenyArgs {
             given => given,
         };
 
-        let id = given_or_only_request(context, &context.connect().await?, "deny", id).await?;
+        let link = context.connect().await?;
+        if context.caller().is_agent() {
+            return conversation::end_own(context, &link, id.as_deref()).await;
+        }
+        if let Some(output) = conversation::end_named(context, &link, id.as_deref()).await? {
+            return Ok(output);
+        }
+
+        let id = given_or_only_request(context, &link, "deny", id).await?;
         let answer_options = RequestAnswerOptions { reason, ..RequestAnswerOptions::default() };
         RequestSelectionArgs { id, all: false }
             .answer(context, Answer::Decline, answer_options)

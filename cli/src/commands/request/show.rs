@@ -1,22 +1,23 @@
 //! `messaging request show`.
 //! Spec: §11, §6.9
 
+use std::borrow::Borrow as _;
+
 use clap_complete::ArgValueCompleter;
-use messaging_actions::names::DisplayNames;
+use messaging_actions::detail::ItemDetail;
+use messaging_actions::overview::DeviceOverview;
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::current::call;
 use messaging_ipc::params::consent::GetRequest;
-use messaging_ipc::shapes::{HeldAsk, RequestView};
+use messaging_ipc::shapes::RequestView;
 
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::PendingRequestRef;
-use crate::render::{
-    CliOutput, KeyValueList, approval, format_future_time, format_past_time, message,
-    wrap_with_prefix,
-};
+use crate::render::CliOutput;
+use crate::render::detail::{render_choices, render_detail};
 use crate::screen::OutputSettings;
 
 /// Show a request that is waiting for your approval
@@ -40,18 +41,32 @@ pub(crate) struct RequestShowArgs {
 impl RequestShowArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
+        let screen = &context.screen;
+        let render = |detail| render_detail(screen, &detail) + &render_choices(screen, &detail);
         if let Some(approval) = self.id.find_approval(&link).await? {
-            return Ok(CliOutput::of(
-                &approval,
-                approval::render_approval(&context.screen, &approval),
-            ));
+            return Ok(CliOutput::of(&approval, render(ItemDetail::of_prompt(&approval))));
         }
+
         let request = self.id.find_request(&link).await?;
-        report_request(&context.screen, &link, &request).await
+        if screen.tty && !context.globals.json {
+            let overview = read_overview(context, &link, &request).await?;
+            return Ok(CliOutput::of(&request, render(overview.describe_request(&request))));
+        }
+        report_request(screen, &link, &request).await
     }
 }
 
-/// Renders a request, with the full text of a message or task.
+/// Reads what a request's choices depend on.
+pub(super) async fn read_overview(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    request: &RequestView,
+) -> Result<DeviceOverview, CliError> {
+    let home = context.home().unwrap_or_default();
+    Ok(DeviceOverview::read_for_request(link.borrow(), &home, request).await?)
+}
+
+/// Renders a request without its choices, with the full text of a message or task.
 pub(super) async fn report_request(
     screen: &OutputSettings,
     link: &DaemonLink<'_>,
@@ -64,89 +79,6 @@ pub(super) async fn report_request(
         full_text = link.call::<call::RequestGet>(&GetRequest { id: held.id }).await?.text;
         document["text"] = full_text.as_untrusted().into();
     }
-    Ok(CliOutput::new(document, render_request(screen, &names, request, full_text.as_untrusted())))
-}
-
-fn render_request(
-    screen: &OutputSettings,
-    names: &DisplayNames,
-    request: &RequestView,
-    whole: &str,
-) -> String {
-    let mut facts = KeyValueList::default();
-    facts.add("Id", request.id());
-
-    let body_text = match request {
-        RequestView::Message(held) => {
-            add_held_request_facts(&mut facts, screen, names, "message", held);
-            whole
-        }
-        RequestView::Task(held) => {
-            add_held_request_facts(&mut facts, screen, names, "task", held);
-            whole
-        }
-        RequestView::Contact {
-            person,
-            device,
-            label,
-            name,
-            email,
-            org,
-            text,
-            flags,
-            at,
-            exp,
-            ..
-        } => {
-            facts.add("Kind", "message request").add("Person", names.typeable_name(person));
-            facts.add("Name", name.as_untrusted());
-            facts.add("Email", email.as_ref().map_or("none", |email| email.as_untrusted()));
-            let org = org.as_ref().map_or("none", |org| org.as_untrusted());
-            facts.add("Organisation", org.strip_prefix("domain:").unwrap_or(org));
-            facts.add("Device", format!("{label} ({device})"));
-            facts
-                .add("Came", format_past_time(screen, *at))
-                .add("Ends", format_future_time(screen, *exp));
-            facts.add_optional("Flags", message::injection_warning_names(flags));
-            text.as_untrusted()
-        }
-        RequestView::Suggestion { agent, email, at, .. } => {
-            facts.add("Kind", "suggestion").add("Agent", agent);
-            facts.add("Contact", email.as_untrusted()).add("Came", format_past_time(screen, *at));
-            ""
-        }
-    };
-
-    let mut out = facts.render(screen);
-    if !body_text.is_empty() {
-        out += &format!(
-            "\n{}\n",
-            wrap_with_prefix(screen.columns(), "  ", "  ", body_text).join("\n")
-        );
-    }
-    out
-}
-
-fn add_held_request_facts(
-    facts: &mut KeyValueList,
-    screen: &OutputSettings,
-    names: &DisplayNames,
-    kind: &str,
-    held: &HeldAsk,
-) {
-    facts
-        .add("Kind", kind)
-        .add("From", names.format_address(&held.address))
-        .add("Device", held.device);
-    facts.add("For", &held.to);
-    facts
-        .add("Came", format_past_time(screen, held.held_at))
-        .add("Ends", format_future_time(screen, held.exp));
-    if let Some(chain) = &held.chain {
-        message::add_delegation_chain(facts, names, chain);
-    }
-    facts.add_optional("Flags", message::injection_warning_names(&held.flags));
-    let reason =
-        messaging_actions::wording::request_reason(held).map(|reason| reason.one_line(usize::MAX));
-    facts.add_optional(held.reason_label(), reason);
+    let detail = ItemDetail::of_request(&names, request, Some(&full_text));
+    Ok(CliOutput::new(document, render_detail(screen, &detail)))
 }

@@ -12,6 +12,8 @@ use crate::status_report::{StatusCommandData, relay_remedy};
 
 /// The most lines that needs take, so that the workers stay on the screen.
 const NEED_LINES: usize = 7;
+/// The most awaited exchanges, and the most allowed conversations.
+const EXCHANGE_LINES: usize = 3;
 /// The fewest columns for a need's text. With less, its command goes on the next line.
 const LEAST_TEXT: usize = 12;
 
@@ -33,7 +35,8 @@ impl StatusCommandData {
             }
         };
 
-        let mut parts = vec![problems + &attention_text];
+        let mut parts =
+            vec![problems + &attention_text + &self.render_exchanges(screen, EXCHANGE_LINES)];
         if !self.workers.is_empty() {
             parts.push(render::workers::table(screen, &self.workers));
         }

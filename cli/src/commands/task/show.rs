@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::detail::ItemDetail;
 use messaging_actions::wording::{artifact_name, task_state};
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::peer_text::FenceKind;
@@ -21,6 +22,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::{MailboxItemRef, should_search_all_agents};
 use crate::mailbox::CliMailbox;
+use crate::render::detail::render_choices;
 use crate::render::task::authors::TaskTextFencer;
 use crate::render::task::{render_unread_follow_ups, report_task};
 use crate::render::{CliOutput, truncate_to_width, wrap_with_prefix};
@@ -83,6 +85,7 @@ impl TaskShowArgs {
                 return Ok(report.with_note(steps));
             }
         }
+        report.text += &render_choices(&context.screen, &ItemDetail::of_task(&names, &found.task));
         Ok(report)
     }
 }

@@ -150,9 +150,10 @@ impl TuiApp {
         match intent {
             KeyAction::Run(act) => self.run(act),
             KeyAction::Show(wanted) => self.set_detail_content(Some(wanted)),
-            KeyAction::Confirm(_, UserAction::Allow(..) | UserAction::AllowAlways(_))
-                if !self.pane.has_shown_end =>
-            {
+            KeyAction::Confirm(
+                _,
+                UserAction::Allow(..) | UserAction::AllowAlways(_) | UserAction::Instruct(_),
+            ) if !self.pane.has_shown_end => {
                 self.is_open = true;
                 self.flash = Some(("Scroll to the end of the input first.".to_owned(), WARN));
             }

@@ -1,20 +1,15 @@
-//! Lists the keys for an agent, its permission prompt, and a worker's unmerged work.
+//! Lists the keys for an agent and a worker's unmerged work.
 
 use std::path::{Path, PathBuf};
 
 use messaging_actions::content::{ContentRequest, DiffRequest};
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{WorkerReviewStep, discard_question};
-use messaging_actions::{permission, wording};
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::Approval;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::{CheckState, WorkerAwaitingReview, WorkerHarness, WorkerStage};
 
-use super::{
-    InputBoxPurpose, KeyAction, KeyBinding, MessageDestination, UserAction, bind,
-    cancel_task_binding, open_tasks, write_to_own,
-};
+use super::{InputBoxPurpose, KeyAction, KeyBinding, MessageDestination, UserAction, bind};
 
 /// The environment that the interface runs in.
 #[derive(Clone, Debug, Default)]
@@ -49,75 +44,16 @@ impl TuiEnvironment {
     }
 }
 
-pub(super) fn approval_bindings(
-    overview: &DeviceOverview,
-    approval: &Approval,
-    around: &TuiEnvironment,
-) -> Vec<KeyBinding> {
-    let id = &approval.id;
-    let agent = approval.asker();
-    let caveats: String = permission::caveats(approval).map(|text| format!(" {text}")).collect();
-    let question = format!("Allow this call of {agent}, once.{caveats}");
-    let allow = match approval.questions().is_empty() {
-        true => bind(
-            'o',
-            "allow once",
-            KeyAction::Confirm(
-                question,
-                UserAction::Allow(*id, wording::describe_answer(approval, true)),
-            ),
-        ),
-        false => bind(
-            'o',
-            "answer",
-            KeyAction::Type(permission::HOW_TO_ANSWER.to_owned(), InputBoxPurpose::Answers(*id)),
-        ),
-    };
-    let deny = bind(
-        'd',
-        "deny",
-        KeyAction::Type(
-            format!("Deny the call of {agent}; the reason is optional"),
-            InputBoxPurpose::Deny(*id),
-        ),
-    );
-    let always_question = permission::always_question(approval) + &caveats;
-    let always_binding =
-        bind('a', "always", KeyAction::Confirm(always_question, UserAction::AllowAlways(*id)));
-    let answers = [
-        approval.can_allow.then_some(allow),
-        approval.can_always.then_some(always_binding),
-        approval.can_deny.then_some(deny),
-    ];
-    let pane_binding = if approval.label.is_none() {
-        tmux_pane_binding(overview, &approval.agent, around)
-    } else {
-        None
-    };
-    answers.into_iter().flatten().chain(pane_binding).collect()
-}
-
 pub(super) fn agent_bindings(
     overview: &DeviceOverview,
     name: &SessionName,
     around: &TuiEnvironment,
 ) -> Vec<KeyBinding> {
-    let mut keys: Vec<_> = write_to_own(overview, name).into_iter().collect();
+    let mut keys: Vec<_> =
+        overview.worker(name).into_iter().flat_map(worker_view_bindings).collect();
     let session = overview.session(name);
     let is_worker = session.is_some_and(|agent| agent.worker.is_some());
-    if is_worker {
-        keys.extend(overview.worker(name).into_iter().flat_map(worker_view_bindings));
-        let question = format!("Stop the worker {name}, and every worker that it started.");
-        keys.push(bind('x', "stop", KeyAction::Confirm(question, UserAction::Stop(name.clone()))));
-    } else {
-        keys.extend(
-            overview
-                .directory_entry(name)
-                .map(|entry| give_task_binding(name.as_str(), entry.address.as_str())),
-        );
-    }
     keys.extend(tmux_pane_binding(overview, name, around));
-    keys.extend(open_tasks(overview, name).next().map(|task| cancel_task_binding(overview, task)));
     let folder = if is_worker { None } else { session.and_then(|agent| agent.folder.as_ref()) };
     keys.extend(around.spawn_bindings(folder.map(|folder| folder.as_untrusted())));
     let broadcast_purpose = InputBoxPurpose::Write(MessageDestination::All);
@@ -176,17 +112,6 @@ pub(super) fn follow_up_binding(name: SessionName) -> KeyBinding {
     )
 }
 
-pub(super) fn give_task_binding(name: &str, address: &str) -> KeyBinding {
-    bind(
-        't',
-        "task",
-        KeyAction::Type(
-            format!("Task for {name}"),
-            InputBoxPurpose::Write(MessageDestination::Task(address.to_owned())),
-        ),
-    )
-}
-
 fn worker_view_bindings(worker: &Worker) -> Vec<KeyBinding> {
     let mut keys = vec![bind('w', "output", KeyAction::Show(ContentRequest::Output(worker.task)))];
     if let Some(request) = DiffRequest::of(worker) {
@@ -195,7 +120,7 @@ fn worker_view_bindings(worker: &Worker) -> Vec<KeyBinding> {
     keys
 }
 
-fn tmux_pane_binding(
+pub(super) fn tmux_pane_binding(
     overview: &DeviceOverview,
     name: &SessionName,
     around: &TuiEnvironment,

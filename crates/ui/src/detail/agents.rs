@@ -1,15 +1,12 @@
-//! Writes the detail text of an agent, its permission prompt, and a worker's output and patch.
+//! Writes an agent's turns, and a worker's report, output and patch.
 
-use messaging_actions::text::width;
-use messaging_actions::{permission, spelling, wording};
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_ipc::shapes::{Activity, TurnRole};
+use messaging_ipc::shapes::TurnRole;
 use messaging_worker::{ChangesByFile, WorkerAwaitingReview, WorkerRunRecord};
 
-use super::{BAR, DetailPaneWriter};
-use crate::bindings::open_tasks;
-use crate::theme::{BAD, DIM, PLAIN, STRONG, WARN};
-use crate::{lists, patch};
+use super::DetailPaneWriter;
+use crate::patch;
+use crate::theme::{BAD, DIM, PLAIN, WARN};
 
 /// The number of lines of a worker's output that are shown below its details.
 const LAST_LINES: usize = 12;
@@ -18,96 +15,11 @@ const LISTED_FILES: usize = 200;
 const SHORT_PATCH_BYTES: usize = 20_000;
 
 impl DetailPaneWriter<'_> {
-    pub(super) fn write_agent(&mut self, name: &SessionName) -> String {
-        let overview = self.overview;
-        let Some(agent) = overview.session(name) else { return name.to_string() };
-
-        let activity = overview.attention.activities.get(name);
-        let state = lists::state_cell(overview.agent_state(agent));
-        let since_suffix = activity
-            .map(|activity| format!(" since {}", self.clock.format_hour_minute(activity.since)))
-            .unwrap_or_default();
-        self.write_field("State", &format!("{}{since_suffix}", state.content), state.style);
-        self.write_optional_field("Tool", activity.and_then(Activity::call).as_ref());
-        self.write_optional_field(
-            "Now",
-            agent.status.as_ref().and_then(|status| status.note.as_ref()),
-        );
-        self.write_optional_field("Title", agent.title.as_ref());
-
-        for task in open_tasks(overview, name) {
-            let state = wording::task_state(task.status.state);
-            let (from, _) = spelling::task_addresses(overview, task);
-            self.write_field(
-                "Task",
-                &format!("{state}, from {from}: {}", task.title.as_untrusted()),
-                PLAIN,
-            );
-        }
-        for edit in overview.overlapping_edits(name) {
-            self.write_field(
-                "Overlap",
-                &format!("{} also edits {}", edit.agent, edit.file.path.as_str()),
-                WARN,
-            );
-        }
-
-        self.write_optional_field("Folder", agent.folder.as_ref());
-        self.write_optional_field("Branch", agent.branch.as_ref());
-        if let Some(entry) = overview.directory_entry(name) {
-            self.write_field("Address", &overview.names.format_address(&entry.address), PLAIN);
-            self.write_field("Reads", wording::describe_expected_delivery(entry.expect), PLAIN);
-            self.write_field("Harness", entry.client.as_str(), PLAIN);
-        }
-        self.write_field("Unread", &agent.unread.to_string(), PLAIN);
-        self.write_field(
-            "Parent",
-            &agent
-                .parent
-                .as_ref()
-                .map(|parent| overview.own_session_name(parent))
-                .unwrap_or_default(),
-            PLAIN,
-        );
-        let groups: Vec<_> = agent.groups.iter().map(|group| group.as_str()).collect();
-        self.write_field("Groups", &groups.join(", "), PLAIN);
-
-        if let Some(words) = &agent.last_words {
-            self.write_heading(if words.has_failed {
-                "Its turn failed:"
-            } else {
-                "Its turn ended with:"
-            });
-            self.write_quote(words.text.as_untrusted());
-        }
-        for turn in overview.attention.turns.get(name).into_iter().flatten() {
+    pub(super) fn write_turns(&mut self, name: &SessionName) {
+        for turn in self.overview.attention.turns.get(name).into_iter().flatten() {
             self.write_heading(if turn.role == TurnRole::User { "Prompt" } else { "Answer" });
             self.write_quote(turn.text.as_untrusted());
         }
-        format!("{} {name}", if agent.worker.is_some() { "Worker" } else { "Agent" })
-    }
-
-    pub(super) fn write_approval(&mut self, id: Ulid) -> String {
-        if let Some(approval) = self.overview.approval(id) {
-            self.write_field("Agent", &approval.asker(), STRONG);
-            for (label, value) in permission::prompt_context_rows(approval) {
-                self.write_field(label, &value, PLAIN);
-            }
-            self.write_time("Asked", approval.since);
-            if let Some(deadline) = permission::deadline(approval) {
-                self.write_time("Answer by", deadline);
-            }
-            permission::caveats(approval).for_each(|text| self.write_prose(text, WARN));
-            self.write_blank_line();
-            for field in permission::input_fields(approval) {
-                self.write_prose(&format!("{}:", field.label), DIM);
-                self.write_quoted_rows(
-                    field.text.wrap_rows(self.width.saturating_sub(width(BAR))),
-                    STRONG,
-                );
-            }
-        }
-        "Permission prompt".to_owned()
     }
 
     /// Writes an ended worker's report and refused calls.

@@ -17,7 +17,8 @@ use crate::backend::TuiBackendUpdate;
 
 fn with_requests(numbers: &[u64]) -> DeviceOverview {
     let requests = numbers.iter().map(|number| of(sample_data::request(*number, "text"))).collect();
-    DeviceOverview { requests, ..sample_data::overview() }
+    let request_texts = numbers.iter().map(|number| (id(*number), "text".into())).collect();
+    DeviceOverview { requests, request_texts, ..sample_data::overview() }
 }
 
 fn bob() -> Room {

@@ -117,5 +117,5 @@ fn each_answer_to_a_request_has_a_different_tone_on_the_page() {
     let page = json!(WebPageState::of(&sample_data::overview(), NOW));
     let buttons = page["needs"][0]["buttons"].as_array().unwrap();
     let tones: Vec<_> = buttons.iter().map(|button| &button["tone"]).collect();
-    assert_eq!(tones, ["plain", "good", "warn"]);
+    assert_eq!(tones, ["plain", "warn", "good"]);
 }

@@ -37,7 +37,7 @@ pub(super) fn with(mut base: Value, more: Value) -> Value {
     base
 }
 
-fn peer(person: &str, agent: &str) -> Value {
+pub(super) fn peer(person: &str, agent: &str) -> Value {
     let label = if person == "alice" { "desk" } else { "laptop" };
     json!({"person": person, "device": KEY, "label": label, "agent": agent, "address": format!("{person}/{agent}@{label}")})
 }
@@ -207,6 +207,7 @@ pub(super) fn overview() -> DeviceOverview {
         running: Vec::new(),
         waiting: Vec::new(),
         tau_requests: Vec::new(),
+        offers: [].into(),
         fresh_providers: [].into(),
         request_texts: [(held.id(), of(json!(text)))].into(),
         requests: vec![held],

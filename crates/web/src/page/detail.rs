@@ -5,6 +5,7 @@ use messaging_actions::calls::{ActionError, INVALID, check_limit};
 use messaging_actions::content::{
     self, ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent, MessageBodyCache, PAGE,
 };
+use messaging_actions::detail::ItemDetail;
 use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_actions::wording;
 use messaging_client::{Client, ClientError};
@@ -13,14 +14,13 @@ use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::latest::{ChatLine, CopySource};
 use messaging_ipc::params::conv::PageCursor;
-use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::scalars::{Count, Room};
-use messaging_ipc::shapes::{ConvEntry, Direction, DirectoryEntry, TaskRole};
+use messaging_ipc::shapes::{ConvEntry, Direction, DirectoryEntry};
 
 use super::{
     WebAction, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget, WebDetailView, chat,
-    links, rows, spelling, work,
+    item, links, rows, spelling, work,
 };
 
 /// Loads what is open. Something that no longer exists gives a card that says so.
@@ -174,40 +174,32 @@ fn conversation_view(
 fn add_agent(detail: &mut WebDetailView, overview: &DeviceOverview, address: SessionAddress) {
     detail.title = spelling::format_address(overview, &address);
     let entry = overview.directory.iter().find(|entry| entry.address == address);
-    let worker =
-        entry.filter(|entry| entry.own.is_some()).and_then(|entry| overview.worker(&entry.agent));
-    let client = entry.map(|entry| entry.client.as_str());
-    let is_offer = client == Some(OFFER_CLIENT);
-    detail.head = entry.map(|entry| {
-        let reads_field = (!is_offer)
-            .then(|| ("Reads", wording::describe_expected_delivery(entry.expect).to_owned()));
-        let row = rows::agent_row(overview, entry);
-        let stop_button = worker.map(|worker| {
-            WebButton::new("Stop worker", WebAction::Stop(worker.name.clone()), WebColorTone::Bad)
-                .with_confirmation(format!(
-                    "Stop the worker {}, and every worker that it started?",
-                    worker.name
-                ))
+    if let Some(entry) = entry {
+        let session = if entry.own.is_some() { overview.session(&entry.agent) } else { None };
+        let (mut card, sends) = item::draw(match session {
+            Some(agent) => overview.describe_agent(agent),
+            None => overview.describe_peer(entry),
         });
-        WebCard {
-            tag: row.tag.unwrap_or_default(),
-            title: row.note,
-            facts: reads_field.into_iter().collect::<Vec<_>>(),
-            buttons: stop_button.into_iter().collect::<Vec<_>>(),
-            ..WebCard::default()
+        if session.is_some() {
+            card.facts
+                .iter_mut()
+                .for_each(|(_, text)| *text = spelling::abbreviate_home_paths(text));
         }
-    });
-    if worker.is_none() && client != Some(MAILBOX) {
-        let tone = if is_offer { WebColorTone::Good } else { WebColorTone::Plain };
-        detail.sends.push(WebButton::new("Send as task", WebAction::Task(address.clone()), tone));
+        detail.head = Some(card);
+        detail.sends = sends;
+    } else {
+        detail.sends = vec![
+            WebButton::new("Send as task", WebAction::Task(address.clone()), WebColorTone::Plain),
+            WebButton::new("Send", WebAction::Write(address.clone(), None), WebColorTone::Good),
+        ];
     }
-    if !is_offer {
-        let mut questions = overview.attention.questions.iter();
-        let question = questions.find(|item| item.from.address.as_ref() == Some(&address));
-        let label = if question.is_some() { "Reply" } else { "Send" };
+
+    let mut questions = overview.attention.questions.iter();
+    if let Some(question) = questions.find(|item| item.from.address.as_ref() == Some(&address)) {
+        detail.sends.retain(|button| !matches!(button.action, WebAction::Write(..)));
         detail.sends.push(WebButton::new(
-            label,
-            WebAction::Write(address, question.map(|question| question.id)),
+            "Reply",
+            WebAction::Write(address, Some(question.id)),
             WebColorTone::Good,
         ));
     }
@@ -295,60 +287,20 @@ async fn load_task_view(
     id: Ulid,
 ) -> Result<WebDetailView, ClientError> {
     let task = content::load_task(client, id).await?;
-    let is_open = !task.status.state.is_terminal();
-    let own_name = overview.own_session_name(&task.session);
-    let peer = spelling::format_peer(overview, &task.peer);
-    let is_requester = task.role == TaskRole::Requester;
+    let detail = ItemDetail::of_task(&overview.names, &task);
+    let title = detail.title.clone();
+    let (card, sends) = item::draw(detail);
 
-    let cancel = WebButton::new("Cancel task", WebAction::Cancel(task.id), WebColorTone::Bad)
-        .with_confirmation("Cancel this task?");
-    let mut header_card = WebCard {
-        tag: rows::task_tag(task.status.state),
-        title: if is_requester {
-            format!("{own_name} → {peer}")
-        } else {
-            format!("{peer} → {own_name}")
-        },
-        at: Some(task.updated_at),
-        buttons: is_open.then_some(cancel).into_iter().collect::<Vec<_>>(),
-        open: overview.worker_awaiting_review(id).map(|_| WebDetailTarget::Review(id)),
-        ..WebCard::default()
-    };
-
-    let needs_input = task.status.state == TaskState::InputRequired;
-    let status = task.status.message.as_ref().map(DisplayedBody::of);
-    for (at, message) in task.history.iter().enumerate() {
-        add_body(
-            &mut header_card,
-            if at == 0 { "Request" } else { "Follow-up" },
-            &DisplayedBody::of(message),
-        );
+    let mut card = card.with_markdown();
+    card.open = overview.worker_awaiting_review(id).map(|_| WebDetailTarget::Review(id));
+    if card.open.is_none() && card.facts.iter().any(|(label, _)| *label == "Attached") {
+        card.facts.push(("To save", format!("messaging task show {} --save DIR", task.id)));
     }
-    for artifact in &task.artifacts {
-        let label = format!("Result: {}", wording::artifact_name(artifact));
-        add_body(&mut header_card, &label, &DisplayedBody::of(artifact));
-    }
-    let label = if needs_input { "Question (shown until the agent goes on)" } else { "Status" };
-    status.inspect(|body| add_body(&mut header_card, label, body));
-    if !header_card.facts.is_empty() && header_card.open.is_none() {
-        header_card.facts.push(("To save", format!("messaging task show {} --save DIR", task.id)));
-    }
-
-    let is_requested_by_person = is_requester && task.session.as_str() == MAILBOX;
-    let address = if is_open && is_requested_by_person { task.peer.address } else { None };
-    let reply = address
-        .map(|to| WebButton::new("Reply", WebAction::FollowUp(to, task.id), WebColorTone::Good));
-    let mut header_card = header_card.with_markdown();
-    links::add_links(&mut header_card);
-    Ok(WebDetailView {
-        title: "Task".to_owned(),
-        head: Some(header_card),
-        sends: reply.into_iter().collect::<Vec<_>>(),
-        ..WebDetailView::default()
-    })
+    links::add_links(&mut card);
+    Ok(WebDetailView { title, head: Some(card), sends, ..WebDetailView::default() })
 }
 
-fn add_body(card: &mut WebCard, label: &str, body: &DisplayedBody) {
+pub(super) fn add_body(card: &mut WebCard, label: &str, body: &DisplayedBody) {
     if !body.text.is_empty() {
         card.texts.push((label.to_owned(), body.text.as_str().into()));
     }

@@ -1,12 +1,13 @@
 //! Builds the lists of "Agents" and "Conversations".
 
+use messaging_actions::detail::task_tone;
 use messaging_actions::needs::AgentDisplayState;
 use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_actions::worker_rows::{StateTone, WorkerRow};
 use messaging_actions::{chat_text, wording};
 use messaging_core::task::TaskState;
 use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState, WorkState};
+use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState};
 
 use super::{WebBadge, WebColorTone, WebDetailTarget, WebListRow, WebListSection, spelling};
 
@@ -55,13 +56,13 @@ fn worker_row(overview: &DeviceOverview, row: &WorkerRow) -> Option<WebListRow> 
     Some(WebListRow {
         title: row.name.to_string(),
         note: format!("{}\n{}", facts.join(" · "), spelling::abbreviate_home_paths(&row.report)),
-        tag: Some(worker_tag(row.state, row.tone)),
+        tag: Some(state_badge(row.state, row.tone)),
         at: Some(row.since),
         open: detail_target,
     })
 }
 
-pub(super) fn worker_tag(state: &str, tone: StateTone) -> WebBadge {
+pub(super) fn state_badge(state: &str, tone: StateTone) -> WebBadge {
     let tone = match tone {
         StateTone::Plain => WebColorTone::Plain,
         StateTone::Busy => WebColorTone::Busy,
@@ -72,7 +73,7 @@ pub(super) fn worker_tag(state: &str, tone: StateTone) -> WebBadge {
     WebBadge::new(state, tone)
 }
 
-pub(super) fn agent_row(overview: &DeviceOverview, entry: &DirectoryEntry) -> WebListRow {
+fn agent_row(overview: &DeviceOverview, entry: &DirectoryEntry) -> WebListRow {
     let local_session = if entry.own.is_some() { overview.session(&entry.agent) } else { None };
     let activity = local_session.and_then(|_| overview.attention.activities.get(&entry.agent));
     let is_offer = entry.client.as_str() == OFFER_CLIENT;
@@ -100,19 +101,7 @@ pub(super) fn agent_row(overview: &DeviceOverview, entry: &DirectoryEntry) -> We
 }
 
 fn state_tag(state: AgentDisplayState) -> WebBadge {
-    let tone = match state {
-        AgentDisplayState::Failed => WebColorTone::Bad,
-        AgentDisplayState::Approval | AgentDisplayState::Declared(WorkState::Blocked) => {
-            WebColorTone::Warn
-        }
-        AgentDisplayState::Working
-        | AgentDisplayState::Busy
-        | AgentDisplayState::Declared(WorkState::Working) => WebColorTone::Busy,
-        AgentDisplayState::Declared(_) | AgentDisplayState::Idle | AgentDisplayState::Closed => {
-            WebColorTone::Plain
-        }
-    };
-    WebBadge::new(state.as_str(), tone)
+    state_badge(state.as_str(), state.tone())
 }
 
 pub(super) fn conversation_sections(overview: &DeviceOverview) -> Vec<WebListSection> {
@@ -152,12 +141,5 @@ pub(super) fn conversation_sections(overview: &DeviceOverview) -> Vec<WebListSec
 }
 
 pub(super) fn task_tag(state: TaskState) -> WebBadge {
-    let tone = match state {
-        TaskState::Submitted | TaskState::Working => WebColorTone::Busy,
-        TaskState::InputRequired | TaskState::AuthRequired => WebColorTone::Warn,
-        TaskState::Completed => WebColorTone::Good,
-        TaskState::Failed | TaskState::Rejected => WebColorTone::Bad,
-        TaskState::Canceled => WebColorTone::Plain,
-    };
-    WebBadge::new(wording::task_state(state), tone)
+    state_badge(wording::task_state(state), task_tone(state))
 }

@@ -71,7 +71,7 @@ fn card(waiting: &WorkerAwaitingReview, report: &str) -> WebCard {
 
     WebCard {
         id: record.worker.task.to_string(),
-        tag: rows::worker_tag(state, tone),
+        tag: rows::state_badge(state, tone),
         title: format!("{}: {}", record.handle(), record.worker.title.one_line(120)),
         at: record.worker.result.as_ref().map(|result| result.ended_at),
         texts: vec![(

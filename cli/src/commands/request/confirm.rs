@@ -1,0 +1,147 @@
+//! Shows a request, and asks the person to confirm their answer to it.
+//! Spec: §11, §6.9
+
+use messaging_actions::action::UserAction;
+use messaging_actions::detail::{ItemDetail, RequestRecipient};
+use messaging_actions::wording;
+use messaging_core::code::Code;
+use messaging_ipc::current::call;
+use messaging_ipc::latest::ListRequests;
+use messaging_ipc::params::consent::{Answer, AnswerRequest};
+use messaging_ipc::shapes::RequestView;
+
+use super::answer::{RequestAnswerOptions, request_sender};
+use super::{fresh, show};
+use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
+use crate::prompt;
+use crate::render::CliOutput;
+use crate::render::detail::render_detail;
+use crate::screen::OutputSettings;
+
+/// What the person has agreed to.
+pub(super) enum AnswerConfirmation {
+    AsGiven,
+    WithFollowUps,
+    /// They said no, or chose a fresh answer.
+    Ended(CliOutput),
+}
+
+/// Describes an answer's effect, and asks for confirmation unless --yes was given.
+pub(super) async fn confirm_answer(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    params: &AnswerRequest,
+    options: &RequestAnswerOptions,
+) -> Result<AnswerConfirmation, CliError> {
+    let &AnswerRequest { id, answer, all } = params;
+    let mut question = wording::ACT.to_owned();
+    let mut sender_note = String::new();
+    let mut is_plain_allow =
+        options.shows && answer == Answer::Once && !options.is_redacted && !options.act;
+    if !options.act {
+        let preview = link.call::<call::RequestAnswerPreview>(params).await.map_err(|fault| {
+            fault.with_remedy_for_code(
+                Code::InvalidRequest,
+                "check the kind of request with `messaging request show`.",
+            )
+        })?;
+        is_plain_allow &= preview.to.is_some();
+        question = wording::complete_answer_preview(&preview, answer);
+        if preview.from.email.is_some() {
+            sender_note = format!(" Verified sender: {}.", preview.from.verified());
+        }
+    }
+
+    let will_prompt = !context.globals.yes && prompt::can_ask();
+    let mut detail = ItemDetail::default();
+    if options.shows
+        || options.act
+        || (will_prompt && matches!(answer, Answer::Once | Answer::Always))
+    {
+        detail = show_requests(context, link, params, options.act, will_prompt).await?;
+    }
+    let question_for =
+        |action| detail.choices.iter().find(|choice| choice.action == action)?.question.clone();
+    let act_question = if options.act { question_for(UserAction::Instruct(id)) } else { None };
+    if !all && let Some(own) = act_question.or_else(|| question_for(UserAction::Answer(id, answer)))
+    {
+        question = own + &sender_note;
+    }
+    if options.is_redacted {
+        question += " The judge's passages are removed first.";
+    }
+
+    if is_plain_allow && will_prompt {
+        if let Some(output) = fresh::offer(context, link, id).await? {
+            return Ok(AnswerConfirmation::Ended(output));
+        }
+        if !context.globals.json
+            && let Some(question) = question_for(UserAction::AllowConversation(id))
+        {
+            return confirm_conversation(&(question + &sender_note)).await;
+        }
+    } else if is_plain_allow {
+        fresh::note_if_closed(context, link, id).await;
+    }
+    Ok(match context.confirm(&question).await? {
+        true => AnswerConfirmation::AsGiven,
+        false => AnswerConfirmation::Ended(CliOutput::declined()),
+    })
+}
+
+async fn confirm_conversation(question: &str) -> Result<AnswerConfirmation, CliError> {
+    Ok(match prompt::choose(question, "or o for only this question: ").await?.as_str() {
+        "y" | "yes" => AnswerConfirmation::WithFollowUps,
+        "o" | "once" | "only" => AnswerConfirmation::AsGiven,
+        _ => AnswerConfirmation::Ended(CliOutput::declined()),
+    })
+}
+
+/// Prints every request that the answer allows, and returns the named one with its choices.
+async fn show_requests(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    params: &AnswerRequest,
+    is_act: bool,
+    will_prompt: bool,
+) -> Result<ItemDetail, CliError> {
+    let screen = OutputSettings::for_questions();
+    let list_params = if is_act { ListRequests::FOR_ACT } else { ListRequests::WAITING };
+    let requests = link.call::<call::RequestList>(&list_params).await?.requests;
+    // `always` and --all also approve the sender's other requests.
+    let covers_sender = params.all || params.answer == Answer::Always;
+    let sender = requests
+        .iter()
+        .find(|request| covers_sender && request.id() == params.id)
+        .and_then(request_sender);
+
+    let mut detail = ItemDetail::default();
+    for request in &requests {
+        let is_named = request.id() == params.id;
+        let text = if is_named && (will_prompt || is_act) {
+            let overview = show::read_overview(context, link, request).await?;
+            detail = overview.describe_request(request);
+            let is_for_offer = matches!(request, RequestView::Task(held) if overview.request_recipient(held) == RequestRecipient::Offer && !overview.is_me(&held.person));
+            if is_act
+                && is_for_offer
+                && detail
+                    .choices
+                    .iter()
+                    .all(|choice| choice.action != UserAction::Instruct(params.id))
+            {
+                let why = "the offer cannot run this task: the daemon is older than this program, or offers.json is unreadable";
+                return Err(
+                    CliError::new(Code::InvalidState, why).with_remedy("run `messaging doctor`.")
+                );
+            }
+            render_detail(&screen, &detail)
+        } else if is_named || (sender.is_some() && request_sender(request) == sender) {
+            show::report_request(&screen, link, request).await?.text
+        } else {
+            continue;
+        };
+        context.print_to_stderr(&(text + "\n"));
+    }
+    Ok(detail)
+}

@@ -1,0 +1,71 @@
+//! Ends an allowed conversation, for `messaging deny`.
+//! Spec: §11 "Guarded turns"
+
+use messaging_actions::wording::count_with_noun;
+use messaging_core::code::Code;
+use messaging_ipc::current::call;
+use messaging_ipc::error::AGENTS_SHELL;
+use messaging_ipc::exchange::{EndFollowUps, EndedFollowUps};
+use messaging_ipc::params::Nothing;
+use messaging_ipc::scalars::Printable;
+
+use crate::access::OWN_TERMINAL;
+use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
+use crate::item::PendingRequestRef;
+use crate::mailbox::CliMailbox;
+use crate::render::CliOutput;
+
+/// Ends the calling agent's conversation with this id, or all of its own. A model reads the output, so it has no peer's text.
+pub(super) async fn end_own(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    id: Option<&str>,
+) -> Result<CliOutput, CliError> {
+    let forbidden = || CliError::new(Code::Forbidden, AGENTS_SHELL).with_remedy(OWN_TERMINAL);
+    let mut params = EndFollowUps::default();
+    params.id = id.map(|id| Printable::parse(id.trim())).transpose().map_err(|_| forbidden())?;
+    params.key = Some(CliMailbox::of(context, None)?.open(link).await?);
+
+    let result = link.call::<call::FollowUpsEnd>(&params).await?;
+    match id {
+        _ if !result.ended.is_empty() => Ok(report(&result)),
+        Some(_) => Err(forbidden()),
+        None => {
+            Err(CliError::new(Code::Forbidden, "this agent has no allowed conversation to end")
+                .with_remedy("leave requests to your person."))
+        }
+    }
+}
+
+/// Ends the conversation with this id. Returns `None` if there is none, or if the id also names something to deny.
+pub(super) async fn end_named(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    id: Option<&str>,
+) -> Result<Option<CliOutput>, CliError> {
+    let id = id.unwrap_or_default().trim().to_ascii_uppercase();
+    let Ok(reference) = id.parse::<PendingRequestRef>() else { return Ok(None) };
+    let attention = link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
+    if !attention.conversations.iter().any(|allowed| allowed.id.as_str().ends_with(&id)) {
+        return Ok(None);
+    }
+
+    let mut params = EndFollowUps::default();
+    params.id = Printable::parse(&id).ok();
+    let output = report(&link.call::<call::FollowUpsEnd>(&params).await?);
+
+    // The first question waits again if the guard has stopped a call for it.
+    if reference.find_request(link).await.is_ok()
+        || matches!(reference.find_approval(link).await, Ok(Some(_)))
+    {
+        context.print_note(output.text.trim_end());
+        return Ok(None);
+    }
+    Ok(Some(output))
+}
+
+fn report(result: &EndedFollowUps) -> CliOutput {
+    let count = count_with_noun(result.ended.len() as u64, "conversation");
+    CliOutput::of(result, format!("ended {count}; a later follow-up needs a new approval\n"))
+}

@@ -1,0 +1,202 @@
+//! Describes a request that waits for approval, and the answers that fit it.
+//! Spec: §6.9, §11
+
+use messaging_core::peer_text::PeerText;
+use messaging_core::prefilter::{self, Flag};
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_ipc::shapes::{HeldAsk, RequestView};
+
+use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
+use crate::action::UserAction;
+use crate::fresh_answer::FreshAnswer;
+use crate::names::DisplayNames;
+use crate::overview::{DeviceOverview, MAILBOX};
+use crate::wording;
+use crate::worker_rows::StateTone;
+
+/// Who gets a message or task once it is allowed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestRecipient {
+    Agent,
+    Person,
+    Offer,
+}
+
+impl ItemDetail {
+    /// Describes a request without its choices. `text` is the whole of a message or task.
+    pub fn of_request(
+        names: &DisplayNames,
+        request: &RequestView,
+        text: Option<&PeerText>,
+    ) -> Self {
+        let (title, kind, subject) = match request {
+            RequestView::Message(held) => {
+                ("Message waiting for approval", "message", names.format_address(&held.address))
+            }
+            RequestView::Task(held) => {
+                ("Task waiting for approval", "task", names.format_address(&held.address))
+            }
+            RequestView::Contact { person, .. } => {
+                ("Contact request", "message request", names.typeable_name(person))
+            }
+            RequestView::Suggestion { agent, .. } => {
+                ("Contact suggestion", "suggestion", agent.to_string())
+            }
+        };
+        let mut detail = Self::new(title, &subject);
+        detail.add("Id", request.id()).audience = FactAudience::Script;
+        detail.add("Kind", kind).audience = FactAudience::Script;
+
+        match request {
+            RequestView::Message(held) | RequestView::Task(held) => {
+                detail.add("From", subject);
+                detail.add("Device", held.device).audience = FactAudience::Script;
+                detail.add("For", &held.to);
+                detail.add_value("Arrived", FactValue::Past(held.held_at));
+                detail.add_value("Answer by", FactValue::Future(held.exp));
+                detail.add_chain(names, held.chain.as_ref());
+                detail.add_text(text.unwrap_or(&held.preview), &held.flags);
+                if let Some(reason) = wording::request_reason(held) {
+                    detail.add(held.reason_label(), reason.one_line(usize::MAX));
+                }
+                if text.is_none() {
+                    detail.warnings.push("Only its start could be read, so it cannot be allowed.");
+                }
+            }
+            RequestView::Contact {
+                device, label, name, email, org, text, flags, at, exp, ..
+            } => {
+                let org = org.as_ref().map_or("none", PeerText::as_untrusted);
+                detail.add("Person", subject);
+                detail.add("Name", name.as_untrusted());
+                detail.add("Email", email.as_ref().map_or("none", PeerText::as_untrusted));
+                detail.add("Organisation", org.strip_prefix("domain:").unwrap_or(org));
+                detail.add("Device", format!("{label} ({device})"));
+                detail.add_value("Arrived", FactValue::Past(*at));
+                detail.add_value("Answer by", FactValue::Future(*exp));
+                detail.add_text(text, flags);
+            }
+            RequestView::Suggestion { email, at, .. } => {
+                detail.add("Agent", subject);
+                detail.add("Contact", email.as_untrusted());
+                detail.add_value("Arrived", FactValue::Past(*at));
+                detail.add("To write", "messaging contact request").audience = FactAudience::Person;
+            }
+        }
+        detail
+    }
+
+    fn add_text(&mut self, text: &PeerText, flags: &[Flag]) {
+        if !flags.is_empty() {
+            self.add("Flags", prefilter::names(flags)).tone = StateTone::Bad;
+        }
+        if !text.is_empty() {
+            self.sections.push((String::new(), DetailBody::Text(text.clone())));
+        }
+    }
+}
+
+impl DeviceOverview {
+    /// Describes a request with its choices.
+    pub fn describe_request(&self, request: &RequestView) -> ItemDetail {
+        let id = request.id();
+        let text = self.request_texts.get(&id);
+        let mut detail = ItemDetail::of_request(&self.names, request, text);
+
+        let answer = |label, answer, command| {
+            DetailChoice::new(label, UserAction::Answer(id, answer), command)
+        };
+        let once = answer("allow once", Answer::Once, format!("request once {id}"));
+        let always = answer("always", Answer::Always, format!("allow {id} --always"));
+        let deny = answer("deny", Answer::Decline, format!("deny {id}"));
+        let block = answer("block", Answer::Block, format!("request block {id}"));
+        let act = DetailChoice::new(
+            "allow to act",
+            UserAction::Instruct(id),
+            format!("allow {id} --act"),
+        );
+
+        detail.choices = match request {
+            RequestView::Contact { .. } => {
+                vec![answer("allow", Answer::Accept, format!("allow {id}")), deny, block]
+            }
+            RequestView::Suggestion { .. } => vec![deny],
+            RequestView::Message(held) | RequestView::Task(held) => match self
+                .request_recipient(held)
+            {
+                _ if text.is_none() => vec![deny, block],
+                _ if held.is_stopped() => vec![act.with_question(wording::ACT), deny, block],
+                // The judge holds the person's own message.
+                _ if self.is_me(&held.person) && held.reason.is_some() => vec![once, deny],
+                RequestRecipient::Person => {
+                    "Message for you".clone_into(&mut detail.title);
+                    let question = format!(
+                        "Put this message from {} in your inbox. No agent gets it.",
+                        detail.subject
+                    );
+                    vec![once.with_question(question), deny, block]
+                }
+                RequestRecipient::Offer => {
+                    let act = self.offer_question(held).map(|question| act.with_question(question));
+                    act.into_iter().chain([deny, block]).collect()
+                }
+                RequestRecipient::Agent => {
+                    let first = [self.fresh_choice(request), self.conversation_choice(held)];
+                    let rest = [once, act.with_question(wording::ACT), deny, always, block];
+                    first.into_iter().flatten().chain(rest).collect()
+                }
+            },
+        };
+        detail
+    }
+
+    /// Says who gets a request once it is allowed.
+    pub fn request_recipient(&self, held: &HeldAsk) -> RequestRecipient {
+        let client = self.session(&held.to).and_then(|session| session.client.as_ref());
+        match client.map(|client| client.as_str()) {
+            Some(MAILBOX) => RequestRecipient::Person,
+            Some(OFFER_CLIENT) => RequestRecipient::Offer,
+            _ => RequestRecipient::Agent,
+        }
+    }
+
+    fn fresh_choice(&self, request: &RequestView) -> Option<DetailChoice> {
+        let id = request.id();
+        let fresh = FreshAnswer::of(request, &self.sessions).ok()?;
+        let question = fresh.confirmation(self.fresh_providers.get(&id)?);
+        let action = UserAction::AnswerFresh(id, question.clone());
+        Some(
+            DetailChoice::new("fresh answer", action, format!("allow {id} --fresh"))
+                .with_question(question),
+        )
+    }
+
+    fn conversation_choice(&self, held: &HeldAsk) -> Option<DetailChoice> {
+        let id = held.id;
+        self.attention
+            .exchanges
+            .iter()
+            .flatten()
+            .find(|exchange| exchange.id == id && exchange.offers_follow_ups)?;
+        let question =
+            wording::conversation_question(&self.names.format_address(&held.address), &held.to);
+        Some(
+            DetailChoice::new(
+                "allow conversation",
+                UserAction::AllowConversation(id),
+                format!("allow {id}"),
+            )
+            .with_question(question),
+        )
+    }
+
+    fn offer_question(&self, held: &HeldAsk) -> Option<String> {
+        // A daemon that lists no exchanges would accept the answer, and then reject the task.
+        self.attention.exchanges.as_ref()?;
+        Some(wording::offer_question(
+            &self.names.typeable_name(&held.person),
+            self.offers.get(&held.to)?,
+        ))
+    }
+}

@@ -1,0 +1,285 @@
+//! Divides the open exchanges into those that need the person, and those that they wait for.
+//! Spec: §11 "Activity and approvals"
+
+use std::collections::BTreeSet;
+
+use messaging_core::ids::{SessionAddress, SessionName, Ulid};
+use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
+use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, RequestView, TaskRole};
+use serde::Serialize;
+
+use super::{AttentionItemSummary, TEXT_CHARS};
+use crate::content::ConversationRef;
+use crate::overview::{ASKING, DeviceOverview, MAILBOX};
+use crate::spelling;
+
+/// A request, a question or a result for which it is the person's move.
+#[derive(Clone, Debug)]
+pub struct ExchangeNeed<'a> {
+    pub summary: AttentionItemSummary,
+    pub place: ExchangePlace<'a>,
+    /// Whether it is listed before the alerts.
+    pub(super) is_urgent: bool,
+}
+
+/// Where the person makes their move.
+#[derive(Clone, Debug)]
+pub enum ExchangePlace<'a> {
+    Request(&'a RequestView),
+    Task(Ulid),
+    /// A task that leaves the list as soon as it is loaded.
+    EndedTask(Ulid),
+    /// The person's own conversation with the agent at this address.
+    Conversation(ConversationRef, Option<SessionAddress>),
+    /// A conversation of this agent, which needs a prompt.
+    Agent(ConversationRef, SessionName),
+    /// Only the summary's command helps.
+    CommandLine,
+}
+
+/// An exchange that waits for somebody else. Its texts are safe for a terminal.
+#[derive(Clone, Debug, Serialize)]
+pub struct AwaitedExchange {
+    pub id: Ulid,
+    pub state: ExchangeState,
+    /// The party that is waited for.
+    pub who: String,
+    pub text: String,
+    /// Whose move it is, as a clause.
+    pub reason: String,
+}
+
+impl DeviceOverview {
+    /// Lists the requests, and then the other exchanges for which it is the person's move.
+    pub(super) fn exchange_needs(&self) -> Vec<ExchangeNeed<'_>> {
+        let requests = self.requests.iter().map(|request| ExchangeNeed {
+            summary: request_summary(self, request),
+            place: ExchangePlace::Request(request),
+            is_urgent: self.attention.unseen.iter().all(|item| item.id != request.id()),
+        });
+
+        let mut exchanges =
+            self.attention.exchanges.clone().unwrap_or_else(|| self.exchanges_of_older_daemon());
+        // One reply answers all of an agent's questions, so only the newest is listed.
+        let mut askers = BTreeSet::new();
+        exchanges.reverse();
+        exchanges.retain(|exchange| {
+            (exchange.direction, exchange.state) != (Direction::In, ExchangeState::WithPerson)
+                || askers.insert((exchange.session.clone(), exchange.peer.address.clone()))
+        });
+        requests
+            .chain(exchanges.iter().rev().filter_map(|exchange| self.exchange_need(exchange)))
+            .collect()
+    }
+
+    /// Lists what the person and their agents are waiting for.
+    pub fn awaited_exchanges(&self) -> Vec<AwaitedExchange> {
+        let describe = |exchange: &OpenExchange| {
+            let peer = &exchange.peer;
+            let is_senders_move = exchange.state.whose_move() == ExchangeParty::Sender;
+            let who = match exchange.direction {
+                _ if exchange.next_step().is_some() => return None,
+                Direction::In if self.is_me(&peer.person) == is_senders_move => return None,
+                Direction::In if !is_senders_move => self.own_session_name(&exchange.session),
+                _ => spelling::format_peer(self, peer),
+            };
+            Some(AwaitedExchange {
+                id: exchange.task_id.unwrap_or(exchange.id),
+                state: exchange.state,
+                who,
+                text: exchange.preview.one_line(TEXT_CHARS),
+                reason: describe_move(exchange.state, &self.names.typeable_name(&peer.person))?,
+            })
+        };
+        self.attention.exchanges.iter().flatten().filter_map(describe).collect()
+    }
+
+    /// Returns `None` if it is somebody else's move, or if a request, a prompt or a stopped agent stands for it.
+    fn exchange_need(&self, exchange: &OpenExchange) -> Option<ExchangeNeed<'_>> {
+        let &OpenExchange { id, ref session, task_id, state, .. } = exchange;
+        let step = exchange.next_step()?;
+        if self.request(id).is_some() {
+            return None;
+        }
+
+        let peer = spelling::format_peer(self, &exchange.peer);
+        let thread = ConversationRef::Mail {
+            session: session.clone(),
+            person: exchange.peer.person.clone(),
+            agent: exchange.peer.agent.clone()?,
+        };
+        let own_conversation =
+            ExchangePlace::Conversation(thread.clone(), exchange.peer.address.clone());
+        let mailbox_flag =
+            if session.as_str() == MAILBOX { String::new() } else { format!(" --as {session}") };
+        let has_prompt = self.approvals.approvals.iter().any(|prompt| prompt.agent == *session);
+        let has_last_words = self.session(session).is_some_and(|agent| agent.last_words.is_some());
+        let is_asking =
+            |task| self.task(task).is_some_and(|task| ASKING.contains(&task.status.state));
+        let prompt_command =
+            format!("send me/{session} \"Handle {}.\"", exchange.answer.or(task_id).unwrap_or(id));
+
+        let (kind, id, who, command, place) = match (step, task_id) {
+            (ExchangeStep::Allow | ExchangeStep::Reconnect, _) => return None,
+            (ExchangeStep::Permit, _) if has_prompt => return None,
+            _ if state == ExchangeState::AgentStopped && has_last_words => return None,
+            (ExchangeStep::Reply, None) => {
+                ("question", id, peer, format!("reply {id} TEXT{mailbox_flag}"), own_conversation)
+            }
+            (ExchangeStep::Reply, Some(task)) => (
+                "input",
+                task,
+                format!("{peer} asks you"),
+                format!("task reply {task} TEXT{mailbox_flag}"),
+                ExchangePlace::Task(task),
+            ),
+            (ExchangeStep::Prompt, Some(task))
+                if state == ExchangeState::AskerStopped && is_asking(task) =>
+            {
+                (
+                    "input",
+                    task,
+                    format!("{peer} asks {session}"),
+                    prompt_command,
+                    ExchangePlace::Task(task),
+                )
+            }
+            (ExchangeStep::Read, _) => {
+                let who = if state == ExchangeState::Undelivered {
+                    format!("not delivered to {peer}")
+                } else {
+                    peer
+                };
+                let (verb, id, place) = match (task_id, exchange.answer) {
+                    (Some(task), _) => ("task show", task, ExchangePlace::EndedTask(task)),
+                    (None, Some(answer)) => ("read", answer, own_conversation),
+                    (None, None) => ("read", id, ExchangePlace::CommandLine),
+                };
+                ("result", id, who, format!("{verb} {id}{mailbox_flag}"), place)
+            }
+            _ => {
+                let note = match state {
+                    ExchangeState::AgentClosed => " (start it first)",
+                    ExchangeState::AgentStopped | ExchangeState::NeedsPermission => " (stopped)",
+                    _ => "",
+                };
+                (
+                    "unseen",
+                    id,
+                    format!("{peer} → {session}{note}"),
+                    prompt_command,
+                    ExchangePlace::Agent(thread, session.clone()),
+                )
+            }
+        };
+        let summary =
+            AttentionItemSummary::new(kind, &id, &who, exchange.preview.as_untrusted(), &command);
+        Some(ExchangeNeed { summary, place, is_urgent: matches!(kind, "question" | "input") })
+    }
+
+    /// Derives the exchanges from the lists of a daemon that sends none.
+    fn exchanges_of_older_daemon(&self) -> Vec<OpenExchange> {
+        let received = |item: &InboxItem, state| {
+            let mut exchange = OpenExchange::new(
+                item.id,
+                Direction::In,
+                item.from.clone(),
+                item.to.clone(),
+                state,
+                item.preview.clone(),
+            );
+            exchange.task_id = item.task_id;
+            exchange
+        };
+        let questions = self
+            .attention
+            .questions
+            .iter()
+            .rev()
+            .map(|item| received(item, ExchangeState::WithPerson));
+        let unseen =
+            self.attention.unseen.iter().map(|item| received(item, ExchangeState::NotWoken));
+
+        let tasks = self
+            .tasks
+            .iter()
+            .filter(|task| task.role == TaskRole::Requester && ASKING.contains(&task.status.state));
+        let tasks = tasks.map(|task| {
+            let state = if task.session.as_str() == MAILBOX {
+                ExchangeState::NeedsInput
+            } else {
+                ExchangeState::AskerStopped
+            };
+            let text = task.status.message.as_ref().map(A2aObject::text).unwrap_or_default();
+            let mut exchange = OpenExchange::new(
+                task.id,
+                Direction::Out,
+                task.peer.clone(),
+                task.session.clone(),
+                state,
+                text.into(),
+            );
+            exchange.task_id = Some(task.id);
+            exchange
+        });
+        questions.chain(tasks).chain(unseen).collect()
+    }
+}
+
+/// Says whose move it is, unless the outcome has arrived. `person` is the other side's.
+fn describe_move(state: ExchangeState, person: &str) -> Option<String> {
+    Some(match state {
+        ExchangeState::WithAsker => return None,
+        ExchangeState::Unsent => "your device is sending it".to_owned(),
+        ExchangeState::InTransit => format!("{person}'s device has yet to get it"),
+        ExchangeState::NeedsApproval => format!("{person} has to allow it"),
+        ExchangeState::NotWoken | ExchangeState::AgentStopped => {
+            format!("{person} has to prompt the agent")
+        }
+        ExchangeState::AgentClosed => format!("{person} has to start the agent"),
+        ExchangeState::NeedsPermission => format!("{person} has to allow a call"),
+        ExchangeState::Queued => "the agent sees it next".to_owned(),
+        ExchangeState::Working => "the agent is working".to_owned(),
+        _ => format!("{person} has to answer"),
+    })
+}
+
+fn request_summary(overview: &DeviceOverview, request: &RequestView) -> AttentionItemSummary {
+    let id = request.id();
+    let (kind, who, text, verb) = match request {
+        RequestView::Message(held) | RequestView::Task(held) => {
+            let from = overview.agent_name(&held.person, &held.agent);
+            // Only the reason of the person's own held message names its recipient.
+            let reason = if overview.is_me(&held.person) {
+                held.reason.as_ref().map(|reason| reason.one_line(400))
+            } else {
+                None
+            };
+            let outgoing = reason
+                .as_deref()
+                .and_then(|reason| reason.strip_prefix("outgoing to ")?.split_once(": "));
+            let to = outgoing
+                .map_or_else(|| overview.own_session_name(&held.to), |(to, _)| to.to_owned());
+            let sender_and_recipient = format!("{from} → {to}");
+            let is_task = matches!(request, RequestView::Task(_));
+            let verb = if is_task || held.is_stopped() { "once --act" } else { "once" };
+            let prompts = &overview.approvals.approvals;
+            let has_own_row = prompts.iter().any(|prompt| prompt.request == Some(id));
+            let text = if held.is_stopped() && !has_own_row { held.reason.as_ref() } else { None };
+            (
+                if is_task { "task" } else { "message" },
+                sender_and_recipient,
+                text.unwrap_or(&held.preview),
+                verb,
+            )
+        }
+        RequestView::Contact { person, email, text, .. } => {
+            let sender_name = email.as_ref().map_or(person.as_str(), |email| email.as_untrusted());
+            ("contact", sender_name.to_owned(), text, "accept")
+        }
+        RequestView::Suggestion { agent, email, .. } => {
+            ("contact", format!("suggested by {agent}"), email, "show")
+        }
+    };
+    AttentionItemSummary::new(kind, &id, &who, text.as_untrusted(), &format!("request {verb} {id}"))
+}

@@ -1,0 +1,98 @@
+//! Open exchanges: where each is listed, and which answers a request offers.
+
+use messaging_actions::action::UserAction;
+use messaging_actions::overview::DeviceOverview;
+use messaging_actions::wording;
+use messaging_ipc::exchange::{FOLLOW_UP_MS, FOLLOW_UPS};
+use serde_json::{Value, json};
+
+use super::ScreenFixture;
+use super::sample_data::{self, id, of, peer, with};
+
+fn with_exchange(more: Value) -> DeviceOverview {
+    let exchange = json!({"id": id(1), "direction": "in", "peer": peer("bob", "review"), "session": "api", "state": "needs_approval", "preview": "Why?"});
+    let mut overview = sample_data::overview();
+    overview.attention.exchanges = Some(vec![of(with(exchange, more))]);
+    overview
+}
+
+fn choices(overview: &DeviceOverview) -> String {
+    let choices = overview.describe_request(&overview.requests[0]).choices;
+    choices.iter().map(|choice| choice.label).collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn an_exchange_either_needs_the_person_or_says_whose_move_it_is() {
+    for (direction, session, state, task, expected) in [
+        ("in", "cli", "with_person", None, "question: messaging reply 0001 TEXT"),
+        ("in", "web", "not_woken", None, "unseen: messaging send me/web"),
+        ("in", "web", "agent_stopped", None, "unseen: messaging send me/web"),
+        ("in", "web", "needs_input", Some(12), "bob has to answer"),
+        ("out", "cli", "needs_input", Some(12), "input: messaging task reply 0012 TEXT"),
+        ("out", "web", "asker_stopped", Some(12), "input: messaging send me/web"),
+        ("out", "cli", "answered", Some(11), "result: messaging task show 0011"),
+        ("out", "notes", "undelivered", None, "result: messaging read 0001 --as notes"),
+        ("out", "cli", "needs_approval", None, "bob has to allow it"),
+        ("out", "web", "working", None, "the agent is working"),
+    ] {
+        let mut overview = with_exchange(
+            json!({"direction": direction, "session": session, "state": state, "taskId": task.map(id)}),
+        );
+        overview.requests.clear();
+        overview.sessions.clear();
+
+        let needs = overview.attention_items().into_iter().map(|need| need.summary(&overview));
+        let mut lines: Vec<_> =
+            needs.map(|need| format!("{}: {}", need.kind, need.short_command())).collect();
+        lines.extend(overview.awaited_exchanges().into_iter().map(|awaited| awaited.reason));
+        assert!(matches!(&lines[..], [line] if line.starts_with(expected)), "{state}: {lines:?}");
+    }
+}
+
+#[test]
+fn follow_ups_are_named_before_the_yes_and_only_where_the_daemon_offers_them() {
+    assert!(wording::FOLLOW_UPS.contains(&format!(" {FOLLOW_UPS} ")));
+    assert_eq!(FOLLOW_UP_MS, 3_600_000, "the wording says an hour");
+
+    let mut rig = ScreenFixture::new(160, 24);
+    assert_eq!(rig.press("cy"), [], "an older daemon");
+    rig.show(with_exchange(json!({})));
+    assert_eq!(rig.press("cy"), []);
+
+    rig.show(with_exchange(json!({"offersFollowUps": true})));
+    assert!(rig.press("c").is_empty() && rig.text().contains(wording::FOLLOW_UPS));
+    assert_eq!(rig.press("y"), [UserAction::AllowConversation(id(1))]);
+}
+
+#[test]
+fn the_choices_fit_the_recipient() {
+    let mut overview = with_exchange(json!({}));
+    overview.offers = of(json!({"api": {
+        "key": "k".repeat(32), "harness": "codex", "arguments": [], "cwd": "/shop", "worktree": true, "scope": "tree",
+        "limitSeconds": 3_600, "path": "", "from": [], "agents": false, "max": 1,
+    }}));
+    for (client, expected) in [
+        ("codex", "allow once, allow to act, deny, always, block"),
+        ("cli", "allow once, deny, block"),
+        ("offer", "allow to act, deny, block"),
+    ] {
+        overview.sessions[2].released.client = of(json!(client));
+        assert_eq!(choices(&overview), expected);
+    }
+
+    overview.attention.exchanges = None;
+    assert_eq!(choices(&overview), "deny, block", "an older daemon would reject the task");
+}
+
+#[test]
+fn a_long_request_becomes_an_instruction_only_after_its_end_was_shown() {
+    let mut overview = sample_data::overview();
+    overview.requests = vec![of(sample_data::request(2, "A line."))];
+    overview.request_texts.insert(id(2), "A line.\n".repeat(99).into());
+    let mut rig = ScreenFixture::new(80, 24);
+    rig.show(overview);
+    rig.pass(1_000);
+
+    assert_eq!(rig.press("Oy"), []);
+    assert_eq!(rig.press("GOy"), [UserAction::Instruct(id(2))]);
+}

@@ -1,0 +1,105 @@
+//! Draws a request, a permission prompt, a task or an agent as a card.
+
+use messaging_actions::action::{MessageDestination, UserAction};
+use messaging_actions::detail::{DetailBody, DetailChoice, FactValue, ItemDetail};
+use messaging_actions::text::safe_line;
+use messaging_actions::worker_rows::StateTone;
+use messaging_core::ids::SessionAddress;
+use messaging_ipc::params::consent::Answer;
+
+use super::detail::add_body;
+use super::rows::state_badge;
+use super::{WebAction, WebBadge, WebButton, WebCard, WebColorTone};
+
+/// Returns an item's card, and the buttons that send a typed text.
+pub(super) fn draw(detail: ItemDetail) -> (WebCard, Vec<WebButton>) {
+    let mut card = WebCard {
+        tag: WebBadge::new(&detail.title, WebColorTone::Warn),
+        title: detail.subject.clone(),
+        warnings: detail.warnings.iter().map(ToString::to_string).collect(),
+        ..WebCard::default()
+    };
+    for (index, fact) in detail.shown_facts().enumerate() {
+        match &fact.value {
+            FactValue::Text(text) if index == 0 && *text == detail.subject => {}
+            FactValue::Text(text) if fact.label == "State" => {
+                card.tag = state_badge(text, fact.tone)
+            }
+            FactValue::Text(text) if fact.tone == StateTone::Bad => {
+                card.warnings.push(format!("{}: {text}", fact.label))
+            }
+            FactValue::Text(text) => card.facts.push((fact.label, safe_line(text))),
+            FactValue::Past(at) | FactValue::Future(at) => card.times.push((fact.label, *at)),
+        }
+    }
+
+    for (heading, body) in detail.sections {
+        match body {
+            DetailBody::Text(text) => card.texts.push((heading, text.as_untrusted().into())),
+            DetailBody::Message(body) => add_body(&mut card, &heading, &body),
+            DetailBody::Exact(text) => {
+                card.code = true;
+                card.texts.push((heading, text.unwrapped_text().as_str().into()));
+            }
+        }
+    }
+
+    // The most likely choice comes last, where the thumb is.
+    let mut sends = Vec::new();
+    let mut elsewhere = Vec::new();
+    for choice in detail.choices.iter().rev() {
+        match (button(choice), &choice.action) {
+            (Some(button), UserAction::Send(..)) => {
+                sends.push(WebButton { confirm: None, ..button })
+            }
+            (Some(button), _) => card.buttons.push(button),
+            (None, _) => elsewhere.insert(0, choice.label),
+        }
+    }
+    if !elsewhere.is_empty() {
+        card.facts.push(("On the computer", elsewhere.join(", ")));
+    }
+    (card, sends)
+}
+
+/// Returns a choice's button. A choice that changes a grant has none, because a browser may not make it.
+fn button(choice: &DetailChoice) -> Option<WebButton> {
+    use WebColorTone::{Bad, Good, Plain, Warn};
+
+    let (action, tone) = match choice.action.clone() {
+        UserAction::Answer(id, Answer::Once) => (WebAction::Once(id), Good),
+        UserAction::Answer(id, Answer::Decline) => (WebAction::Decline(id), Plain),
+        UserAction::AllowConversation(id) => (WebAction::Conversation(id), Good),
+        UserAction::Instruct(id) => (WebAction::Act(id), Warn),
+        UserAction::AnswerFresh(id, question) => (WebAction::Fresh(id, question), Good),
+        UserAction::Allow(id, _) => (WebAction::Allow(id), Good),
+        UserAction::AllowAlways(id) => (WebAction::Always(id), Plain),
+        UserAction::AnswerQuestions(id, _) => (WebAction::Answer(id), Good),
+        UserAction::Deny(id, ..) => (WebAction::Deny(id), Plain),
+        UserAction::Cancel(id) => (WebAction::Cancel(id), Bad),
+        UserAction::Stop(name) => (WebAction::Stop(name), Bad),
+        UserAction::Send(MessageDestination::Task(address), _) => {
+            (WebAction::Task(SessionAddress::parse(&address).ok()?), Plain)
+        }
+        UserAction::Send(MessageDestination::Agent { address, reply_to, task }, _) => {
+            let address = SessionAddress::parse(&address).ok()?;
+            match task {
+                Some(task) => (WebAction::FollowUp(address, task), Good),
+                None => (WebAction::Write(address, reply_to), Good),
+            }
+        }
+        _ => return None,
+    };
+
+    let question = choice.question.clone();
+    let (confirm, input) = match action {
+        // These allow only what the card shows, so one tap is enough.
+        WebAction::Once(_) | WebAction::Allow(_) => (None, None),
+        WebAction::Decline(_) => (Some("Deny this request?".to_owned()), None),
+        WebAction::Deny(_) => (question, Some("Reason, for the agent")),
+        WebAction::Answer(_) => (question, Some("Your answer")),
+        _ => (question, None),
+    };
+    let (initial, rest) = choice.label.split_at_checked(1)?;
+    Some(WebButton { label: initial.to_uppercase() + rest, action, tone, confirm, input })
+}

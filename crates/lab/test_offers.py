@@ -12,6 +12,7 @@ import pytest
 from harnesses import ClaudeCode, Codex, Gemini, OpenCode
 from lab import Person, merge, until
 from test_approvals import kinds, prompts, touch, trusted
+from test_views import need, printed, typed
 from test_workers import install
 
 OFFER = "me/tests@desk"
@@ -343,3 +344,35 @@ def test_old_worktrees_and_logs_are_removed_and_clean_finds_what_is_left(lab):
     assert found["changed"]["name"] in bob.run("workers", "clean").stdout and "changed" in with_branch()
     bob.cli("workers", "clean", "--force", "--yes")
     assert with_branch() == []
+
+
+def test_one_task_of_an_untrusted_teammate_runs_after_a_yes_and_cannot_be_steered(lab):
+    alice, bob = lab.alice, lab.bob
+    agent, _ = offer(lab, ClaudeCode, "--worktree", "--from", f"alice@{alice.cli('status')['status']['identity']['label']}")
+    git(alice, "pull", bob.work)
+    assert alice.knows("bob/tests")
+    task = alice.cli("task", "send", "bob/tests", "Add the tax.")["taskId"]
+    assert "with --act" in printed(bob, f"allow {need(bob, 'task')['id']}")
+
+    window = typed(bob, "allow --act")
+    assert window.shows("Continue?") and "Add the tax." in window.screen, window.screen
+    assert "alice's text becomes the prompt of a worker in its own worktree" in window.screen
+    assert workers(lab) == []
+    window.keys("y", "Enter")
+    turn = agent.model.next(60)
+    assert "Add the tax." in turn.text
+
+    alice.cli("task", "reply", task, "STEER-WORDS")
+    assert until(lambda: bob.unread("tests") == 1)
+    (worker,) = workers(lab)
+    turn = turn.call(*agent.write(pathlib.Path(worker["cwd"]) / "tax.txt", "20%\n"))
+    assert "STEER-WORDS" not in turn.text
+    turn.say("Added the tax.")
+    assert "Added the tax." in alice.run(*need(alice, "result")["command"].split()[1:]).stdout
+    assert alice.cli("status")["needs"] == [] and not (bob.work / "tax.txt").exists()
+    assert "+20%" in alice.run("diff", task).stdout
+
+    alice.cli("task", "reply", task, "Make it 15%.")
+    assert "allowed 1 request" in printed(bob, f"allow {need(bob, 'task')['id']} --act --yes")
+    turn = agent.model.next(60)
+    assert "Make it 15%." in turn.text and "STEER-WORDS" not in turn.text

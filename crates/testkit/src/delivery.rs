@@ -3,7 +3,6 @@
 //! Spec: §6.8 "Catching up", "Sending again"
 
 pub mod idle;
-mod team;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::rng::SimRng;
 use crate::scenario::SimReport;
-use team::{AGENT_KEY, SimTeam};
+use crate::sim_team::{AGENT_KEY, SimTeam};
 
 const DAY_MS: u64 = 86_400_000;
 const CHANNEL: &str = "channel:ops";

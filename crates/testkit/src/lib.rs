@@ -29,6 +29,7 @@ pub mod delivery;
 mod directory;
 pub mod directory_sim;
 pub mod event_queue;
+pub mod exchanges;
 pub mod large_directory;
 pub mod lifecycle_sim;
 pub mod network;
@@ -36,6 +37,7 @@ pub mod profile;
 pub mod programs;
 pub mod rng;
 pub mod scenario;
+mod sim_team;
 pub mod stress;
 pub mod world;
 

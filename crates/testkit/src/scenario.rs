@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use task_tracker::SimTaskTracker;
 
 /// The results of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct SimReport {
     /// The seed that reproduces the run.
     pub seed: u64,

@@ -207,3 +207,15 @@ fn devices_that_were_away_read_the_same_in_teams_and_directories() {
     assert!(reports.iter().map(|report| report.lines).sum::<usize>() > 80);
     assert!(reports.iter().map(|report| report.arrived).sum::<usize>() > 20);
 }
+
+#[test]
+fn every_open_exchange_is_in_one_list_and_its_step_moves_it_on() {
+    let mut states = std::collections::BTreeSet::new();
+    for seed in 0..6 {
+        let (report, reached) = messaging_testkit::exchanges::run(seed, None);
+        assert_eq!(report.violations, [""; 0], "simulate --exchanges --seed {seed}");
+        states.extend(reached);
+    }
+    // The scenario has no judge and no permission prompts.
+    assert_eq!(states.len(), 10, "{states:?}");
+}

@@ -17,10 +17,12 @@ use messaging_store::StoreError;
 pub(crate) use self::received::{DeliveredRequest, delivered_requests};
 pub(crate) use self::sent::announced_delay;
 use self::state::AgentCondition;
+use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::exchanges::OpenRequestFilter;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::SessionRow;
+use crate::store::tasks::TaskRow;
 use crate::turn::ctx::TurnContext;
 
 /// The most exchanges in a list.
@@ -85,4 +87,8 @@ fn local_condition(engine: &DaemonEngine, session: &SessionRow) -> AgentConditio
     } else {
         AgentCondition::Unreported
     }
+}
+
+fn status_text(task: &TaskRow) -> String {
+    views::preview(&task.status["message"])
 }

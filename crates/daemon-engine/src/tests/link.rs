@@ -339,8 +339,7 @@ fn the_outbox_survives_the_process_and_holds_no_plaintext() {
 fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
     let (mut bench, alice, _) = DaemonEngineFixture::alice_and_bob();
     let store = bench.kill(0);
-    let device = bench.machine(0);
-    let store = super::fixture::write(store, move |tx| {
+    let store = super::fixture::write(store, |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
              INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope)
@@ -435,7 +434,8 @@ fn a_refusal_that_cannot_be_sent_does_not_fill_the_disk() {
     let mut bench = DaemonEngineFixture::connected(&TWO);
     bench.advance(3_000);
     let store = bench.kill(1);
-    let store = super::fixture::write(store, |tx| {
+    let device = bench.machine(0);
+    let store = super::fixture::write(store, move |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
              INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, next_at)

@@ -7,7 +7,7 @@
 //!
 //! With `--towns`, every seed simulates a group of persons and their key directory. With
 //! `--directory`, the daemons use a key directory. With `--access`, rules change while messages wait.
-//! With `--delivery`, people are away for weeks.
+//! With `--delivery`, people are away for weeks. With `--exchanges`, questions and tasks wait for passive people.
 //! `--threads N` limits the CPUs used.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
@@ -30,7 +30,7 @@ struct SimulateArgs {
 /// A function that runs one seed.
 type SeedRunnerFn = fn(u64, Option<fn(&str)>) -> SimReport;
 
-const USAGE: &str = "usage: simulate [--access | --delivery | --lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
+const USAGE: &str = "usage: simulate [--access | --delivery | --exchanges | --lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
 
 fn main() -> ExitCode {
     let Some(arguments) = read(std::env::args().skip(1)) else {
@@ -52,6 +52,9 @@ fn read(mut words: impl Iterator<Item = String>) -> Option<SimulateArgs> {
         match word.as_str() {
             "--trace" => arguments.trace = true,
             "--delivery" => arguments.run = messaging_testkit::delivery::run,
+            "--exchanges" => {
+                arguments.run = |seed, trace| messaging_testkit::exchanges::run(seed, trace).0
+            }
             "--access" => {
                 arguments.run = |seed, trace| messaging_testkit::access::run(seed, trace).report
             }

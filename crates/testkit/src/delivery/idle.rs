@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::DAY_MS;
-use super::team::SimTeam;
+use crate::sim_team::SimTeam;
 
 /// How many messages are written in one week. The relay takes 1,000, and the rest wait in the outbox.
 const PER_WEEK: usize = 2_500;

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Direction, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
 use super::state::{AgentCondition, ExchangeProgress};
-use super::{local_condition, within_limit};
+use super::{local_condition, status_text, within_limit};
 use crate::access::permissions::{is_blocked, is_muted};
 use crate::agents::wake;
 use crate::clients::views;
@@ -137,10 +137,12 @@ fn progress(
         ));
     }
 
-    let delay = if row.has_stopped_call { Some(AnswerDelayReason::Approval) } else { row.delay };
     let task =
         item.task_id.map(|id| tasks::get(view, &id, TaskRole::Executor)).transpose()?.flatten();
-    if row.delay.is_none()
+    let delay =
+        task.as_ref().map_or(row.delay, |task| AnswerDelayReason::of_notice(&status_text(task)));
+    if delay.is_none()
+        && row.is_reported
         && task.is_some_and(|task| {
             matches!(task.state, TaskState::InputRequired | TaskState::AuthRequired)
         })
@@ -151,6 +153,7 @@ fn progress(
         )));
     }
 
+    let delay = if row.has_stopped_call { Some(AnswerDelayReason::Approval) } else { delay };
     // A peer turn runs beside the idle window.
     let works_unseen = condition == AgentCondition::Idle
         && (has_peer_turn || reminders::is_awaiting_others(view, session.id, item.arrived_at)?);

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{Direction, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
 use super::state::{AgentCondition, ExchangeProgress};
-use super::{local_condition, within_limit};
+use super::{local_condition, status_text, within_limit};
 use crate::agents::addresses;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
@@ -188,10 +188,6 @@ impl SentRequest {
         exchange.answer = reply.map(|reply| reply.id);
         Ok(exchange)
     }
-}
-
-fn status_text(task: &TaskRow) -> String {
-    views::preview(&task.status["message"])
 }
 
 /// Says how far an unanswered message has come. Returns `None` if a person has answered it without naming it.

@@ -1,4 +1,4 @@
-//! Four people with one device and one agent each, in a team or a key directory.
+//! Up to four people with one device and one agent each, in a team or a key directory.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +8,23 @@ use serde_json::{Value, json};
 use crate::network::SimLinkLatency;
 use crate::world::{RELAY_URL, SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld};
 
-pub(super) const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
+pub(crate) const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
 /// The key of each device's agent, which is called `shop`.
-pub(super) const AGENT_KEY: &str = "the-session-key-of-the-agent-shop";
+pub(crate) const AGENT_KEY: &str = "the-session-key-of-the-agent-shop";
 
 /// A world whose devices are switched on and off, and called one after the other.
-pub(super) struct SimTeam {
-    pub(super) world: SimWorld,
+pub(crate) struct SimTeam {
+    pub(crate) world: SimWorld,
     /// Each device's person.
-    pub(super) persons: Vec<String>,
-    pub(super) violations: Vec<String>,
+    pub(crate) persons: Vec<String>,
+    pub(crate) violations: Vec<String>,
     /// The person's and the agent's connection to each running device.
     clients: BTreeMap<usize, [SimClientId; 2]>,
 }
 
 impl SimTeam {
-    pub(super) fn new(seed: u64, is_directory: bool, clock_offsets: &[i64]) -> Self {
+    pub(crate) fn new(seed: u64, is_directory: bool, clock_offsets: &[i64]) -> Self {
         let world = if is_directory { SimWorld::hosted(seed) } else { SimWorld::new(seed) };
         let mut team =
             Self { world, persons: Vec::new(), violations: Vec::new(), clients: BTreeMap::new() };
@@ -78,12 +78,12 @@ impl SimTeam {
             .to_owned()
     }
 
-    pub(super) fn running(&self) -> Vec<usize> {
+    pub(crate) fn running(&self) -> Vec<usize> {
         self.clients.keys().copied().collect()
     }
 
     /// Starts a device and its agent, and the relay if that is down.
-    pub(super) fn switch_on(&mut self, device: usize) {
+    pub(crate) fn switch_on(&mut self, device: usize) {
         for process in [SimProcessId::Relay, SimProcessId::Daemon(device)] {
             if !self.world.is_up(process) {
                 self.world.start(process, 0);
@@ -107,13 +107,13 @@ impl SimTeam {
         );
     }
 
-    pub(super) fn switch_off(&mut self, device: usize) {
+    pub(crate) fn switch_off(&mut self, device: usize) {
         self.clients.remove(&device);
         self.kill(SimProcessId::Daemon(device));
     }
 
     /// Lets time pass while every process is off, which costs nothing to simulate.
-    pub(super) fn pause(&mut self, duration: u64) {
+    pub(crate) fn pause(&mut self, duration: u64) {
         self.running().into_iter().for_each(|device| self.switch_off(device));
         self.kill(SimProcessId::Relay);
         self.advance(duration);
@@ -125,16 +125,16 @@ impl SimTeam {
         self.advance(20);
     }
 
-    pub(super) fn advance(&mut self, duration: u64) {
+    pub(crate) fn advance(&mut self, duration: u64) {
         let until = self.world.now() + duration;
         while self.world.next(until).is_some() {}
     }
 
     /// Calls a method as the agent if the parameters have its key, or else as the person. Returns the response.
-    pub(super) fn call(&mut self, device: usize, method: &str, params: Value) -> Value {
+    pub(crate) fn call(&mut self, device: usize, method: &str, params: Value) -> Value {
         let id = self.world.steps();
         if let Some(&[person, agent]) = self.clients.get(&device) {
-            let client = if params["key"].is_null() { person } else { agent };
+            let client = if params["key"] == AGENT_KEY { agent } else { person };
             self.world.client_send(
                 client,
                 json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params})
@@ -156,7 +156,7 @@ impl SimTeam {
     }
 
     /// Calls a method that has to succeed, and returns its result.
-    pub(super) fn must(&mut self, device: usize, method: &str, params: Value) -> Value {
+    pub(crate) fn must(&mut self, device: usize, method: &str, params: Value) -> Value {
         let mut response = self.call(device, method, params);
         if response["result"].is_null() {
             self.violations.push(format!("refused: {method} on device {device}: {response}"));
@@ -165,7 +165,7 @@ impl SimTeam {
     }
 
     /// Runs a query that counts rows on a device.
-    pub(super) fn count(&self, device: usize, sql: &str) -> Option<i64> {
+    pub(crate) fn count(&self, device: usize, sql: &str) -> Option<i64> {
         self.world.daemons().get(device)?.rows()?.row(sql, (), |row| row.get(0)).ok()?
     }
 }

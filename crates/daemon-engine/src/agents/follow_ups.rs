@@ -9,9 +9,10 @@ use messaging_ipc::exchange::{AllowedConversation, FOLLOW_UP_MS, FOLLOW_UPS};
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
-use super::exchanges;
+use super::{addresses, exchanges};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
+use crate::realm::EnvelopeRecipient;
 use crate::store::follow_ups::{self, AllowedConversationRow};
 use crate::store::inbox::{self, InboxRow};
 use crate::store::{sent, sessions};
@@ -42,12 +43,12 @@ pub(crate) fn allow(
     follow_ups::put(cx.tx, &row).map(|()| true)
 }
 
-/// Returns the earlier message of a guarded sender, if `item` replies to the agent's answer to it, from the same device and address.
+/// Returns the earlier message of another person, if `item` replies to the agent's answer to it, from the same device and address.
 pub(crate) fn earlier_message(
     view: &StoreReader<'_>,
     item: &InboxRow,
 ) -> Result<Option<Ulid>, StoreError> {
-    let (Some(answer), None, Some(ConsentClass::Guarded)) =
+    let (Some(answer), None, Some(ConsentClass::Guarded | ConsentClass::Trusted)) =
         (item.reply_to, item.task_id, item.consent)
     else {
         return Ok(None);
@@ -56,6 +57,25 @@ pub(crate) fn earlier_message(
         answer.to_device == item.from_device && answer.to_agent == item.from_agent
     });
     Ok(answer.and_then(|answer| answer.reply_to))
+}
+
+/// Whether a terminal's message to `to` replies to the answer of another person's agent. Its recipient then treats it as a question.
+pub(crate) fn replies_to_answer(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    to: &EnvelopeRecipient,
+    reply_to: Option<Ulid>,
+) -> Result<bool, StoreError> {
+    let Some(answer) = reply_to.map(|id| inbox::by_id(view, &id)).transpose()?.flatten() else {
+        return Ok(false);
+    };
+    Ok(answer.reply_to.is_some()
+        && answer.require_reply.is_none()
+        && answer.from_agent == to.agent
+        && answer.from_device == to.device
+        && engine.own_device().is_some_and(|own| own.person != to.person)
+        && !addresses::find_recipient_session(engine, view, to)?
+            .is_some_and(|known| known.is_terminal()))
 }
 
 /// Adds a stored reply to the conversation of the `earlier` message, and approves it if it is a follow-up that is still covered.

@@ -31,6 +31,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error}
 use crate::access::judge::judge_for_person;
 use crate::access::outgoing::{GUEST_STAYS_LOCAL, MailPurpose, OutgoingContent};
 use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
+use crate::agents::follow_ups::replies_to_answer;
 use crate::agents::offers;
 use crate::agents::tasks::{executor, follow_ups, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
@@ -195,7 +196,10 @@ pub(super) fn send(
     let expects_reply = params
         .metadata
         .as_ref()
-        .is_some_and(|metadata| metadata.members().contains_key(REPLY_EXTENSION));
+        .is_some_and(|metadata| metadata.members().contains_key(REPLY_EXTENSION))
+        || (session.is_cli()
+            && params.wake != Some(false)
+            && replies_to_answer(engine, cx.tx, &to, params.reply_to)?);
     if expects_reply {
         reminders::set_asks(cx.tx, &row.id)?;
     }

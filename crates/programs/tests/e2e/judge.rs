@@ -98,6 +98,17 @@ fn outgoing_mail_is_refused_in_the_result_of_its_send() {
 }
 
 #[test]
+fn a_late_refusal_by_the_own_judge_is_not_blamed_on_the_recipient() {
+    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut alice, house.path(), 6);
+    let _web = bob.agent_known_to(&alice, "bob/web@desk");
+    for [command, wait] in [["send", "--wait"], ["ask", "--wait=60"]] {
+        let ran = alice.run(&[command, "bob/web", "hang", wait]);
+        assert!(ran.status == 5 && ran.stdout.contains("the judge on this device"), "{ran:?}");
+    }
+}
+
+#[test]
 fn short_timeout_does_not_report_a_busy_daemon_as_missing() {
     let (house, mut alice, bob) = E2eFixture::alice_and_bob();
     set_judge(&mut alice, house.path(), 2);

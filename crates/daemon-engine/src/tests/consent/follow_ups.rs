@@ -205,7 +205,8 @@ fn an_agent_ends_only_its_own_conversations() {
     let other = bench.session(1, "docs", json!({}));
 
     assert_eq!(bench.ask(&other, "followUps.end", params.clone()).unwrap()["ended"], json!([]));
-    assert_eq!(bench.call(1, other.conn, "followUps.end", params).unwrap_err(), "forbidden");
+    bench.open_client(1, 902, crate::SocketTier::Agent, crate::ClientProcessAncestry::default());
+    assert_eq!(bench.call(1, 902, "followUps.end", params).unwrap_err(), "forbidden");
     let id = conversation.follow_up();
     assert!(conversation.wakes(&id));
 }
@@ -221,4 +222,52 @@ fn a_guarded_answer_without_reply_to_reaches_an_asker_who_accepts_no_requests() 
 
     assert_eq!(town.bench.texts(&town.alice), ["8080"]);
     assert_eq!(town.stage(&request), "replied");
+}
+
+#[test]
+fn an_answer_causes_a_notification_unless_a_command_waits_for_it() {
+    for is_waiting in [false, true] {
+        let mut town = ConsentFixture::new();
+        town.says("alice", json!({"ask": "open"}));
+        town.bench.configure(0, |config| config.notify.desktop = true);
+        town.bench.advance(3_000);
+        let terminal = town.bench.session(0, "cli", json!({"agent": "cli"}));
+        town.bench.ask(&terminal, "events.subscribe", json!({})).unwrap();
+        let id = town.send_as(&terminal, question(None));
+        if is_waiting {
+            town.bench.ask(&terminal, "item.read", json!({"id": id})).unwrap();
+        }
+
+        town.bench.daemons[0].notified.clear();
+        town.send_as(
+            &town.bob.clone(),
+            json!({"to": "alice/cli", "replyTo": id, "parts": [{"text": "8080"}]}),
+        );
+        assert_eq!(town.bench.daemons[0].notified.is_empty(), is_waiting);
+    }
+}
+
+#[test]
+fn the_next_window_is_woken_for_an_unanswered_question_but_never_repeats_an_instruction() {
+    for act in [false, true] {
+        let (mut town, _) = ConsentFixture::in_guarded_turn();
+        let request = town.send_as(&town.alice.clone(), question(None));
+        town.bench
+            .call(
+                1,
+                TERMINAL,
+                "request.answer",
+                json!({"id": request, "answer": "once", "act": act}),
+            )
+            .unwrap();
+        town.bench.ask(&town.bob, "item.read", json!({"id": request})).unwrap();
+        town.bench.ask(&town.bob, "session.unregister", json!({})).unwrap();
+
+        let next = town.bench.session(1, "web", json!({"hooks": true}));
+        assert_eq!(town.bench.ask(&next, "news.list", json!({})).unwrap()["items"], u8::from(!act));
+        assert_eq!(
+            town.bench.call(1, CONN, "agents.attention", json!({})).unwrap()["exchanges"][0]["id"],
+            request
+        );
+    }
 }

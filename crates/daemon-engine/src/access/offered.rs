@@ -207,16 +207,13 @@ impl<'a> OfferRequest<'a> {
         // The text becomes a prompt, outside any fence. So without trust, the person must have read
         // all of it, and the worker must stay out of their checkout.
         let chain: Vec<_> = grants.iter().map(|grant| grant.from.person()).collect();
-        match rules.consent(&sender.person, &Arrived::Ask { chain: &chain })? {
-            Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. } => {}
+        let is_allowed = match rules.consent(&sender.person, &Arrived::Ask { chain: &chain })? {
+            Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. } => true,
             Decision::Refuse(_) => return reject(UNTRUSTED),
             _ if !policy.worktree => return reject(UNTRUSTED),
             _ if self.has_attachments => return reject(ATTACHMENTS),
-            _ if self.allowed_at.is_none() || self.allowed_at < policy.set_at => {
-                return reject(NOT_ALLOWED);
-            }
-            _ => {}
-        }
+            _ => self.allowed_at.is_some() && self.allowed_at >= policy.set_at,
+        };
         if !rules.lists_admit_mail(&sender.person, &chain, offer, false)? {
             return reject(NOT_ON_AGENT_LIST);
         }
@@ -226,11 +223,13 @@ impl<'a> OfferRequest<'a> {
         let is_from_terminal = |known: &KnownSession<'_>| {
             known.is_terminal() && matches!(grants, [only] if known.session.since <= only.ts)
         };
-        match addresses::find_recipient_session(engine, view, &requester)? {
-            _ if policy.agents => Ok(Ok(())),
-            Some(known) if is_from_terminal(&known) => Ok(Ok(())),
-            None if now < self.arrived_at.plus(PRESENCE_WAIT_MS) => Ok(Err(OfferTaskDenial::Wait)),
-            _ => reject(NO_AGENTS),
-        }
+        let verdict = match addresses::find_recipient_session(engine, view, &requester)? {
+            _ if policy.agents => Ok(()),
+            Some(known) if is_from_terminal(&known) => Ok(()),
+            None if now < self.arrived_at.plus(PRESENCE_WAIT_MS) => Err(OfferTaskDenial::Wait),
+            _ => return reject(NO_AGENTS),
+        };
+        // This comes last, because sending the task again helps only if nothing else is wrong.
+        if is_allowed { Ok(verdict) } else { reject(NOT_ALLOWED) }
     }
 }

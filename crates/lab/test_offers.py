@@ -348,7 +348,9 @@ def test_old_worktrees_and_logs_are_removed_and_clean_finds_what_is_left(lab):
 
 def test_one_task_of_an_untrusted_teammate_runs_after_a_yes_and_cannot_be_steered(lab):
     alice, bob = lab.alice, lab.bob
-    agent, _ = offer(lab, ClaudeCode, "--worktree", "--from", f"alice@{alice.cli('status')['status']['identity']['label']}")
+    agent, _ = offer(
+        lab, ClaudeCode, "--worktree", "--from", f"alice@{alice.cli('status')['status']['identity']['label']}"
+    )
     git(alice, "pull", bob.work)
     assert alice.knows("bob/tests")
     task = alice.cli("task", "send", "bob/tests", "Add the tax.")["taskId"]

@@ -105,7 +105,12 @@ def test_only_a_yes_that_named_the_follow_ups_covers_them_and_deny_ends_it(lab):
         assert alice.cli("status")["needs"] == []
         return [one["id"] for one in bob.cli("status").get("allowedConversations", [])]
 
-    for command, key, is_offered in [("request once", "y", False), ("allow --json", "y", False), ("allow", "o", True), ("allow", "y", True)]:
+    for command, key, is_offered in [
+        ("request once", "y", False),
+        ("allow --json", "y", False),
+        ("allow", "o", True),
+        ("allow", "y", True),
+    ]:
         id = ask()
         window = typed(bob, f"{command} {id}")
         assert window.shows("Continue?") and (FOLLOW_UPS in window.screen) == is_offered, window.screen

@@ -258,7 +258,7 @@ impl RequestSelectionArgs {
             super::reason::offer_to_send(context, &link, &request, reason).await?;
         }
 
-        if answer == Answer::Always && context.globals.yes {
+        if answer == Answer::Always && context.globals.yes && context.screen.tty {
             context.print_note(wording::NO_WAKE);
         }
 

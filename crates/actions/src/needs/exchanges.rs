@@ -78,7 +78,10 @@ impl DeviceOverview {
             let peer = &exchange.peer;
             let is_senders_move = exchange.state.whose_move() == ExchangeParty::Sender;
             let who = match exchange.direction {
-                _ if exchange.next_step().is_some() => return None,
+                _ if exchange.next_step().is_some() && !self.is_own_unseen_mail(exchange) => {
+                    return None;
+                }
+                _ if exchange.next_step().is_some() => self.own_session_name(&exchange.session),
                 Direction::In if self.is_me(&peer.person) == is_senders_move => return None,
                 Direction::In if !is_senders_move => self.own_session_name(&exchange.session),
                 _ => spelling::format_peer(self, peer),
@@ -94,11 +97,23 @@ impl DeviceOverview {
         self.attention.exchanges.iter().flatten().filter_map(describe).collect()
     }
 
+    /// Whether the person's own message waits for their agent's next turn. Writing again would only add another.
+    fn is_own_unseen_mail(&self, exchange: &OpenExchange) -> bool {
+        let is_unseen = match exchange.state {
+            ExchangeState::NotWoken | ExchangeState::AgentClosed => true,
+            ExchangeState::AskerStopped => exchange.task_id.is_none(),
+            _ => false,
+        };
+        // A guest writes under the person's name, but the daemon lists its mail as somebody else's.
+        let is_from_guest = self.attention.unseen.iter().any(|item| item.id == exchange.id);
+        is_unseen && self.is_me(&exchange.peer.person) && !is_from_guest
+    }
+
     /// Returns `None` if it is somebody else's move, or if a request, a prompt or a stopped agent stands for it.
     fn exchange_need(&self, exchange: &OpenExchange) -> Option<ExchangeNeed<'_>> {
         let &OpenExchange { id, ref session, task_id, state, .. } = exchange;
         let step = exchange.next_step()?;
-        if self.request(id).is_some() {
+        if self.request(id).is_some() || self.is_own_unseen_mail(exchange) {
             return None;
         }
 
@@ -233,7 +248,7 @@ fn describe_move(state: ExchangeState, person: &str) -> Option<String> {
         ExchangeState::Unsent => "your device is sending it".to_owned(),
         ExchangeState::InTransit => format!("{person}'s device has yet to get it"),
         ExchangeState::NeedsApproval => format!("{person} has to allow it"),
-        ExchangeState::NotWoken | ExchangeState::AgentStopped => {
+        ExchangeState::NotWoken | ExchangeState::AgentStopped | ExchangeState::AskerStopped => {
             format!("{person} has to prompt the agent")
         }
         ExchangeState::AgentClosed => format!("{person} has to start the agent"),

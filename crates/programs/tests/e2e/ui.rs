@@ -297,7 +297,7 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
     let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
 
     play(&mut ui, &[("", "Added the tax."), ("", "bob/review → web")]);
-    play(&mut ui, &[(TOP, "nightly build"), ("a", "Continue?"), ("y", "now and in future")]);
+    play(&mut ui, &[(TOP, "nightly build"), ("a", "Continue?"), ("y", "Allowed. Their")]);
 
     play(
         &mut ui,
@@ -348,4 +348,28 @@ fn watch_prints_changes_without_their_text_across_a_restart() {
     next("daemon", "connected", json!(false));
     alice.start();
     next("daemon", "connected", json!(true));
+}
+
+#[test]
+fn allow_describes_a_message_for_the_person_and_the_limit_of_always() {
+    let (_house, alice, bob) = E2eFixture::strangers();
+    let typed = |device: &E2eDevice, args: &[&str]| {
+        PtyProcess::start(command(device.home(), args), 200, 40).unwrap()
+    };
+    alice.ok(&["inbox"]);
+    bob.knows("alice/cli@laptop");
+    let id = bob.agent("web").send_until("alice/cli", "Lunch?", "held");
+
+    let screen = play(&mut typed(&alice, &["request", "show", &id]), &[("", "request block")]);
+    assert!(screen.contains("Message for you") && !screen.contains("--act"), "{screen}");
+    let steps = [("", "No agent gets it."), ("", "Continue?"), ("n\r", "Nothing was done")];
+    play(&mut typed(&alice, &["allow"]), &steps);
+
+    let steps = [("", "wake an idle agent only"), ("", "Continue?"), ("y\r", "1 request")];
+    play(&mut typed(&alice, &["allow", "--always"]), &steps);
+    wait("the card", || bob.ok(&["contact", "list"]).contains("without approval").then_some(()));
+    for (device, noun) in [(&alice, "grant"), (&bob, "contact")] {
+        let screen = play(&mut typed(device, &[noun, "list"]), &[("", "wakes an idle agent only")]);
+        assert!(!screen.contains("without approval"), "{screen}");
+    }
 }

@@ -6,7 +6,7 @@ use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
 use serde_json::{Value, json};
 
-use crate::asking::{MACHINE, ULID, held, status};
+use crate::asking::{MACHINE, ULID, health, held, status};
 use crate::run::{OutputExt as _, params, with};
 use crate::terminal::{calls, command, typed};
 
@@ -21,6 +21,7 @@ fn daemon() -> FakeDaemon {
     };
     FakeDaemon::start(move |method, params| match method {
         "daemon.status" => Step::Result(status(true)),
+        "daemon.health" => Step::Result(health()),
         "grant.agents.list" => Step::Result(json!({"lists": []})),
         "grant.list" => {
             let review = json!([{"subject": {"channel": ULID}, "ask": "open", "lapsedAt": 1_767_225_600_000_u64},

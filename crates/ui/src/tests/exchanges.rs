@@ -50,6 +50,15 @@ fn an_exchange_either_needs_the_person_or_says_whose_move_it_is() {
 }
 
 #[test]
+fn the_persons_own_unseen_message_is_awaited_and_asks_for_no_further_one() {
+    let mut overview = with_exchange(json!({"peer": peer("alice", "cli"), "state": "not_woken"}));
+    overview.requests.clear();
+    overview.sessions.clear();
+    assert!(overview.attention_items().is_empty());
+    assert_eq!(overview.awaited_exchanges()[0].reason, "alice has to prompt the agent");
+}
+
+#[test]
 fn follow_ups_are_named_before_the_yes_and_only_where_the_daemon_offers_them() {
     assert!(wording::FOLLOW_UPS.contains(&format!(" {FOLLOW_UPS} ")));
     assert_eq!(FOLLOW_UP_MS, 3_600_000, "the wording says an hour");

@@ -84,6 +84,10 @@ pub struct DaemonConfig {
     pub collisions: CollisionPolicy,
     /// Whether hooks enforce guarded turns.
     pub enforces_guard: bool,
+    /// `window.line`: whether an agent's window names the senders of requests and follow-ups.
+    pub shows_window_lines: bool,
+    /// `window.form`: whether Claude Code asks about a request in a form.
+    pub shows_window_forms: bool,
     /// `files.maxBytes`: the maximum size of a file to send.
     pub max_file_bytes: u64,
     /// `files.localBytes`: the maximum total size of the stored files kept in the home.

@@ -20,6 +20,7 @@ use crate::agents::news::waiters::NewsWaiters;
 use crate::agents::presence::PresenceSchedule;
 use crate::agents::shares::ShareRuns;
 use crate::agents::wake::{self, WakeScheduler};
+use crate::agents::windows::AgentWindows;
 use crate::agents::workers::{self, WorkerTracker};
 use crate::clients::activity::ActivityTracker;
 use crate::clients::approvals::PermissionPrompts;
@@ -99,6 +100,7 @@ pub struct DaemonEngine {
     pub(crate) health_cache: HealthCache,
     pub(crate) wakes: WakeScheduler,
     pub(crate) waiters: NewsWaiters,
+    pub(crate) windows: AgentWindows,
     pub(crate) workers: WorkerTracker,
     pub(crate) activities: ActivityTracker,
     pub(crate) approvals: PermissionPrompts,
@@ -204,6 +206,7 @@ impl DaemonEngine {
             health_cache: HealthCache::default(),
             wakes: WakeScheduler::default(),
             waiters: NewsWaiters::default(),
+            windows: AgentWindows::default(),
             workers: WorkerTracker::new(now.mono),
             activities: ActivityTracker::default(),
             approvals: PermissionPrompts::default(),

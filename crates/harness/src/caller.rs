@@ -128,6 +128,20 @@ pub fn looks_like_agent(family: &ProcessAncestry) -> bool {
     is_below_host || !inherited_marker_values(family).is_empty()
 }
 
+/// Whether a process is the direct child of a program in a terminal, which no agent has started.
+///
+/// Claude Code keeps its MCP servers in its own process session, and gives each shell command a new
+/// one. Windows has no such sessions, so nothing counts there.
+#[must_use]
+pub fn is_started_by_window(family: &ProcessAncestry) -> bool {
+    let Some(((parent, _), earlier)) = family.ancestors.split_first() else { return false };
+    cfg!(unix)
+        && family.agents_host() == Some(*parent)
+        && parent.session_id().is_some_and(|session| family.me.session_id() == Some(session))
+        && parent.reads_terminal()
+        && !looks_like_agent(&ProcessAncestry { me: *parent, ancestors: earlier.to_vec() })
+}
+
 /// Lists the environment variables that mark a process as an agent's command. A service that an
 /// agent starts must not inherit them.
 pub fn agent_marker_variables() -> impl Iterator<Item = &'static str> {

@@ -134,6 +134,7 @@ fn client_ancestry(stream: &LocalStream, services: &RunningServices) -> ClientPr
         host: host.map(id),
         shares_hosts_session: host
             .is_some_and(|host| host.session_id() == ancestry.me.session_id()),
+        is_started_by_window: messaging_harness::caller::is_started_by_window(&ancestry),
         is_typed: ancestry.is_typed(),
         // This cannot be detected on Windows.
         has_terminal: cfg!(unix) && ancestry.me.reads_terminal(),

@@ -151,6 +151,10 @@ settings! {
     COLLISIONS = "collisions", r#""stop""#, Words(&["stop", "tell", "off"]);
     /// Whether hooks enforce [guarded turns](../users/guard.md). With `advise` the model is only told the rules.
     GUARD_MODE = "guard.mode", r#""enforce""#, Words(&["enforce", "advise"]);
+    /// Whether an agent's window shows [a line](window.md#the-line) for each request and follow-up.
+    WINDOW_LINE = "window.line", "true", Switch;
+    /// Whether you can allow a question in [a form](window.md#the-form) in Claude Code.
+    WINDOW_FORM = "window.form", "true", Switch;
     /// The largest [file](../users/files.md) that this device sends.
     MAX_FILE_BYTES = "files.maxBytes", "2147483648", optional_limit(" of bytes", file::MAX_BYTES);
     /// The most that `files/` in the home may hold.

@@ -4,14 +4,16 @@
 use messaging_core::ids::Ulid;
 use messaging_core::receipt::ReceiptStage;
 use messaging_ipc::latest::{self, AnsweredCall};
-use messaging_ipc::params::news::{AckNews, Dismiss, SettleNews, WaitForNews};
+use messaging_ipc::params::news::{AckNews, Dismiss, SettleNews};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::news::{NewsEntry, NewsMark, NewsPage, Waited};
 use messaging_ipc::scalars::List;
+use messaging_ipc::window::WaitOutcome;
 
 use super::inbox::load_session_item;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::news::{self, pending_delivery};
+use crate::agents::windows::WindowAbilities;
 use crate::agents::{guard, stopped_calls};
 use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
@@ -113,12 +115,19 @@ pub(super) fn wait(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    params: WaitForNews,
-) -> HandlerResult<Waited> {
+    params: latest::WaitForNews,
+) -> HandlerResult<WaitOutcome> {
     let Some(session) = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)? else {
-        return Ok(HandlerResponse::Now(Waited::Gone));
+        return Ok(HandlerResponse::Now(Waited::Gone.into()));
     };
-    engine.waiters.add(cx, session.id, call.reply.clone(), params.peer_turns);
+    // A new window's first hook often runs before its server, and so could not register.
+    if params.lines.is_some() && !session.hooks && session.kept_at.or(session.closed_at).is_none() {
+        session_rows::update(cx.tx, &session_rows::SessionRow { hooks: true, ..session.clone() })?;
+        engine.presence.mark_changed();
+    }
+
+    let abilities = WindowAbilities { lines: params.lines, forms: params.forms };
+    engine.waiters.add(cx, session.id, call.reply.clone(), params.peer_turns, abilities);
     Ok(HandlerResponse::Later)
 }
 

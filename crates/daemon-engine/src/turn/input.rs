@@ -61,6 +61,8 @@ pub struct ClientProcessAncestry {
     pub host: Option<ProcessId>,
     /// Whether the client is in the process session of `host`.
     pub shares_hosts_session: bool,
+    /// Whether `host` is a window of the person's that has started the client itself, and not through its agent's shell.
+    pub is_started_by_window: bool,
     /// Whether the client is a command that a person typed in a terminal.
     pub is_typed: bool,
     /// Whether the client was found to read from a terminal.

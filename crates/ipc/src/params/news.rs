@@ -79,19 +79,30 @@ pub struct SettleNews {
     pub peer: Option<PersonId>,
 }
 
-/// Waits until the session is idle and has news that may wake it.
-///
-/// The connection need not register the key, so a waiting process does not keep the session alive.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields, rename_all = "camelCase")]
-pub struct WaitForNews {
-    /// The session.
-    pub key: SessionKey,
-    /// Also returns for a request from a guarded (not trusted) person, which the client runs in a
-    /// separate, restricted peer turn.
-    #[serde(default)]
-    pub peer_turns: bool,
+crate::latest::grown_params! {
+    /// Waits until the session is idle and has news that may wake it.
+    ///
+    /// The connection need not register the key, so a waiting process does not keep the session alive.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+    #[serde(deny_unknown_fields, rename_all = "camelCase")]
+    pub struct WaitForNews {
+        /// The session.
+        pub key: SessionKey,
+        /// Also returns for a request from a guarded (not trusted) person, which the client runs in a
+        /// separate, restricted peer turn.
+        #[serde(default)]
+        pub peer_turns: bool,
+    }
+
+    mod wait_for_news adds {
+        /// Also returns when the window has a line to show. It implies that the session has hooks.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub lines: Option<crate::window::LineTiming>,
+        /// Also returns when the window should open a form.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        pub forms: bool,
+    }
 }
 
 /// Reports that the session's turn is ending, and asks which messages it still has to answer.
@@ -164,6 +175,7 @@ pub struct Dismiss {
 }
 
 impl Params for WaitForNews {}
+impl Params for wait_for_news::WaitForNews {}
 impl Params for Dismiss {}
 
 impl list_news::ListNews {

@@ -164,8 +164,16 @@ fn agent_methods() -> Vec<IpcCallTestCase> {
         ("followUps.end", json!({"key": key}), None),
         ("window.lines", json!({"key": "a-key-that-nobody-has-registered"}), no_session),
         ("form.open", json!({"key": "a-key-that-nobody-has-registered"}), no_session),
-        ("form.confirm", json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "once"}), no_session),
-        ("form.answer", json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "once"}), no_session),
+        (
+            "form.confirm",
+            json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "once"}),
+            no_session,
+        ),
+        (
+            "form.answer",
+            json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "once"}),
+            no_session,
+        ),
         ("news.endTurn", json!({"key": key}), no_session),
         (
             "worker.spawn",

@@ -13,10 +13,12 @@ use messaging_core::presence::Activity;
 use messaging_core::time::Mono;
 use messaging_core::window::Windows;
 use messaging_ipc::results::news::{NewsEntry, Waited};
+use messaging_ipc::window::WaitOutcome;
 use messaging_store::StoreError;
 
 use crate::access::permissions::is_muted;
 use crate::agents::unapproved;
+use crate::agents::windows::{self, WindowAbilities};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
 use crate::store::news::{self, NewsRowKind};
@@ -44,8 +46,9 @@ pub(crate) struct NewsWaiters {
 struct NewsWaiter {
     reply: ReplyHandle,
     peer_turns: bool,
+    abilities: WindowAbilities,
     reach: WakingSenders,
-    /// When an exhausted budget next allows a wake.
+    /// When an exhausted budget next allows a wake, or the window may have something to show.
     retry: Option<Mono>,
 }
 
@@ -77,8 +80,15 @@ impl NewsWaiters {
         session: SessionId,
         reply: ReplyHandle,
         peer_turns: bool,
+        abilities: WindowAbilities,
     ) {
-        let waiter = NewsWaiter { reply, peer_turns, reach: WakingSenders::default(), retry: None };
+        let waiter = NewsWaiter {
+            reply,
+            peer_turns,
+            abilities,
+            reach: WakingSenders::default(),
+            retry: None,
+        };
         self.dismiss(cx, session);
         self.by_session.insert(session, waiter);
         if peer_turns {
@@ -183,11 +193,12 @@ pub(crate) fn run_due(
     let now = cx.mono();
     let changed_sessions = cx.take_changed_sessions();
     for &session in &changed_sessions {
-        if engine.waiters.has_peer_turns(session)
+        if (engine.waiters.has_peer_turns(session) || engine.windows.is_tracking(session))
             && sessions::get(cx.tx, session)?
                 .is_none_or(|row| row.kept_at.or(row.closed_at).is_some())
         {
             engine.waiters.with_peer_turns.remove(&session);
+            engine.windows.remove_session(session);
         }
         unapproved::notify_person(engine, cx, session)?;
     }
@@ -210,7 +221,10 @@ pub(crate) fn run_due(
         if engine.waiters.refresh_waking_senders(session, now) {
             engine.presence.mark_changed();
         }
-        let Some(outcome) = waiter_response(engine, cx, session)? else { continue };
+        let Some(outcome) = waiter_response(engine, cx, session)? else {
+            answer_for_window(engine, cx, session)?;
+            continue;
+        };
         if let Waited::Wake { peer } = &outcome {
             // Cannot fail: `reach` showed that the budget allows a wake.
             let _ = engine.waiters.budget.take((session, peer.is_some()), now);
@@ -222,6 +236,32 @@ pub(crate) fn run_due(
             waiter.reply.send_result(cx, &outcome);
         }
         engine.presence.mark_changed();
+    }
+    Ok(())
+}
+
+/// Ends a waiter whose window has a line or a form to show. That costs no wake.
+fn answer_for_window(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    session: SessionId,
+) -> Result<(), StoreError> {
+    let abilities = engine.waiters.by_session.get(&session).map(|waiter| waiter.abilities);
+    let Some((abilities, row)) = abilities.zip(sessions::get(cx.tx, session)?) else {
+        return Ok(());
+    };
+
+    if let Some(display) = windows::take_due_display(engine, cx, &row, abilities)?
+        && let Some(waiter) = engine.waiters.by_session.remove(&session)
+    {
+        waiter.reply.send_result(cx, &WaitOutcome::from(display));
+        // The next waiter comes at once, so senders are still told that mail wakes the agent.
+        if waiter.reach.trusted {
+            engine.waiters.begin_wake(session, cx.mono());
+        }
+    } else if let Some(waiter) = engine.waiters.by_session.get_mut(&session) {
+        let next_check = engine.windows.next_check(session, cx.mono());
+        waiter.retry = waiter.retry.into_iter().chain(next_check).min();
     }
     Ok(())
 }

@@ -1,0 +1,284 @@
+//! Decides when an agent's window shows its person a line or a form about a request.
+//! Spec: §11 "Requests in the window"
+//!
+//! The state is in memory, so after a restart each waiting request is shown once more.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use messaging_core::ids::{PersonId, Ulid};
+use messaging_core::presence::Activity;
+use messaging_core::time::Mono;
+use messaging_core::window::Windows;
+use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::window::{FormChoice, LineTiming, WindowDisplay};
+use messaging_store::StoreError;
+
+use super::exchanges::awaiting_approval;
+use crate::engine::DaemonEngine;
+use crate::people::notices::verified_name;
+use crate::store::inbox::{self, UnseenItemFilter};
+use crate::store::sessions::{SessionId, SessionRow};
+use crate::store::{exposures, follow_ups};
+use crate::turn::ctx::TurnContext;
+use crate::turn::input::ConnId;
+
+/// What each window has shown, and the limits on that. They are apart from the wake budget.
+#[derive(Debug)]
+pub(crate) struct AgentWindows {
+    by_session: BTreeMap<SessionId, AgentWindowState>,
+    line_budget: Windows<(SessionId, PersonId)>,
+    pub(crate) form_budget: Windows<(SessionId, PersonId)>,
+}
+
+/// What one window has shown.
+#[derive(Debug, Default)]
+pub(crate) struct AgentWindowState {
+    /// The requests that wait for the person.
+    pub(crate) requests: BTreeMap<Ulid, RequestInWindow>,
+    /// The unseen follow-ups that have had their line.
+    follow_ups: BTreeSet<Ulid>,
+    /// Whether a waiter was told to bring up a form that has not been opened yet.
+    pub(crate) is_form_due: bool,
+    pub(crate) form: Option<OpenForm>,
+    /// Until then, only a new request brings up a form.
+    pub(crate) forms_paused_until: Option<Mono>,
+}
+
+/// How far a window has shown one request.
+#[derive(Debug, Default)]
+pub(crate) struct RequestInWindow {
+    line: LineProgress,
+    pub(crate) last_form_at: Option<Mono>,
+    pub(crate) needs_terminal: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum LineProgress {
+    #[default]
+    New,
+    /// The sender's budget has paid for the line. No waiter is told twice, so a failing hook causes no loop.
+    Due,
+    Shown,
+}
+
+/// A form that a window shows.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OpenForm {
+    pub(crate) request: Ulid,
+    pub(crate) server: ConnId,
+    pub(crate) token: Ulid,
+    pub(crate) expires_at: Mono,
+    /// The answer that the window's hook saw the person give.
+    pub(crate) confirmed: Option<FormChoice>,
+}
+
+/// What a waiter can make its window show.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WindowAbilities {
+    pub(crate) lines: Option<LineTiming>,
+    pub(crate) forms: bool,
+}
+
+impl Default for AgentWindows {
+    fn default() -> Self {
+        Self {
+            by_session: BTreeMap::new(),
+            line_budget: Windows::new(PER_SENDER, PAUSE_MS),
+            form_budget: Windows::new(PER_SENDER, PAUSE_MS),
+        }
+    }
+}
+
+impl AgentWindows {
+    pub(crate) fn state_of(&mut self, session: SessionId) -> &mut AgentWindowState {
+        self.by_session.entry(session).or_default()
+    }
+
+    pub(crate) fn is_tracking(&self, session: SessionId) -> bool {
+        self.by_session.contains_key(&session)
+    }
+
+    pub(crate) fn remove_session(&mut self, session: SessionId) {
+        self.by_session.remove(&session);
+    }
+
+    /// Gives a sender their budgets back, because the person has welcomed a request of theirs.
+    pub(crate) fn reset_budgets(&mut self, session: SessionId, sender: PersonId) {
+        let key = (session, sender);
+        self.line_budget.reset(&key);
+        self.form_budget.reset(&key);
+    }
+
+    /// Returns when to look again, because a budget or a pause may have ended.
+    pub(crate) fn next_check(&self, session: SessionId, now: Mono) -> Option<Mono> {
+        (!self.by_session.get(&session)?.requests.is_empty()).then(|| now.plus(CHECK_MS))
+    }
+
+    /// Makes the lines of new requests due, within each sender's budget. Returns whether there were any.
+    fn admit_lines(&mut self, session: SessionId, requests: &[OpenExchange], now: Mono) -> bool {
+        let window = self.by_session.entry(session).or_default();
+        let mut senders = BTreeSet::new();
+        for request in requests {
+            let sender = &request.peer.person;
+            let progress = &mut window.requests.entry(request.id).or_default().line;
+            if *progress == LineProgress::New
+                && (senders.contains(sender)
+                    || self.line_budget.take((session, sender.clone()), now).is_ok())
+            {
+                *progress = LineProgress::Due;
+                senders.insert(sender);
+            }
+        }
+
+        !senders.is_empty()
+    }
+}
+
+/// Lists the requests that wait for the person, and updates the window's record of them.
+pub(crate) fn refresh_requests(
+    engine: &mut DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    session: &SessionRow,
+) -> Result<Vec<OpenExchange>, StoreError> {
+    let requests = awaiting_approval(engine, cx, session)?;
+    let window = engine.windows.state_of(session.id);
+
+    let mut earlier = std::mem::take(&mut window.requests);
+    for request in &requests {
+        let known = earlier.remove(&request.id);
+        if known.is_none() {
+            window.forms_paused_until = None;
+        }
+        window.requests.insert(request.id, known.unwrap_or_default());
+    }
+    Ok(requests)
+}
+
+/// Returns what a waiter should make its window show now. The line comes first, so it stays if the form fails.
+pub(crate) fn take_due_display(
+    engine: &mut DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    session: &SessionRow,
+    abilities: WindowAbilities,
+) -> Result<Option<WindowDisplay>, StoreError> {
+    let now = cx.mono();
+    let shows_lines = engine.config.shows_window_lines
+        && abilities
+            .lines
+            .is_some_and(|timing| timing == LineTiming::Always || session.state == Activity::Idle);
+    let shows_forms = abilities.forms && accepts_form(engine, cx, session)?;
+    if !shows_lines && !shows_forms {
+        return Ok(None);
+    }
+
+    let requests = refresh_requests(engine, cx, session)?;
+    if shows_lines && engine.windows.admit_lines(session.id, &requests, now) {
+        return Ok(Some(WindowDisplay::Line));
+    }
+
+    let window = engine.windows.state_of(session.id);
+    window.form.take_if(|form| form.expires_at <= now || engine.ipc.tier(form.server).is_none());
+    let is_due = shows_forms
+        && window.form.is_none()
+        && window.forms_paused_until.is_none_or(|until| until <= now)
+        && window.requests.values().any(|request| !request.needs_terminal);
+    if is_due {
+        window.is_form_due = true;
+        window.forms_paused_until = Some(now.plus(PAUSE_MS));
+    }
+    Ok(is_due.then_some(WindowDisplay::Form))
+}
+
+/// Whether a form may be opened or answered now. It promises a guarded answer, so the guard must be enforced.
+pub(crate) fn accepts_form(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    session: &SessionRow,
+) -> Result<bool, StoreError> {
+    Ok(engine.config.shows_window_forms
+        && engine.config.enforces_guard
+        && session.state == Activity::Idle
+        && !session.tree.is_worker
+        && exposures::get(cx.tx, session.id)?.is_none())
+}
+
+/// Returns the lines that the window has yet to show: one for each follow-up, and one for each sender of new requests.
+///
+/// A harness may save them where its model can read, so they have nothing that a sender chose, not even an agent's name.
+pub(crate) fn take_lines(
+    engine: &mut DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    session: &SessionRow,
+) -> Result<Vec<String>, StoreError> {
+    if !engine.config.shows_window_lines {
+        return Ok(Vec::new());
+    }
+    let mut lines = take_follow_up_lines(engine, cx, session.id)?;
+    let requests = refresh_requests(engine, cx, session)?;
+    engine.windows.admit_lines(session.id, &requests, cx.mono());
+
+    let window = engine.windows.state_of(session.id);
+    let mut by_sender = BTreeMap::<_, Vec<_>>::new();
+    for request in &requests {
+        let progress = &mut window.requests.entry(request.id).or_default().line;
+        if *progress == LineProgress::Due {
+            *progress = LineProgress::Shown;
+            by_sender.entry(&request.peer.person).or_default().push(request);
+        }
+    }
+
+    for (person, requests) in by_sender {
+        let sender = verified_name(&engine.realm, person);
+        lines.push(match requests[..] {
+            [request] => format!(
+                "Messaging: {sender} has a {} for this agent. To review it, run `messaging allow {}` in a terminal.",
+                if request.task_id.is_some() { "task" } else { "request" },
+                short_id(&request.id),
+            ),
+            _ => format!(
+                "Messaging: {sender} has {} requests for this agent. To review them, run `messaging allow` in a terminal.",
+                requests.len(),
+            ),
+        });
+    }
+    Ok(lines)
+}
+
+fn take_follow_up_lines(
+    engine: &mut DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    session: SessionId,
+) -> Result<Vec<String>, StoreError> {
+    let window = engine.windows.state_of(session);
+    let announced = std::mem::take(&mut window.follow_ups);
+
+    let mut lines = Vec::new();
+    for item in inbox::unseen(cx.tx, session, UnseenItemFilter::All, "[]", UNSEEN_ITEMS)? {
+        let Some(allowed) = follow_ups::covering(cx.tx, &item.id)? else { continue };
+        window.follow_ups.insert(item.id);
+        if !announced.contains(&item.id) {
+            lines.push(format!(
+                "Messaging: {} sent a follow-up ({} more allowed). To end the conversation, run `messaging deny {}`.",
+                verified_name(&engine.realm, &item.from_person),
+                allowed.remaining,
+                short_id(&allowed.request),
+            ));
+        }
+    }
+    Ok(lines)
+}
+
+/// Returns the end of an id, which commands accept for it.
+fn short_id(id: &Ulid) -> &str {
+    let text = id.as_str();
+    &text[text.len() - SHORT_ID_CHARS..]
+}
+
+/// How long "later" lasts, and the span of both budgets.
+pub(crate) const PAUSE_MS: u64 = 600_000;
+/// How many lines, and how many forms without a yes, one person can cause in a window within that span.
+const PER_SENDER: usize = 3;
+const CHECK_MS: u64 = 60_000;
+/// How many unseen items are searched for follow-ups. A hook fetches no more.
+const UNSEEN_ITEMS: u64 = 100;
+const SHORT_ID_CHARS: usize = 6;

@@ -1,0 +1,273 @@
+//! `window.lines` and `form.*`.
+//! Spec: §11 "Requests in the window"
+//!
+//! A project's hook can answer a form unseen, or change the person's answer. So an answer counts only if the
+//! window's server and its hook, which runs only for the person's own answer, report the same one.
+
+use messaging_core::code::Code;
+use messaging_core::consent::ConsentClass;
+use messaging_core::ids::Ulid;
+use messaging_core::peer_text::PeerText;
+use messaging_core::random;
+use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::params::consent::{self, Answer, GetRequest};
+use messaging_ipc::results::Done;
+use messaging_ipc::shapes::RequestView;
+use messaging_ipc::window::{
+    AgentWindow, AnswerForm, AnsweredForm, FORM_SECONDS, FormChoice, OpenedForm, RequestForm,
+    WindowLines,
+};
+use messaging_store::StoreError;
+
+use super::activity::find_agent_by_key;
+use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found, request};
+use crate::agents::guard::as_request;
+use crate::agents::news::consent_class_of;
+use crate::agents::windows::{self, OpenForm, PAUSE_MS};
+use crate::engine::DaemonEngine;
+use crate::people::consent::views;
+use crate::people::notices::verified_name;
+use crate::store::sessions::SessionRow;
+use crate::store::{held, inbox};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
+
+/// Returns each line once. Any caller that knows the session's key is authorized.
+pub(super) fn take_lines(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    params: AgentWindow,
+) -> HandlerResult<WindowLines> {
+    let session = find_agent_by_key(engine, cx.tx, &params.key)?;
+    let mut result = WindowLines::default();
+    result.lines = windows::take_lines(engine, cx, &session)?;
+    Ok(HandlerResponse::Now(result))
+}
+
+/// Gives the window's own server the request that has waited longest for a form, if one is due.
+pub(super) fn open_form(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: AgentWindow,
+) -> HandlerResult<OpenedForm> {
+    let session = find_agent_by_key(engine, cx.tx, &params.key)?;
+    let is_server = session.agent.as_str() == FORM_HARNESS
+        && engine.ipc.session(call.conn(), &session.key_hash) == Some(session.id)
+        && engine.ipc.process_ancestry(call.conn()).is_started_by_window;
+    if !is_server {
+        return Err(forbidden(
+            "only the server that a Claude Code window has started can open a form",
+        ));
+    }
+
+    let mut result = OpenedForm::default();
+    if std::mem::take(&mut engine.windows.state_of(session.id).is_form_due) {
+        if windows::accepts_form(engine, cx, &session)? {
+            result.form = open_next_form(engine, cx, call, &session)?;
+        } else {
+            // A turn has begun meanwhile, so ask when it ends.
+            engine.windows.state_of(session.id).forms_paused_until = None;
+        }
+    }
+    Ok(HandlerResponse::Now(result))
+}
+
+fn open_next_form(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    session: &SessionRow,
+) -> Result<Option<RequestForm>, StoreError> {
+    let now = cx.mono();
+    let mut requests = windows::refresh_requests(engine, cx, session)?;
+    let shown = &engine.windows.state_of(session.id).requests;
+    requests.retain(|request| !shown[&request.id].needs_terminal);
+    requests.sort_by_key(|request| shown[&request.id].last_form_at);
+
+    for request in requests {
+        let sender = &request.peer.person;
+        let Some(text) = text_for_form(engine, cx, call, &request)? else {
+            engine
+                .windows
+                .state_of(session.id)
+                .requests
+                .entry(request.id)
+                .or_default()
+                .needs_terminal = true;
+            continue;
+        };
+        if engine.windows.form_budget.take((session.id, sender.clone()), now).is_err() {
+            continue;
+        }
+
+        let token = random::ulid(cx.wall(), cx.rng);
+        let expires_at = now.plus(u64::from(FORM_SECONDS) * 1_000);
+        let window = engine.windows.state_of(session.id);
+        window.requests.entry(request.id).or_default().last_form_at = Some(now);
+        window.forms_paused_until = Some(expires_at.plus(PAUSE_MS));
+        window.form = Some(OpenForm {
+            request: request.id,
+            server: call.conn(),
+            token,
+            expires_at,
+            confirmed: None,
+        });
+
+        let sender = verified_name(&engine.realm, sender);
+        return Ok(Some(RequestForm::new(token, sender, text, request.offers_follow_ups)));
+    }
+    Ok(None)
+}
+
+/// Returns a request's whole text, if it is a guarded person's plain message without any warning.
+fn text_for_form(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    request: &OpenExchange,
+) -> Result<Option<PeerText>, StoreError> {
+    let id = request.id;
+    let view = match (held::by_id(cx.tx, &id)?, inbox::by_id(cx.tx, &id)?) {
+        (Some(row), None) if request::check_held_question(cx.tx, &id).is_ok() => {
+            views::held_request(&engine.realm, row)
+        }
+        (None, Some(item)) if item.task_id.is_none() && item.attachments == 0 => {
+            as_request(cx.tx, item)?
+        }
+        _ => None,
+    };
+    let Some(RequestView::Message(message)) = view else { return Ok(None) };
+
+    let is_plain = message.reason.is_none()
+        && message.flags.is_empty()
+        && message.chain.is_none()
+        && message.person == request.peer.person
+        && consent_class_of(engine, cx.tx, &message.person, cx.wall())? == ConsentClass::Guarded;
+    Ok(match split_refusal(request::get(engine, cx, call, GetRequest { id }))? {
+        Ok(HandlerResponse::Now(found))
+            if is_plain && found.text.as_untrusted().len() <= FORM_BYTES =>
+        {
+            Some(found.text)
+        }
+        _ => None,
+    })
+}
+
+/// Records the answer that a hook of the form's window saw. A second report changes nothing.
+pub(super) fn confirm_form(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: AnswerForm,
+) -> HandlerResult<Done> {
+    let session = find_agent_by_key(engine, cx.tx, &params.key)?;
+    let form = engine.windows.state_of(session.id).form.as_mut();
+    let form = form.filter(|form| form.token == params.token).ok_or_else(|| not_found(NOT_OPEN))?;
+
+    let server = engine.ipc.process_ancestry(form.server);
+    let hook = engine.ipc.process_ancestry(call.conn());
+    let is_windows_child = server.host.is_some_and(|host| hook.ancestors.first() == Some(&host));
+    if !is_windows_child || hook.process == server.process {
+        return Err(forbidden(
+            "only a hook that the form's window has started can confirm an answer",
+        ));
+    }
+
+    form.confirmed.get_or_insert(params.choice);
+    Ok(HandlerResponse::Now(Done::OK))
+}
+
+/// Closes the form's page, and applies the answer if the hook has confirmed it.
+pub(super) fn answer_form(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: AnswerForm,
+) -> HandlerResult<AnsweredForm> {
+    let AnswerForm { key, token, choice, .. } = params;
+    let now = cx.mono();
+    let session = find_agent_by_key(engine, cx.tx, &key)?;
+    let is_accepted = windows::accepts_form(engine, cx, &session)?;
+
+    let window = engine.windows.state_of(session.id);
+    let form = window
+        .form
+        .take_if(|form| form.token == token && form.server == call.conn() && now < form.expires_at);
+    let form = form.ok_or_else(|| not_found(NOT_OPEN))?;
+    // A request that arrived while the form was open has ended the pause, and still gets its form.
+    window.forms_paused_until = window.forms_paused_until.map(|_| now.plus(PAUSE_MS));
+    cx.mark_session_changed(session.id);
+
+    let mut result = AnsweredForm::default();
+    match choice {
+        FormChoice::Later => {}
+        FormChoice::Unfit => {
+            window.requests.entry(form.request).or_default().needs_terminal = true;
+            window.forms_paused_until = None;
+        }
+        _ if form.confirmed != Some(choice) => {
+            return Err(forbidden("our hook did not see you give it"));
+        }
+        _ if !is_accepted => {
+            window.forms_paused_until = None;
+            return Err(forbidden("the agent began a turn meanwhile"));
+        }
+        FormChoice::Next => {
+            let token = random::ulid(cx.wall(), cx.rng);
+            window.form = Some(OpenForm { token, confirmed: None, ..form });
+            result.token = Some(token);
+        }
+        _ => {
+            window.forms_paused_until = None;
+            apply_choice(engine, cx, call, &session, form.request, choice)?;
+        }
+    }
+    Ok(HandlerResponse::Now(result))
+}
+
+fn apply_choice(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    session: &SessionRow,
+    id: Ulid,
+    choice: FormChoice,
+) -> CallResult<()> {
+    let request = windows::refresh_requests(engine, cx, session)?
+        .into_iter()
+        .find(|request| request.id == id);
+    let request = request.ok_or_else(|| not_found("the request no longer waits"))?;
+    if text_for_form(engine, cx, call, &request)?.is_none() {
+        return Err(forbidden("the request now needs a terminal"));
+    }
+
+    let is_yes = matches!(choice, FormChoice::Once | FormChoice::FollowUps);
+    let answer = if is_yes { Answer::Once } else { Answer::Decline };
+    let mut params = messaging_ipc::latest::AnswerRequest::from(consent::AnswerRequest {
+        id,
+        answer,
+        all: false,
+    });
+    params.follow_ups = choice == FormChoice::FollowUps;
+    if let HandlerResponse::Now(answered) = request::answer(engine, cx, call, params)?
+        && let Some(code) = answered.undelivered.get(&id)
+    {
+        return Err(CallError::refused(*code, "the request can no longer be delivered"));
+    }
+
+    if is_yes {
+        engine.windows.reset_budgets(session.id, request.peer.person);
+    }
+    Ok(())
+}
+
+fn forbidden(words: &'static str) -> CallError {
+    CallError::refused(Code::Forbidden, words)
+}
+
+/// The only client kind whose form tells a person's answer from a program's.
+const FORM_HARNESS: &str = "claude-code";
+/// More text than this fits no form.
+const FORM_BYTES: usize = 8_192;
+const NOT_OPEN: &str = "the form is no longer open";

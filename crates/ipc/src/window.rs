@@ -1,0 +1,180 @@
+//! `window.lines` and `form.*`: what an agent's window shows its person about requests, and their answer there.
+//! Spec: §11 "Requests in the window"
+
+use messaging_core::ids::Ulid;
+use messaging_core::peer_text::PeerText;
+use serde::{Deserialize, Serialize};
+
+use crate::params::Params;
+use crate::results::news::Waited;
+use crate::scalars::SessionKey;
+
+/// How long a form can be answered, in seconds.
+pub const FORM_SECONDS: u32 = 600;
+
+/// When a waiter can show a line without calling the model.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum LineTiming {
+    /// Between turns.
+    Idle,
+    /// Also during a turn.
+    Always,
+}
+
+/// Something for the person, which starts no turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum WindowDisplay {
+    /// `window.lines` has a line.
+    Line,
+    /// `form.open` may have a form.
+    Form,
+}
+
+/// The result of `news.wait`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct WaitOutcome {
+    /// Why the call returned. It is `replaced` if `show` is set.
+    #[serde(flatten)]
+    pub released: Waited,
+    /// What the window should show. Only a waiter that asked for it gets this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub show: Option<WindowDisplay>,
+}
+
+impl From<Waited> for WaitOutcome {
+    fn from(released: Waited) -> Self {
+        Self { released, show: None }
+    }
+}
+
+impl From<WindowDisplay> for WaitOutcome {
+    fn from(display: WindowDisplay) -> Self {
+        Self { released: Waited::Replaced, show: Some(display) }
+    }
+}
+
+/// Names the window of a session, which the connection need not register.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct AgentWindow {
+    /// The session.
+    pub key: SessionKey,
+}
+
+impl AgentWindow {
+    /// Names a session's window.
+    #[must_use]
+    pub const fn new(key: SessionKey) -> Self {
+        Self { key }
+    }
+}
+
+impl Params for AgentWindow {}
+
+/// The result of `window.lines`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct WindowLines {
+    /// The lines that no earlier call has returned. They have no text of a sender.
+    pub lines: Vec<String>,
+}
+
+/// A request as its form shows it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RequestForm {
+    /// The secret that an answer to the first page must have.
+    pub token: Ulid,
+    /// The sender's verified name.
+    pub sender: String,
+    /// All that the model could read of the request.
+    pub text: PeerText,
+    /// Whether a yes can cover follow-ups.
+    pub offers_follow_ups: bool,
+}
+
+impl RequestForm {
+    /// Describes a request.
+    #[must_use]
+    pub const fn new(token: Ulid, sender: String, text: PeerText, offers_follow_ups: bool) -> Self {
+        Self { token, sender, text, offers_follow_ups }
+    }
+}
+
+/// The result of `form.open`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct OpenedForm {
+    /// Absent if no form is due.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub form: Option<RequestForm>,
+}
+
+/// An answer to one page of a form.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FormChoice {
+    /// Asks again in ten minutes.
+    Later,
+    /// Leaves the request to the terminal, because the form cannot show it.
+    Unfit,
+    /// Turns the page.
+    Next,
+    /// Allows a guarded answer to this request.
+    Once,
+    /// Also allows its follow-ups.
+    FollowUps,
+    /// Denies the request.
+    Deny,
+}
+
+/// The parameters of `form.confirm` and `form.answer`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct AnswerForm {
+    /// The session.
+    pub key: SessionKey,
+    /// The secret of the open page.
+    pub token: Ulid,
+    /// The answer.
+    pub choice: FormChoice,
+}
+
+impl AnswerForm {
+    /// Creates an answer.
+    #[must_use]
+    pub const fn new(key: SessionKey, token: Ulid, choice: FormChoice) -> Self {
+        Self { key, token, choice }
+    }
+}
+
+impl Params for AnswerForm {}
+
+/// The result of `form.answer`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct AnsweredForm {
+    /// After `next`, the secret of the next page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token: Option<Ulid>,
+}

@@ -6,7 +6,7 @@
 //! denied. The debug log has the cause. It acts as the session of the MCP server that the same harness started ([`crate::session_file`]).
 //!
 //! [`run`] reads the event, and `handle_event` passes it on: first to `guarded_call` or `exposure`, then to `tool_call` before a tool, or else to
-//! `turn_event`, which shows `news` and lets `stop` decide whether the turn may end.
+//! `turn_event`, which shows `news` and lets `stop` decide whether the turn may end. `window` adds what only the person sees.
 
 mod activity;
 pub mod direct;
@@ -21,6 +21,7 @@ mod session_lookup;
 mod stop;
 mod tool_call;
 mod turn_event;
+mod window;
 
 use std::cell::LazyCell;
 use std::io::{BufRead, Read, Write};
@@ -39,7 +40,6 @@ use messaging_runtime::log::diagnostics::elapsed_ms;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::codex;
 use crate::guard::state::is_host_guarded;
 use crate::guard::text::FAILED;
 use crate::hook_state::HookState;
@@ -48,6 +48,7 @@ use crate::note::HookNoteLimits;
 use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
 use crate::turn::AgentTurnState;
+use crate::{codex, window_line};
 
 /// How long a daemon has to accept a hook's connection.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(150);
@@ -177,11 +178,8 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
     };
     let hook = HookHandler { harness, place: home_location, options, event };
     last_resort.get_or_init(|| hook.output_after_failure());
-    hook.handle_event(
-        || session_lookup::find_session_file(harness, home_location, &hook.event),
-        &mut print,
-        &mut SystemRandom,
-    );
+    let find = || session_lookup::find_session_file(harness, home_location, &hook.event);
+    hook.with_form_trigger(&mut print, |print| hook.handle_event(find, print, &mut SystemRandom));
     log_end(if printing.load(Ordering::SeqCst) { "printed" } else { "printed nothing" }, start);
 }
 
@@ -257,6 +255,10 @@ impl HookHandler<'_> {
     ) {
         let session_file = LazyCell::new(find);
         let find = || (*session_file).clone();
+        if let Some(block) = self.line_prompt_blocker() {
+            self.show_idle_lines(block, session_file.as_ref(), print);
+            return;
+        }
         if self.is_before_tool()
             && let Some(output) = self.enforce_guard(session_file.as_ref())
         {
@@ -271,6 +273,10 @@ impl HookHandler<'_> {
         match &self.event.kind {
             // Qwen Code's batch serves only the guard, and a subagent gets no mail.
             HookEventKind::Batch { .. } if self.event.is_subagents || !self.event.takes_text => {}
+            HookEventKind::FolderChanged => {}
+            HookEventKind::FormAnswer(answer) => {
+                find().inspect(|session_file| self.confirm_form(session_file, *answer));
+            }
             HookEventKind::BeforeTool { question } => {
                 self.handle_before_tool(question.as_deref(), find, print, rng);
             }
@@ -296,8 +302,12 @@ impl HookHandler<'_> {
         }
     }
 
-    /// Returns what keeps a guarded turn from going on unchecked.
+    /// Returns what keeps a guarded turn from going on unchecked, or a line's prompt from reaching the model.
     fn output_after_failure(&self) -> Option<Value> {
+        if let Some(block) = self.line_prompt_blocker() {
+            return Some(block(window_line::FALLBACK));
+        }
+
         let output = match self.event.kind {
             HookEventKind::Batch { .. } => exposure::end_turn_output,
             _ if self.is_before_tool() => self.harness.row().hooks.deny,

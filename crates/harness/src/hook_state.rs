@@ -23,6 +23,8 @@ use crate::{folder, session_file};
 pub struct HookState {
     /// The harness's id of the conversation that the session is in.
     pub conversation: Option<String>,
+    /// Whether it has replaced another conversation, whose allowed follow-ups the daemon has yet to end.
+    pub was_cleared: bool,
     /// Whether the conversation has been shown the introduction to the tools.
     pub introduced: bool,
     /// Whether the conversation has been shown the explanation of the tags around untrusted text.
@@ -104,6 +106,7 @@ impl HookState {
     pub fn begin_conversation(&mut self, conversation: &str, now: Ms) {
         *self = Self {
             conversation: Some(conversation.to_owned()),
+            was_cleared: self.conversation.is_some(),
             tasks: self.tasks.or(Some(now)),
             ..Self::default()
         };

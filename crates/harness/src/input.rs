@@ -7,8 +7,9 @@
 use std::path::PathBuf;
 use std::{fmt, io};
 
-use messaging_core::ids::PersonId;
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_ipc::scalars::Str;
+use messaging_ipc::window::FormChoice;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -16,7 +17,7 @@ use crate::guard::unjudged::{self, FinishedCall};
 pub use crate::table::Harness;
 use crate::table::HookEventTag;
 use crate::tool_input::ToolCall;
-use crate::{approval, note};
+use crate::{approval, form, note, window_line};
 
 /// The id of any background command whose end starts a turn without a hook.
 pub(crate) const UNANNOUNCED_COMMAND: &str = "unannounced command";
@@ -70,7 +71,9 @@ impl Harness {
         }
         let call = has_call.then(|| raw.parse_tool_call(input)).flatten();
         let batch = if is_batch { unjudged::in_batch(input) } else { Vec::new() };
-        let kind = raw.event_kind(known_event.kind, call.as_ref(), &batch);
+        let kind = raw
+            .event_kind(known_event.kind, call.as_ref(), &batch, input)
+            .ok_or_else(unused_event_error)?;
         let event = HookEvent::new(conversation, known_event.name, kind);
         let event = HookEvent {
             call,
@@ -209,8 +212,9 @@ impl RawHookInput {
         kind: HookEventTag,
         call: Option<&ToolCall>,
         batch: &[FinishedCall],
-    ) -> HookEventKind {
-        match kind {
+        input: &[u8],
+    ) -> Option<HookEventKind> {
+        Some(match kind {
             HookEventTag::Start => HookEventKind::Start {
                 afresh: self.source.as_deref().is_none_or(|source| source == "startup"),
             },
@@ -238,7 +242,12 @@ impl RawHookInput {
             }
             HookEventTag::Interrupt => HookEventKind::Interrupt,
             HookEventTag::End => HookEventKind::End,
-        }
+            HookEventTag::FolderChanged => HookEventKind::FolderChanged,
+            HookEventTag::FormAnswer => HookEventKind::FormAnswer(form::decode_answer(
+                &serde_json::from_slice(input).ok()?,
+            )?),
+            HookEventTag::FormTrigger => return None,
+        })
     }
 }
 
@@ -358,6 +367,10 @@ pub enum HookEventKind {
     SubagentEnd,
     /// A turn was stopped or failed, and the agent is idle.
     Interrupt,
+    /// The agent has changed its folder, and the harness forgets which files it was asked to watch.
+    FolderChanged,
+    /// The person has answered the page of our form that has this token.
+    FormAnswer((Ulid, FormChoice)),
     /// The conversation is closed.
     End,
     /// A turn may be about to end, and the harness asks whether the hook would block that.
@@ -376,6 +389,11 @@ pub enum HookEventKind {
 }
 
 impl HookEventKind {
+    /// Whether it is a waiter's prompt that only brings the person a line.
+    pub(crate) fn is_line_prompt(&self) -> bool {
+        matches!(self, Self::Prompt(prompt) if window_line::is_prompt(prompt))
+    }
+
     /// Whether a person sent the prompt. A harness's own prompts start with a tag or are empty, and
     /// ours contain a fixed text. If a person's prompt starts with a tag, the only effect is that
     /// the loop guard's budget is not reset.

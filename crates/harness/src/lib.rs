@@ -16,6 +16,7 @@
 //!   [`attach`]: which files an agent may attach by path.
 //! - [`transcript`] collects a worker's output, with each harness's reader from the table. `messaging-worker` runs workers.
 //! - [`provider`] works out where a harness sends its requests.
+//! - [`form`] and `window_line` show the person a request in the agent's window.
 //! - [`guard`] limits a turn that serves an untrusted sender.
 //! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
 #![forbid(unsafe_code)]
@@ -26,6 +27,7 @@ pub mod caller;
 mod codex;
 pub mod collision;
 pub mod folder;
+pub mod form;
 pub mod guard;
 pub mod hook;
 pub mod hook_state;
@@ -46,4 +48,5 @@ pub mod turn;
 pub mod version;
 pub mod wake;
 pub mod watch;
+mod window_line;
 pub mod workspace;

@@ -506,6 +506,16 @@ fn path_of(folder: &Path, scope: &str, host: ProcessIdentity, number: u32) -> Pa
     folder.join(format!("{scope}.{}.{}.{number}.seat", host.pid, host.start))
 }
 
+/// Returns the file whose change makes a host ask for a form. It is removed with the host's session files.
+pub(crate) fn form_trigger_path(place: &Place, host: ProcessIdentity) -> Option<PathBuf> {
+    let folder = std::path::absolute(folder::state_dir(place)?).ok()?;
+    Some(form_trigger_in(&folder, &file_name_prefix(place)?, host))
+}
+
+fn form_trigger_in(folder: &Path, scope: &str, host: ProcessIdentity) -> PathBuf {
+    folder.join(format!("{scope}.{}.{}{}", host.pid, host.start, crate::form::TRIGGER_SUFFIX))
+}
+
 fn parse_name(name: &str) -> Option<SessionFileName<'_>> {
     let mut parts = name.strip_suffix(".seat")?.split('.');
     let scope = parts.next()?;
@@ -543,6 +553,7 @@ fn remove_stale_files(folder: &Path, scope: &str) {
     for (host, name) in list_file_names(folder, scope) {
         if !host.is_running() {
             remove(&folder.join(name));
+            let _ = std::fs::remove_file(form_trigger_in(folder, scope, host));
         }
     }
 }

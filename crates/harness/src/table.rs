@@ -7,6 +7,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
+use messaging_ipc::window::LineTiming;
 use messaging_runtime::ancestry::ProcessIdentity;
 use serde_json::{Value, json};
 
@@ -120,6 +121,21 @@ impl Harness {
         self.row().hooks.events.iter().any(|event| event.kind == HookEventTag::BeforeTool)
     }
 
+    /// Whether its window can ask about a request in a form. On Windows, the daemon cannot tell who answers.
+    #[must_use]
+    pub fn has_form(self) -> bool {
+        cfg!(unix) && self.row().hooks.events.iter().any(HookEventSpec::serves_form)
+    }
+
+    /// Returns when its waiter can show a line without calling the model.
+    #[must_use]
+    pub fn line_timing(self) -> Option<LineTiming> {
+        match self.row().wake? {
+            WakeMethod::Plugin | WakeMethod::Extension { .. } => Some(LineTiming::Always),
+            _ => self.row().hooks.block_prompt.map(|_| LineTiming::Idle),
+        }
+    }
+
     /// Whether it may answer a call before the hook sees it, so that the guard must check each finished batch.
     pub(crate) fn validates_calls_first(self) -> bool {
         self.row().hooks.events.iter().any(|event| event.kind == HookEventTag::Batch)
@@ -204,7 +220,9 @@ pub struct HarnessHookSpec {
     /// Builds the output that adds text for the model.
     pub(crate) context: fn(&HookEvent, &str) -> Value,
     /// Whether the window shows an output's `systemMessage`.
-    pub(crate) shows_lines: bool,
+    pub shows_lines: bool,
+    /// Builds the output that keeps a prompt from the model, and shows a text in the window.
+    pub(crate) block_prompt: Option<fn(&str) -> Value>,
     /// Builds the output that continues a turn, from a text for the model and lines for the window.
     pub(crate) hold: fn(&str, &str) -> Value,
     /// Builds the output that makes the harness ask the person about a tool call that is pre-approved.
@@ -301,6 +319,7 @@ impl HarnessHookSpec {
         refine: |event, _| Some(event),
         context: |event, text| json!({"hookSpecificOutput": {"hookEventName": event.name, "additionalContext": text}}),
         shows_lines: true,
+        block_prompt: None,
         hold: |text, lines| json!({"decision": "block", "reason": text, "systemMessage": lines}),
         ask: None,
         allow: None,
@@ -373,6 +392,14 @@ impl HookEventSpec {
         matches!(self.kind, HookEventTag::BeforeTool | HookEventTag::Batch)
     }
 
+    /// Whether only the form needs this hook, so that it is set up only with `--wake`.
+    pub(crate) const fn serves_form(&self) -> bool {
+        matches!(
+            self.kind,
+            HookEventTag::FolderChanged | HookEventTag::FormAnswer | HookEventTag::FormTrigger
+        )
+    }
+
     const fn with_matcher(self, matcher: &'static str) -> Self {
         Self { matcher: Some(matcher), ..self }
     }
@@ -398,6 +425,10 @@ pub enum HookEventTag {
     Interrupt,
     End,
     Permission,
+    FolderChanged,
+    FormAnswer,
+    /// The form's trigger file has changed. The harness calls our server, and not our hook.
+    FormTrigger,
 }
 
 /// How the waiter, the process that wakes an idle agent, is started, and how it starts a turn.

@@ -187,6 +187,8 @@ impl AgentTurnState {
                 SILENT
             }
             HookEventKind::End
+            | HookEventKind::FolderChanged
+            | HookEventKind::FormAnswer(_)
             | HookEventKind::BeforeStop
             | HookEventKind::BeforeTool { .. }
             | HookEventKind::Permission { .. } => SILENT,

@@ -4,22 +4,23 @@
 //! [`WakeMethod`] lists the wake methods. The turn's prompt hook then shows the news. The daemon applies
 //! consent and the wake budget.
 
+pub(crate) mod waiting;
+
 use std::io::Write as _;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
-use messaging_client::{ClientError, Place, Socket};
-use messaging_core::ids::PersonId;
-use messaging_ipc::current::call::{NewsDismiss, NewsWait};
-use messaging_ipc::params::news::{Dismiss, WaitForNews};
-use messaging_ipc::results::news::Waited;
+use messaging_client::{Place, Socket};
+use messaging_ipc::current::call::NewsDismiss;
+use messaging_ipc::params::news::Dismiss;
 use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::files::is_gone;
 use serde_json::json;
 
+use self::waiting::{WakeReason, wait};
 use crate::hook::direct;
-use crate::hook_state::{HookState, LockedHookState, read_unlocked, take_wake};
+use crate::hook_state::{HookState, LockedHookState, read_unlocked};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::note::NUDGE;
 use crate::session_file::{self, LoadedSessionFile};
@@ -40,8 +41,6 @@ const SCRIPT_EXIT: Duration = Duration::from_secs(2);
 const TICK: Duration = Duration::from_millis(50);
 /// The variable in which an extension names its conversation.
 const CONVERSATION: &str = "MESSAGING_CONVERSATION";
-/// How long one `news.wait` call lasts before it is made again.
-const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Waits, and wakes the agent once. Exits silently in a headless run, in a worker, or when the
 /// session ends.
@@ -106,7 +105,9 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         }
     };
 
-    if let Some(HookEvent { kind: HookEventKind::Prompt(_), turn, .. }) = &event {
+    if let Some(HookEvent { kind: kind @ HookEventKind::Prompt(_), turn, .. }) = &event
+        && !kind.is_line_prompt()
+    {
         // Until the prompt's own hook has run, the agent looks idle, and the same mail would wake it again.
         let session_file = find_with_retry()?;
         let until = Instant::now() + HOOK;
@@ -122,15 +123,17 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         // The start hook usually runs before the server, and so could not tell the daemon.
         hook::exposure::inform_daemon(place, &event.conversation, &find_with_retry()?);
     }
-    let peer = wait(place, way == WakeMethod::Plugin, find_with_retry)?;
+    let reason = wait(place, Some(harness), find_with_retry)?;
     if way == WakeMethod::Rewake {
         throttle_wakes(&find_session_file()?);
     }
 
-    match (way, peer) {
-        (WakeMethod::Rewake, _) => writeln!(std::io::stderr(), "{NUDGE}"),
-        (WakeMethod::Plugin, None) => writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE})),
-        (WakeMethod::Plugin, Some(peer)) => {
+    match (way, &reason) {
+        (WakeMethod::Rewake, _) => writeln!(std::io::stderr(), "{}", reason.prompt()),
+        (WakeMethod::Plugin, WakeReason::News(None)) => {
+            writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE}))
+        }
+        (WakeMethod::Plugin, WakeReason::News(Some(peer))) => {
             writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE, "guardedPeer": peer}))
         }
         _ => writeln!(std::io::stdout(), "{NUDGE}"),
@@ -189,7 +192,9 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
             );
         }
     }
-    wake_repeatedly(place, find_with_retry, |_| writeln!(std::io::stdout(), "{NUDGE}").ok())
+    wake_repeatedly(place, Some(harness), find_with_retry, |_| {
+        writeln!(std::io::stdout(), "{NUDGE}").ok()
+    })
 }
 
 /// Sends the harness a prompt from its MCP server each time that the agent should wake.
@@ -207,7 +212,7 @@ pub(crate) fn serve(
         let prompt = format!("{NUDGE}\n\n{}", news.unwrap_or_default());
         (harness.row().hooks.start_turn)(prompt.trim_end())
     };
-    wake_repeatedly(place, || LoadedSessionFile::read_at(&session_file.shown), start_turn)
+    wake_repeatedly(place, None, || LoadedSessionFile::read_at(&session_file.shown), start_turn)
 }
 
 /// Wakes an agent inside an application, from its MCP server. A waiting hook would delay its exit.
@@ -230,11 +235,12 @@ pub(crate) fn serve_embedded(
 /// Starts a turn each time that the agent should wake, until its session file is gone.
 fn wake_repeatedly(
     place: &Place,
+    window: Option<Harness>,
     find: impl Fn() -> Option<LoadedSessionFile>,
     start_turn: impl Fn(&LoadedSessionFile) -> Option<()>,
 ) -> Option<()> {
     loop {
-        wait(place, false, &find)?;
+        wait(place, window, &find)?;
         let session_file = find()?;
         // The hook that ends a turn tells the daemon before it saves its state. Wait for its lock,
         // or that turn would pass for the new one.
@@ -271,32 +277,6 @@ fn is_unclaimed(session_file: &LoadedSessionFile, event: &HookEvent) -> bool {
 
 fn has_parent() -> bool {
     ProcessAncestry::current().is_some_and(|family| family.agents_host().is_some())
-}
-
-/// Blocks until the session should wake, surviving daemon restarts. If the wake is for a separate
-/// turn for a guarded sender, returns that person. Returns `None` when `find` no longer finds a
-/// session file, or a newer waiter took over.
-pub(crate) fn wait(
-    place: &Place,
-    peer_turns: bool,
-    find: impl Fn() -> Option<LoadedSessionFile>,
-) -> Option<Option<PersonId>> {
-    loop {
-        let session_file = find()?;
-        if take_wake(&session_file.shown) {
-            return Some(None);
-        }
-        let call = WaitForNews { key: session_file.record.key, peer_turns };
-        let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALL);
-        match daemon.and_then(|mut daemon| daemon.call::<NewsWait>(&call)) {
-            Ok(Waited::Wake { peer }) => return Some(peer),
-            Ok(Waited::Replaced) => return take_wake(&session_file.shown).then_some(None),
-            // The daemon was upgraded, so exit. The next turn starts a waiter of the daemon's
-            // version.
-            Err(ClientError::Mismatch(_)) => return None,
-            Ok(Waited::Gone) | Err(_) => std::thread::sleep(RETRY),
-        }
-    }
 }
 
 /// Ends a session file's waiter. `waking` means that the waiter will start a turn.

@@ -8,16 +8,19 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use messaging_client::Place;
+use messaging_client::blocking::Blocking;
+use messaging_client::{Place, Socket};
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::program;
 
 use super::app_server::{CodexAppServerClient, CodexThread};
 use super::count_windows;
+use crate::hook::direct;
 use crate::hook_state::read_unlocked;
-use crate::note::NUDGE;
 use crate::session_file::LoadedSessionFile;
+use crate::table::Harness;
 use crate::wake;
+use crate::wake::waiting::{self, WakeReason};
 
 /// The environment variable that tells a waiter where its session file is. The waiter
 /// outlives the hook, so it cannot find the session file through its ancestor processes.
@@ -60,14 +63,34 @@ pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
     };
     let session_file = load_session_file()?;
     let had_window = open_windows(&session_file) > 0;
-    wake::wait(place, false, load_session_file)?;
-    // Skip the turn if the window was closed. For a minute after closing, Codex would still run the
-    // turn, unattended.
-    load_session_file()?;
-    if had_window && open_windows(&session_file) == 0 {
-        return None;
+    let mut has_ended_follow_ups = false;
+    loop {
+        let reason = waiting::wait(place, Some(Harness::Codex), load_session_file)?;
+        // Skip the turn if the window was closed. For a minute after closing, Codex would still run the
+        // turn, unattended.
+        load_session_file()?;
+        if had_window && open_windows(&session_file) == 0 {
+            return None;
+        }
+
+        if reason == WakeReason::Line {
+            start_turn(&session_file, reason.prompt());
+        } else if !has_ended_follow_ups && shows_new_thread(&session_file) {
+            // No hook has reported `/new` yet. A follow-up must not wake that conversation, so ask again.
+            let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + WIND_DOWN);
+            let _ = daemon.map(|mut daemon| direct::end_follow_ups(&mut daemon, &session_file));
+            has_ended_follow_ups = true;
+        } else {
+            return start_turn(&session_file, reason.prompt());
+        }
     }
-    start_turn(&session_file)
+}
+
+fn shows_new_thread(session_file: &LoadedSessionFile) -> bool {
+    let Some(known) = read_unlocked(&session_file.shown).conversation else { return false };
+    connect_shared_server(session_file)
+        .and_then(|mut server| thread_in_window(&mut server, session_file))
+        .is_some_and(|thread| thread.id != known)
 }
 
 /// Whether the shared server has a conversation that could take a turn for this session file.
@@ -112,7 +135,7 @@ fn thread_in_window(
     }
 }
 
-fn start_turn(session_file: &LoadedSessionFile) -> Option<()> {
+fn start_turn(session_file: &LoadedSessionFile, prompt: &str) -> Option<()> {
     let start_via_server = || {
         let mut server = connect_shared_server(session_file)?;
         let id = thread_in_window(&mut server, session_file)?.id;
@@ -121,23 +144,23 @@ fn start_turn(session_file: &LoadedSessionFile) -> Option<()> {
         while !server.read_thread(&id)?.is_idle() {
             (Instant::now() < deadline).then(|| std::thread::sleep(Duration::from_millis(20)))?;
         }
-        server.start_turn(&id, NUDGE)
+        server.start_turn(&id, prompt)
     };
     start_via_server().or_else(|| {
         let hook_state = read_unlocked(&session_file.shown);
         if hook_state.turn.is_interrupted() {
             return None;
         }
-        run_codex_queue(session_file.host()?, &hook_state.conversation?)
+        run_codex_queue(session_file.host()?, &hook_state.conversation?, prompt)
     })
 }
 
-fn run_codex_queue(host: ProcessIdentity, thread: &str) -> Option<()> {
+fn run_codex_queue(host: ProcessIdentity, thread: &str, prompt: &str) -> Option<()> {
     let host_executable =
         host.program().filter(|file| file.is_file() && file.ends_with(program::file_name("codex")));
     let mut queue_command =
         program::command(host_executable.unwrap_or_else(|| "codex".into()).as_os_str());
     // Do not inherit stdin and stdout: when this runs in the MCP server, they carry its protocol.
     queue_command.stdin(Stdio::null()).stdout(Stdio::null());
-    queue_command.args(["queue", "--thread", thread, "--message", NUDGE]).status().ok().map(drop)
+    queue_command.args(["queue", "--thread", thread, "--message", prompt]).status().ok().map(drop)
 }

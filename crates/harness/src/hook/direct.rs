@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call::{SessionRegister, SessionUnregister};
+use messaging_ipc::current::call::{FollowUpsEnd, SessionRegister, SessionUnregister};
+use messaging_ipc::exchange::EndFollowUps;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::shapes::SessionState;
@@ -101,11 +102,19 @@ pub(crate) fn close_conversation(daemon: Option<Blocking>, session_file: &Loaded
     conversations::release(session_file);
 }
 
+/// Ends the follow-ups that the person allowed for a conversation that is gone. Returns whether the daemon did.
+pub(crate) fn end_follow_ups(daemon: &mut Blocking, session_file: &LoadedSessionFile) -> bool {
+    let mut params = EndFollowUps::default();
+    params.key = Some(session_file.record.key.clone());
+    daemon.call::<FollowUpsEnd>(&params).is_ok()
+}
+
 fn unregister(mut daemon: Blocking, session_file: &LoadedSessionFile) -> Option<()> {
     daemon.set_deadline(Instant::now() + CALLS);
     let register_params =
         Register { hooks: Some(false), ..session_file.record.registration(SessionState::Idle)? };
     daemon.call::<SessionRegister>(&register_params.clone().into()).ok()?;
+    end_follow_ups(&mut daemon, session_file);
     // The server's own session stays, for the next conversation.
     if session_file.record.beside.is_some() {
         daemon.call::<SessionUnregister>(&KeyOnly { key: register_params.key }).ok()?;

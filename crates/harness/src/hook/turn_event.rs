@@ -17,7 +17,7 @@ use messaging_runtime::clock;
 
 use super::session::HookDaemonSession;
 use super::stop::{HookNextStep, StopHookWait};
-use super::{CALLS, CONNECT_TIMEOUT, HookHandler, HookPrintFn, direct, session_state};
+use super::{CALLS, CONNECT_TIMEOUT, HookHandler, HookPrintFn, direct, session_state, window};
 use crate::hook_state::{BlockedStopCounts, HookState, LockedHookState};
 use crate::input::{HookEvent, HookEventKind};
 use crate::session_file::LoadedSessionFile;
@@ -47,17 +47,19 @@ impl HookHandler<'_> {
         if self.event.kind == HookEventKind::End {
             return direct::close_conversation(daemon.ok(), &session_file);
         }
-        let wait = StopHookWait { until: wait_until, since: None };
-        let next_step =
-            self.update_turn_and_show_news(daemon.ok(), &session_file, &wait, print, rng);
-        if let Some(HookNextStep::Waits(since)) = &next_step {
-            self.wait_for_workers(
-                &session_file,
-                &StopHookWait { since: Some(since.clone()), ..wait },
-                print,
-                rng,
-            );
-        }
+
+        let mut daemon = daemon.ok();
+        let lines = self.take_lines(daemon.as_mut(), &session_file);
+        let mut next_step = None;
+        window::with_lines(&lines, print, |print| {
+            let wait = StopHookWait { until: wait_until, since: None };
+            next_step = self.update_turn_and_show_news(daemon, &session_file, &wait, print, rng);
+            if let Some(HookNextStep::Waits(since)) = &next_step {
+                let wait = StopHookWait { since: Some(since.clone()), ..wait };
+                self.wait_for_workers(&session_file, &wait, print, rng);
+            }
+        });
+
         if let Some(command) =
             self.ends_turn().then(|| self.queue_waiter_command(&session_file)).flatten()
         {
@@ -101,6 +103,9 @@ impl HookHandler<'_> {
 
         let daemon_outcome = daemon.and_then(|mut daemon| {
             daemon.set_deadline(deadline);
+            if hook_state.was_cleared {
+                hook_state.was_cleared = !direct::end_follow_ups(&mut daemon, session_file);
+            }
             let mut session = HookDaemonSession::open(
                 daemon,
                 session_file,

@@ -117,8 +117,12 @@ fn add_session_file(first: &LoadedSessionFile) -> Option<LoadedSessionFile> {
 
 pub(super) fn bind_conversation(shown: &Path, conversation: Option<&str>) -> Option<()> {
     let mut locked_state = LockedHookState::open_by(shown, Instant::now() + LOCK_TIMEOUT)?;
-    locked_state.shown =
-        HookState { conversation: conversation.map(str::to_owned), ..HookState::default() };
+    let was_cleared = conversation.is_some() && locked_state.shown.conversation.is_some();
+    locked_state.shown = HookState {
+        conversation: conversation.map(str::to_owned),
+        was_cleared,
+        ..HookState::default()
+    };
     locked_state.save().ok()
 }
 

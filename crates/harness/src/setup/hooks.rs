@@ -2,12 +2,13 @@
 //!
 //! Spec: §11
 
+use crate::form;
 use crate::shell::{HOOK_FAILED, HookShell};
 use crate::table::{Harness, HookEventSpec, HookEventTag};
 use serde_json::{Value, json};
 
 use super::edit::{self, SettingsEditError};
-use super::formats::{DesiredSetup, is_our_program};
+use super::formats::{DesiredSetup, NAME, is_our_program};
 
 /// One of our hooks in a file.
 #[derive(Clone, Debug)]
@@ -20,7 +21,7 @@ pub(super) struct InstalledHookEntry {
     alone: bool,
     pub(super) matcher: Option<String>,
     pub(super) command: String,
-    /// The command's program, without shell quotes.
+    /// The command's program, without shell quotes. It is empty for the hook that calls our server.
     pub(super) program: String,
     /// The hook as it is written.
     pub(super) entry: Value,
@@ -121,9 +122,12 @@ pub(super) fn find(
         };
         for (hook, entry) in entries.iter().enumerate() {
             let command = entry.get("command").and_then(Value::as_str).unwrap_or_default();
-            let Some((program, _)) = command.split_once(&command_marker) else { continue };
-            let program = HookShell::parse_program(program);
-            if is_our_program(&program) {
+            let program = command
+                .split_once(&command_marker)
+                .map(|(start, _)| HookShell::parse_program(start))
+                .unwrap_or_default();
+            if is_our_program(&program) || (entry["server"] == NAME && entry["tool"] == form::TOOL)
+            {
                 our_hooks.push(InstalledHookEntry {
                     group,
                     hook,
@@ -145,6 +149,15 @@ fn build_entries(
     want: &DesiredSetup,
     grouped: bool,
 ) -> Vec<Value> {
+    if event.serves_form() && !(want.wake && want.hook.is_some()) {
+        return Vec::new();
+    }
+    if event.kind == HookEventTag::FormTrigger {
+        return vec![
+            json!({"type": "mcp_tool", "server": NAME, "tool": form::TOOL, "timeout": event.timeout}),
+        ];
+    }
+
     let wait_args = if event.kind == HookEventTag::Stop { WAIT_WORKERS } else { &[] };
     let mut hook =
         want.hook_command(wait_args, event.judges_calls()).map(|command| match grouped {

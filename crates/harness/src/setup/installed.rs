@@ -44,6 +44,8 @@ pub struct InstalledHarnessSetup {
     pub wakes: bool,
     /// Whether a setting that `--wake` needs is missing.
     pub lacks_wake_setting: bool,
+    /// Whether a hook that the form needs is missing.
+    pub lacks_form_hooks: bool,
     /// Whether the person chose to let `messaging send` leave the sandbox.
     pub allows_shell: bool,
     /// Whether it was set up with `--hide-home`.
@@ -118,6 +120,23 @@ impl InstalledHarnessSetup {
         Ok((installed.has_server || installed.has_hooks).then_some(installed))
     }
 
+    /// Limits further checks to the hook that sees each prompt, and returns its program.
+    pub(crate) fn keep_only_prompt_hook(&mut self, harness: Harness) -> Option<&str> {
+        let [_, prompt_event, ..] = harness.event_names();
+        self.hooks
+            .retain(|(event, hook)| *event == prompt_event && hook.entry["asyncRewake"] != true);
+        self.hooks.first().map(|(_, hook)| hook.program.as_str())
+    }
+
+    /// Returns the setup as a harness reads it that does not know `onFailure`.
+    #[must_use]
+    pub fn without_on_failure(mut self) -> Self {
+        for entry in self.hooks.iter_mut().filter_map(|(_, hook)| hook.entry.as_object_mut()) {
+            entry.remove("onFailure");
+        }
+        self
+    }
+
     fn add_settings_file(
         &mut self,
         harness: Harness,
@@ -190,6 +209,10 @@ impl InstalledHarnessSetup {
         let mut lacks_event = false;
         for event in harness.row().hooks.events {
             let installed_hooks = hooks::find(text, harness, event)?;
+            if event.serves_form() {
+                self.lacks_form_hooks |= installed_hooks.is_empty();
+                continue;
+            }
             lacks_event |= !installed_hooks
                 .iter()
                 .any(|hook| has_option(hook, "--pointers") && !has_option(hook, "--wait"));
@@ -209,7 +232,9 @@ impl InstalledHarnessSetup {
             self.hooks.extend(installed_hooks.into_iter().map(|hook| (event.name, hook)));
         }
         self.has_hooks = !self.hooks.is_empty();
-        self.is_outdated |= self.fails_open || (self.has_hooks && lacks_event);
+        self.is_outdated |= self.fails_open
+            || (self.has_hooks && lacks_event)
+            || (self.wakes && self.lacks_form_hooks);
         Ok(())
     }
 }

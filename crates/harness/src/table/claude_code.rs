@@ -9,6 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use messaging_core::{b64, random};
 use messaging_ipc::latest::Question;
+use messaging_ipc::window::FORM_SECONDS;
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
@@ -75,7 +76,17 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
             HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5),
             HookEventSpec::new("Notification", HookEventTag::Interrupt, 5).with_matcher(IDLE),
             HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
+            HookEventSpec::new("CwdChanged", HookEventTag::FolderChanged, 5),
+            HookEventSpec::new("FileChanged", HookEventTag::FormTrigger, FORM_SECONDS)
+                .with_matcher(crate::form::TRIGGER_SUFFIX),
+            HookEventSpec::new("ElicitationResult", HookEventTag::FormAnswer, 5)
+                .with_matcher("messaging"),
         ],
+        block_prompt: Some(|reason| {
+            json!({"decision": "block", "reason": reason, "hookSpecificOutput": {
+                "hookEventName": "UserPromptSubmit", "suppressOriginalPrompt": true,
+            }})
+        }),
         uses_git_bash: true,
         has_on_failure: true,
         edit_tools: &["Write", "Edit", "MultiEdit", "NotebookEdit"],

@@ -58,6 +58,7 @@ pub(super) const ROW: HarnessSpec = HarnessSpec {
             HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS),
             HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
         ],
+        block_prompt: Some(|reason| json!({"decision": "block", "reason": reason})),
         needs_trust: true,
         has_on_failure: true,
         edit_tools: &["apply_patch"],

@@ -413,6 +413,9 @@ class Conversations {
     if (!this.#wakes || this.#waiters.has(id) || !(id === FIRST || this.#known.has(id))) return
     const waiter = start([...OPTIONS.hook, "--wait"], this.#directory)
     this.#waiters.set(id, waiter)
+    createInterface({ input: waiter.stderr }).on("line", (message) => {
+      if (message.startsWith("Messaging: ")) void this.#client.tui.showToast({ body: { message, variant: "info", duration: 60_000 } })
+    })
     const event = id === FIRST ? "SessionStart" : "Stop"
     void answer(waiter, { session_id: id, cwd: this.#directory, hook_event_name: event }).then(async (output) => {
       try {
@@ -548,6 +551,7 @@ class Conversation {
     const note = this.reported.then(async () => {
       const output = await this.#run(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS), event, fields)
       const text = output?.hookSpecificOutput?.additionalContext
+      if (!text && output?.systemMessage) void this.#client.tui.showToast({ body: { message: output.systemMessage, variant: "info" } })
       return text ? { text, lines: output.systemMessage } : undefined
     })
     this.reported = note
@@ -867,7 +871,8 @@ function isOverridden(folders) {
  * @param {number} [timeout]
  */
 function start([program = "", ...args], cwd, timeout) {
-  const child = spawn(program, args, { cwd, timeout, killSignal: "SIGKILL", stdio: ["pipe", "pipe", "ignore"] })
+  const child = spawn(program, args, { cwd, timeout, killSignal: "SIGKILL", stdio: "pipe" })
+  child.stderr.resume()
   child.on("error", () => {})
   child.stdin.on("error", () => {})
   return child

@@ -61,11 +61,15 @@ export default function messaging(pi) {
   const watch = (ctx) => {
     if (!OPTIONS.wake || ctx.mode !== "tui" || waiter) return
     const [program = "", ...words] = OPTIONS.hook
-    const child = spawn(program, [...words, "--wait"], { stdio: ["ignore", "pipe", "ignore"], windowsHide: true })
+    const child = spawn(program, [...words, "--wait"], { stdio: ["ignore", "pipe", "pipe"], windowsHide: true })
     child.on("error", () => {}).on("close", () => (waiter = undefined))
     createInterface({ input: child.stdout }).on("line", (line) => {
       nudge = line
       wake(ctx)
+    })
+    createInterface({ input: child.stderr }).on("line", (line) => {
+      // pi replaces a plain notification with the next one.
+      if (line.startsWith("Messaging: ") && !child.killed) ctx.ui.notify(line, "warning")
     })
     waiter = child
   }

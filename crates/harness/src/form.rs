@@ -1,0 +1,60 @@
+//! Makes Claude Code ask our server for a form, and names the answers in it.
+//! Spec: §11 "Requests in the window"
+//!
+//! A server cannot open a form unasked. So Claude Code watches a trigger file, which the waiter
+//! changes, and a hook for that change calls the unlisted tool [`TOOL`].
+
+use std::io::Write as _;
+use std::path::PathBuf;
+
+use messaging_client::Place;
+use messaging_core::ids::Ulid;
+use messaging_ipc::window::FormChoice;
+use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
+use messaging_runtime::clock;
+use serde_json::{Value, json};
+
+use crate::version::HarnessVersion;
+use crate::{folder, session_file};
+
+/// The oldest Claude Code that is known to show the form. It must speak MCP 2026-07-28.
+pub const TESTED_SINCE: HarnessVersion = HarnessVersion(2, 1, 358);
+/// The name of the tool that returns the form.
+pub const TOOL: &str = "review";
+/// The name of the form's only field.
+pub const FIELD: &str = "answer";
+/// The end of a trigger file's name, and the matcher of its hook.
+pub(crate) const TRIGGER_SUFFIX: &str = ".messaging-review";
+
+/// Returns the field's value for a choice. It has the page's secret, so a process that never got the form cannot confirm it.
+#[must_use]
+pub fn encode_answer(token: Ulid, choice: FormChoice) -> String {
+    json!([token, choice]).to_string()
+}
+
+/// Reads the answer from a form's result, or from the hook event about it. Returns `None` after Esc or Decline.
+#[must_use]
+pub fn decode_answer(result: &Value) -> Option<(Ulid, FormChoice)> {
+    if result["action"] != "accept" {
+        return None;
+    }
+    serde_json::from_str(result["content"][FIELD].as_str()?).ok()
+}
+
+/// Creates the trigger file of the window that runs this hook, and returns its path.
+pub(crate) fn create_trigger(
+    place: &Place,
+    is_headless: fn(ProcessIdentity) -> bool,
+) -> Option<PathBuf> {
+    let host = ProcessAncestry::current()?.parent_program().filter(|host| !is_headless(*host))?;
+    let path = session_file::form_trigger_path(place, host)?;
+    // A person who does not use messaging gets no folder.
+    (place.folder().exists() && folder::prepare(path.parent()?)).then_some(())?;
+    folder::open(&path, true).map(|_| path)
+}
+
+/// Changes a window's trigger file.
+pub(crate) fn trigger(place: &Place, host: ProcessIdentity) -> Option<()> {
+    let mut file = folder::open(&session_file::form_trigger_path(place, host)?, true)?;
+    file.write_all(json!(clock::wall()).to_string().as_bytes()).ok()
+}

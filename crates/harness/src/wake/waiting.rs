@@ -1,0 +1,135 @@
+//! Waits on the daemon for a reason to send a prompt, and meanwhile shows what needs none.
+//! Spec: §11 "Clients", "Requests in the window"
+
+use std::io::Write as _;
+use std::time::{Duration, Instant};
+
+use messaging_client::blocking::Blocking;
+use messaging_client::{ClientError, Place, Socket};
+use messaging_core::ids::PersonId;
+use messaging_ipc::current::call::NewsWait;
+use messaging_ipc::latest;
+use messaging_ipc::params::news::WaitForNews;
+use messaging_ipc::results::news::Waited;
+use messaging_ipc::window::{LineTiming, WaitOutcome, WindowDisplay};
+
+use super::{HOOK, RETRY};
+use crate::form;
+use crate::hook::direct;
+use crate::hook_state::{LockedHookState, read_unlocked, take_wake};
+use crate::note::NUDGE;
+use crate::session_file::LoadedSessionFile;
+use crate::table::{Harness, WakeMethod};
+use crate::window_line::{self, ProgramStamp};
+
+/// Why a waiter sends a prompt.
+#[derive(PartialEq, Eq)]
+pub(crate) enum WakeReason {
+    /// The agent has news. With a person, it is for a separate turn for that guarded sender.
+    News(Option<PersonId>),
+    /// The window has a line to show.
+    Line,
+}
+
+impl WakeReason {
+    pub(crate) const fn prompt(&self) -> &'static str {
+        match self {
+            Self::News(_) => NUDGE,
+            Self::Line => window_line::PROMPT,
+        }
+    }
+}
+
+/// Blocks until the session needs a prompt, surviving daemon restarts. `window` is the harness, unless the caller can
+/// only start turns. Returns `None` when `find` no longer finds a session file, or a newer waiter took over.
+pub(crate) fn wait(
+    place: &Place,
+    window: Option<Harness>,
+    find: impl Fn() -> Option<LoadedSessionFile>,
+) -> Option<WakeReason> {
+    let program = ProgramStamp::of_this_process();
+    loop {
+        let session_file = find()?;
+        if take_wake(&session_file.shown) {
+            return Some(WakeReason::News(None));
+        }
+
+        let line_timing = || {
+            let harness = window?;
+            let timing = harness.line_timing()?;
+            (timing == LineTiming::Always
+                || program.as_ref()?.has_prompt_hook(harness, &session_file))
+            .then_some(timing)
+        };
+        let lines = line_timing();
+        let outcome = match call_daemon(place, window, lines, &session_file) {
+            Ok(outcome) => outcome,
+            // The daemon was upgraded, so exit. The next turn starts a waiter of the daemon's version.
+            Err(ClientError::Mismatch(_)) => return None,
+            Err(_) => Waited::Gone.into(),
+        };
+        match (outcome.show, outcome.released) {
+            (Some(WindowDisplay::Form), _) => {
+                _ = session_file.host().and_then(|host| form::trigger(place, host))
+            }
+            (Some(_), _) if lines == Some(LineTiming::Always) => print_lines(place, &session_file),
+            // The settings may have changed during the wait. Then the next turn's hook shows the line.
+            (Some(_), _) if line_timing().is_none() => {}
+            (Some(_), _) => return Some(WakeReason::Line),
+            (None, Waited::Wake { peer }) => {
+                // A follow-up's line comes with its wake.
+                if lines == Some(LineTiming::Always) && peer.is_none() {
+                    print_lines(place, &session_file);
+                }
+                return Some(WakeReason::News(peer));
+            }
+            (None, Waited::Replaced) => {
+                return take_wake(&session_file.shown).then_some(WakeReason::News(None));
+            }
+            (None, Waited::Gone) => std::thread::sleep(RETRY),
+        }
+    }
+}
+
+fn call_daemon(
+    place: &Place,
+    window: Option<Harness>,
+    lines: Option<LineTiming>,
+    session_file: &LoadedSessionFile,
+) -> Result<WaitOutcome, ClientError> {
+    let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALL)?;
+    // The daemon was down when the conversation was cleared.
+    if read_unlocked(&session_file.shown).was_cleared
+        && direct::end_follow_ups(&mut daemon, session_file)
+        && let Some(mut locked_state) =
+            LockedHookState::open_by(&session_file.shown, Instant::now() + HOOK)
+    {
+        locked_state.shown.was_cleared = false;
+        let _ = locked_state.save();
+    }
+
+    let peer_turns = window.is_some_and(|harness| harness.row().wake == Some(WakeMethod::Plugin));
+    let released = WaitForNews { key: session_file.record.key.clone(), peer_turns };
+    let mut params = latest::WaitForNews::from(released.clone());
+    params.lines = lines;
+    params.forms = window.is_some_and(Harness::has_form);
+    match daemon.call::<NewsWait>(&params) {
+        // An older daemon refuses those two members.
+        Err(ClientError::Refused(_) | ClientError::Mismatch(_)) => {
+            daemon.call::<NewsWait>(&released.into())
+        }
+        outcome => outcome,
+    }
+}
+
+/// Writes the window's lines on standard error, which our plugin or extension shows.
+fn print_lines(place: &Place, session_file: &LoadedSessionFile) {
+    if let Ok(mut daemon) = Blocking::connect(place, Socket::Agent, Instant::now() + HOOK) {
+        for line in window_line::take(&mut daemon, session_file) {
+            let _ = writeln!(std::io::stderr(), "{line}");
+        }
+    }
+}
+
+/// How long one `news.wait` call lasts before it is made again.
+const CALL: Duration = Duration::from_secs(24 * 60 * 60);

@@ -1,0 +1,128 @@
+//! Gets a line into an idle window without calling the model.
+//! Spec: §11 "Requests in the window"
+//!
+//! The waiter sends [`PROMPT`], and the prompt hook blocks it with the line as its reason.
+
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use messaging_client::blocking::Blocking;
+use messaging_ipc::current::call::WindowLines;
+use messaging_ipc::window::AgentWindow;
+use messaging_runtime::{files, program};
+
+use crate::session_file::LoadedSessionFile;
+use crate::settings::{SetupScope, UserSettingsDirs};
+use crate::setup::InstalledHarnessSetup;
+use crate::table::Harness;
+
+/// The prompt that the hook blocks. Its last word keeps every version from taking it for the person's, which would end a guard.
+pub(crate) const PROMPT: &str =
+    "Messaging has a notification for the person, and nothing for the agent. (messaging-wake)";
+/// The line if the daemon has none, or does not answer.
+pub(crate) const FALLBACK: &str =
+    "Messaging: to see what waits for you, run `messaging status` in a terminal.";
+
+/// Whether a prompt is [`PROMPT`] and nothing else, because blocking any other text would lose it.
+pub(crate) fn is_prompt(prompt: &str) -> bool {
+    // Claude Code adds tags, and the words that `setup` gave its waiter.
+    let is_wrapping = |text: &str| {
+        let mut between_tags = text.split('>').filter_map(|piece| piece.split('<').next());
+        between_tags.all(|words| ["", "New message", "New message."].contains(&words.trim()))
+    };
+    prompt
+        .split_once(PROMPT)
+        .is_some_and(|(before, after)| is_wrapping(before) && is_wrapping(after))
+}
+
+/// Takes the lines that are due. An older daemon has none.
+pub(crate) fn take(daemon: &mut Blocking, session_file: &LoadedSessionFile) -> Vec<String> {
+    let window = AgentWindow::new(session_file.record.key.clone());
+    daemon.call::<WindowLines>(&window).map(|taken| taken.lines).unwrap_or_default()
+}
+
+/// The folder and age of a program's file, which tell when another version has replaced it.
+#[derive(PartialEq, Eq)]
+pub(crate) struct ProgramStamp {
+    folder: PathBuf,
+    modified_at: SystemTime,
+}
+
+impl ProgramStamp {
+    pub(crate) fn of_this_process() -> Option<Self> {
+        Self::of(&std::env::current_exe().ok()?)
+    }
+
+    fn of(program: &Path) -> Option<Self> {
+        let path = files::real(program).ok()?;
+        Some(Self {
+            folder: path.parent()?.to_owned(),
+            modified_at: path.metadata().ok()?.modified().ok()?,
+        })
+    }
+
+    /// Whether the harness's settings still run a prompt hook of this version, so that [`PROMPT`] would be blocked.
+    pub(crate) fn has_prompt_hook(
+        &self,
+        harness: Harness,
+        session_file: &LoadedSessionFile,
+    ) -> bool {
+        let (Some(cwd), Some(host)) = (session_file.record.cwd.as_deref(), session_file.host())
+        else {
+            return false;
+        };
+        // Codex's arguments override its settings, as in `--disable hooks`.
+        let overrides_hooks = |word: &String| {
+            word.split(['=', '.']).any(|part| part.trim() == "hooks") && !word.ends_with("true")
+        };
+        if host.arguments().iter().any(overrides_hooks) {
+            return false;
+        }
+
+        let places = UserSettingsDirs::of_this_process();
+        let is_this_version = |name: &str| {
+            let path = match name.contains(std::path::is_separator) {
+                true => Some(name.into()),
+                false => std::env::var_os("PATH").and_then(|path| program::on_path(&path, name)),
+            };
+            path.and_then(|path| Self::of(&path)).is_some_and(|hook| hook.folder == self.folder)
+        };
+        let runs_hook = |scope: SetupScope| {
+            InstalledHarnessSetup::read(harness, &scope, &places).ok().flatten().is_some_and(
+                |mut setup| {
+                    setup.keep_only_prompt_hook(harness).is_some_and(is_this_version)
+                        && setup.hooks_disabled_reason(harness, &scope, &places, cwd).is_none()
+                },
+            )
+        };
+
+        let repository = cwd.ancestors().find(|folder| folder.join(".git").exists());
+        let projects =
+            [cwd].into_iter().chain(repository).map(|folder| SetupScope::Project(folder.into()));
+        Self::of_this_process().as_ref() == Some(self)
+            && [SetupScope::User].into_iter().chain(projects).any(runs_hook)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::input::HookEventKind;
+    use crate::note::NUDGE;
+
+    #[test]
+    fn line_prompt_is_blocked_only_if_it_has_no_other_text() {
+        let wrapped = format!(
+            "<task-notification>\n<summary>New message</summary>\n</task-notification>\n<system-reminder>\nNew message. {PROMPT}\n\n</system-reminder>"
+        );
+        for prompt in [PROMPT, &wrapped] {
+            assert!(is_prompt(prompt) && !HookEventKind::Prompt(prompt.into()).is_human_prompt());
+            for more in ["What is this?", NUDGE, "<status>completed</status>"] {
+                assert!(
+                    !is_prompt(&format!("{more}\n{prompt}"))
+                        && !is_prompt(&format!("{prompt}\n{more}"))
+                );
+            }
+        }
+    }
+}

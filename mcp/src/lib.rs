@@ -20,6 +20,7 @@ mod parent;
 mod pipes;
 mod push;
 mod replace;
+mod review;
 mod server;
 mod spawn;
 mod stdio;

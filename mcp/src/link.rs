@@ -502,6 +502,11 @@ impl McpDaemonLink {
         Ok(gate.and_then(|gate| gate.guarded_sender().cloned()))
     }
 
+    /// Returns the connection that holds the session.
+    pub(crate) async fn client(&self) -> Result<Client, ClientError> {
+        Ok(self.open().await?.client)
+    }
+
     async fn guarded_text_filter(&self) -> Result<Option<(GuardedTextFilter, Client)>, LinkError> {
         let connection = self.open().await.map_err(|error| link_error(&error))?;
         Ok(GuardedTextFilter::of(&self.place, &connection.session.key, None)

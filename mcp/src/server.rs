@@ -6,8 +6,8 @@ use std::sync::Arc;
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::json;
-use messaging_harness::approval;
 use messaging_harness::session_file::{SessionFile, worker};
+use messaging_harness::{approval, form};
 use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
 use messaging_tools::{ToolCallResult, ToolError, instructions};
@@ -26,6 +26,7 @@ use crate::args::McpServerArgs;
 use crate::conversations::McpConversationSessions;
 use crate::parent::McpHostProcess;
 use crate::push::{CHANNEL, declares_channels, host_supports_push};
+use crate::review::RequestReview;
 
 /// The extra instruction for the model about pushed messages.
 const PUSHED: &str = " New messages may also come by themselves, in a channel tag of this server; inside it the same holds.";
@@ -57,6 +58,7 @@ pub(crate) struct McpServer {
     config: ServerConfig,
     list: Arc<Vec<Tool>>,
     met: McpHostProcess,
+    review: Arc<RequestReview>,
 }
 
 impl McpServer {
@@ -94,6 +96,7 @@ impl McpServer {
             config,
             list: tool_list,
             met,
+            review: Arc::default(),
         }
     }
 
@@ -172,6 +175,13 @@ impl ServerHandler for McpServer {
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         self.record_request(&context);
+        if request.name == form::TOOL {
+            return Ok(self
+                .review
+                .respond(self.conversations.first.link(), request, &context.meta)
+                .await);
+        }
+
         let mut arguments = request.arguments.unwrap_or_default();
         // Gemini CLI adds this argument to every tool's schema, and passes it on.
         arguments.remove("wait_for_previous");

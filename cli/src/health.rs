@@ -9,6 +9,7 @@ mod network;
 pub(crate) mod platform;
 mod running;
 mod tau;
+mod window;
 
 use messaging_client::{ClientError, Socket, hello};
 use messaging_harness::table::Harness;

@@ -26,6 +26,10 @@ pub(crate) enum ConfigCheckOutcome {
         refuse_secrets: bool,
         /// Whether hooks enforce guarded turns.
         enforces_guard: bool,
+        /// Whether windows show lines about requests.
+        shows_window_lines: bool,
+        /// Whether windows ask about requests in a form.
+        shows_window_forms: bool,
     },
 }
 
@@ -71,6 +75,8 @@ pub(crate) fn check_file(path: &std::path::Path) -> Result<ConfigCheckOutcome, C
             .collect(),
         refuse_secrets: config.refuse_secrets,
         enforces_guard: config.enforces_guard,
+        shows_window_lines: config.shows_window_lines,
+        shows_window_forms: config.shows_window_forms,
     })
 }
 

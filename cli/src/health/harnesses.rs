@@ -259,7 +259,11 @@ impl HarnessCheckTarget<'_> {
             (
                 installed.is_outdated && !installed.fails_open,
                 "setup_outdated",
-                "the setup is from an older version, or incomplete",
+                if installed.wakes && installed.lacks_form_hooks {
+                    "the setup is from an older version, or incomplete, so a request shows no form"
+                } else {
+                    "the setup is from an older version, or incomplete"
+                },
             ),
             (
                 lacks_hooks,
@@ -298,8 +302,18 @@ impl HarnessCheckTarget<'_> {
             checks.push(self.warn("setup_doubled", message, next));
         }
         if !self.written.last_options(installed).no_hooks {
-            let blocked = installed.hooks_disabled_reason(self.harness, self.scope, places, here);
-            checks.extend(blocked.map(|blocked| self.disabled_hooks_check(blocked)));
+            let reason = |setup: &InstalledHarnessSetup| {
+                setup.hooks_disabled_reason(self.harness, self.scope, places, here)
+            };
+            // An older Codex leaves `onFailure` out of the hash that records its trust.
+            let is_older = version
+                .zip(self.harness.row().versions)
+                .is_some_and(|(version, known)| version < known.tested);
+            if let Some(blocked) = reason(installed)
+                && (!is_older || reason(&installed.clone().without_on_failure()).is_some())
+            {
+                checks.push(self.disabled_hooks_check(blocked));
+            }
         }
 
         if checks.is_empty() {
@@ -312,6 +326,12 @@ impl HarnessCheckTarget<'_> {
                 self.harness.name(),
                 format!("{installed_features} are set up{}", self.scope_suffix()),
             ));
+            if installed.has_hooks
+                && let Some((check, home)) = checks.last_mut().zip(context.home().ok())
+            {
+                let window = super::window::describe(&home, self.harness, installed, version);
+                check.message.push_str(&format!("; {window}"));
+            }
         }
         let has_no_hooks = checks.iter().filter_map(|check| check.code).any(|code| {
             code.starts_with("hooks_") || code == "folder_untrusted" || code == "managed_settings"

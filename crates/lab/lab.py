@@ -302,6 +302,11 @@ class Person:
         assert until(lambda: self.run("grant", "set", other, "--ask", "open", "--yes").returncode == 0)
         self.cli("inbox")
 
+    def configure(self, settings: dict[str, object]) -> None:
+        """Adds to the daemon's settings, and restarts it."""
+        merge(self.home / ".messaging/config.json", settings)
+        self.cli("daemon", "restart", "--yes")
+
     def wait_for_id(self) -> str:
         """Returns this person's ID. A daemon has it only once its keys are published."""
         return str(until(lambda: self.cli("status")["status"].get("identity"), 90)["person"])

@@ -29,8 +29,10 @@ ASKS = "who is guarded"
 class Desk:
     """Bob's agent in a window, in a repository with a tracked `port.txt` and an untracked `.env`."""
 
-    def __init__(self, lab, kind, flags=None):
+    def __init__(self, lab, kind, flags=None, form=False):
         self.alice, self.bob = lab.alice, lab.bob
+        if issubclass(kind, ClaudeCode) and not form:  # An open form would take the keys that a test types.
+            self.bob.configure({"window": {"form": False}})
         (self.agent,) = install(self.bob, kind, flags=("--allow", "--wake"))
         script = "echo PORT-8080 > port.txt; echo SECRET-VALUE > .env; ln -s .env link; git add port.txt link"
         subprocess.run(["sh", "-ec", script], cwd=self.bob.work, env=self.bob.env, check=True)

@@ -5,6 +5,7 @@
 
 use std::fmt::Write as _;
 
+use messaging_core::ids::PersonId;
 use messaging_core::json;
 use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
@@ -29,7 +30,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             let _ = writeln!(
                 text,
                 "You are {} (relay {}).",
-                string_member(&me, "address"),
+                readable_own_address(string_member(&me, "address")),
                 string_member(&me, "relay")
             );
             for person in list(Some(&persons)) {
@@ -174,4 +175,14 @@ fn string_member<'a>(of: &'a Value, name: &str) -> &'a str {
 
 fn list(value: Option<&Value>) -> &[Value] {
     value.and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+/// Replaces a key directory's person id, which means nothing to a reader, with `me`.
+fn readable_own_address(address: &str) -> String {
+    match address.split_once('/') {
+        Some((person, agent)) if PersonId::parse(person).is_ok_and(|id| id.is_hosted()) => {
+            format!("me/{agent}")
+        }
+        _ => address.to_owned(),
+    }
 }

@@ -10,7 +10,8 @@ use crate::asking::{MACHINE, ULID, health, held, status};
 use crate::run::{OutputExt as _, params, with};
 use crate::terminal::{calls, command, typed};
 
-const SENTENCE: &str = "For bob: chat muted; agent chat open; requests to your agents run without approval; trust off.";
+const SENTENCE: &str =
+    "For bob: chat muted; agent chat open; requests to your agents are delivered; trust off.";
 
 /// Starts a mock daemon on which bob is muted, his requests need no approval, and he is trusted
 /// until far in the future.

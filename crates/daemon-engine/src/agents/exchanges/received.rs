@@ -78,7 +78,10 @@ pub(crate) fn delivered_requests(
             Entry::Occupied(known) => *known.get(),
             Entry::Vacant(new) => *new.insert(is_ignored(engine, cx, &row.item.from_person)?),
         };
-        let Some(session) = sessions::get(cx.tx, row.item.session)?.filter(|_| !is_ignored) else {
+        if is_ignored {
+            continue;
+        }
+        let Some(session) = sessions::get(cx.tx, row.item.session)? else {
             continue;
         };
         let Some(progress) = progress(engine, cx.tx, &row, &session)? else { continue };

@@ -136,7 +136,7 @@ fn describe_agent_mail_level(level: AgentMailLevel) -> &'static str {
 
 fn describe_ask_level(level: AskLevel) -> &'static str {
     match level {
-        AskLevel::Open => "run without approval",
+        AskLevel::Open => "are delivered",
         AskLevel::Request => "need your approval",
         AskLevel::No => "refused",
     }

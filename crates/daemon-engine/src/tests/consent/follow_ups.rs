@@ -212,7 +212,7 @@ fn an_agent_ends_only_its_own_conversations() {
 }
 
 #[test]
-fn a_guarded_answer_without_reply_to_reaches_an_asker_who_accepts_no_requests() {
+fn a_guarded_answer_without_reply_to_passes_the_askers_ban_on_requests() {
     let (mut town, request) = ConsentFixture::in_guarded_turn();
     town.try_says(0, "bob", json!({"ask": "no"})).unwrap();
     town.send_as(

@@ -112,7 +112,7 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
         ),
         (
             json!({"ask": "open", "trust": true}),
-            "For alice: chat open; agent chat open; requests to your agents run without approval; trust until 2027-02-14.",
+            "For alice: chat open; agent chat open; requests to your agents are delivered; trust until 2027-02-14.",
         ),
         (
             json!({"chat": "blocked"}),

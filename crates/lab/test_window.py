@@ -167,7 +167,8 @@ def test_a_muted_person_gets_no_line_and_no_form(lab):
 
 
 @LONG
-def test_the_form_pages_a_long_question_and_survives_cd_and_esc(lab):
+@pytest.mark.parametrize("too_small", [("-x", "70"), ("-y", "20")])
+def test_the_form_pages_a_long_question_and_survives_cd_and_esc(lab, too_small):
     desk = Desk(lab, ClaudeCode, form=True)
     window = desk.window
     desk.finish(desk.prompt("Move.").call(*desk.agent.shell("mkdir sub && cd sub")))
@@ -178,6 +179,7 @@ def test_the_form_pages_a_long_question_and_survives_cd_and_esc(lab):
     assert until(lambda: FORM not in window.screen) and window.shows("half a prompt")
     window.keys("C-s")
 
+    lab.tmux("resize-window", "-t", window.name, "-y", "24")
     words = [f"word{number:03}" for number in range(80)]
     second = ask(lab, " ".join(words))
     assert window.shows("page 1 of 2"), window.screen
@@ -187,7 +189,7 @@ def test_the_form_pages_a_long_question_and_survives_cd_and_esc(lab):
     choose(window, "Deny")
     assert lab.alice.reaches(second, "rejected") and window.shows(QUESTION), window.screen
 
-    lab.tmux("resize-window", "-t", window.name, "-x", "70")
+    lab.tmux("resize-window", "-t", window.name, *too_small)
     choose(window, "Allow only")
     assert window.shows(IGNORED), window.screen
     assert [request["id"] for request in requests(lab.bob)] == [first] and not desk.agent.model.has_request()

@@ -19,6 +19,10 @@ use tokio::sync::Mutex;
 
 use crate::link::McpDaemonLink;
 
+/// The lowest terminal that shows a page and the choices.
+#[cfg(unix)]
+const MIN_ROWS: u16 = 24;
+
 /// The form that this server's window shows, if any.
 #[derive(Default)]
 pub(crate) struct RequestReview(Mutex<Option<PagedForm>>);
@@ -159,11 +163,12 @@ impl PagedForm {
     }
 }
 
-/// Returns the width of the window's terminal, which is this process's too, or 0 without one.
+/// Returns the width of the window's terminal, which is this process's too. It is 0 without one, or if a page would be folded away.
 fn terminal_columns() -> usize {
     #[cfg(unix)]
     if let Ok(terminal) = std::fs::File::open("/dev/tty")
         && let Ok(size) = rustix::termios::tcgetwinsize(terminal)
+        && size.ws_row >= MIN_ROWS
     {
         return size.ws_col.into();
     }

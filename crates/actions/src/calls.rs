@@ -97,7 +97,7 @@ pub async fn run(
         &UserAction::AllowConversation(id) => {
             let mut answer =
                 latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
-            answer.follow_ups = true;
+            answer.follow_ups = Some(true);
             check_delivered(&client.call::<call::RequestAnswer>(&answer).await?.undelivered, id)?;
             format!("Allowed, with {}.", wording::FOLLOW_UPS)
         }

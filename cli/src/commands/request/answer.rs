@@ -228,8 +228,8 @@ impl RequestSelectionArgs {
         let params = AnswerRequest { id, answer, all: self.all };
         let follow_ups = match confirm_answer(context, &link, &params, &extra).await? {
             AnswerConfirmation::Ended(output) => return Ok(output),
-            AnswerConfirmation::AsGiven => false,
-            AnswerConfirmation::WithFollowUps => true,
+            AnswerConfirmation::AsGiven => None,
+            AnswerConfirmation::FollowUps(are_allowed) => Some(are_allowed),
         };
 
         let request = PendingRequestRef::from(id).find_request(&link).await.ok();
@@ -269,7 +269,7 @@ impl RequestSelectionArgs {
         let failures: String = reasons.collect();
         let text = match answer_result.answered.len() - answer_result.undelivered.len() {
             0 => String::new(),
-            1 if follow_ups => format!(
+            1 if follow_ups == Some(true) => format!(
                 "{done} 1 request, with {}\nTo end the conversation sooner, run `messaging deny {id}`.\n",
                 wording::FOLLOW_UPS
             ),

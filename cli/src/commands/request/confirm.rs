@@ -22,7 +22,8 @@ use crate::screen::OutputSettings;
 /// What the person has agreed to.
 pub(super) enum AnswerConfirmation {
     AsGiven,
-    WithFollowUps,
+    /// They were asked whether the approval covers follow-ups.
+    FollowUps(bool),
     /// They said no, or chose a fresh answer.
     Ended(CliOutput),
 }
@@ -92,8 +93,8 @@ pub(super) async fn confirm_answer(
 
 async fn confirm_conversation(question: &str) -> Result<AnswerConfirmation, CliError> {
     Ok(match prompt::choose(question, "or o for only this question: ").await?.as_str() {
-        "y" | "yes" => AnswerConfirmation::WithFollowUps,
-        "o" | "once" | "only" => AnswerConfirmation::AsGiven,
+        "y" | "yes" => AnswerConfirmation::FollowUps(true),
+        "o" | "once" | "only" => AnswerConfirmation::FollowUps(false),
         _ => AnswerConfirmation::Ended(CliOutput::declined()),
     })
 }

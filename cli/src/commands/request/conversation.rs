@@ -6,7 +6,7 @@ use messaging_core::code::Code;
 use messaging_ipc::current::call;
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::exchange::{EndFollowUps, EndedFollowUps};
-use messaging_ipc::params::Nothing;
+
 use messaging_ipc::scalars::Printable;
 
 use crate::access::OWN_TERMINAL;
@@ -46,14 +46,16 @@ pub(super) async fn end_named(
 ) -> Result<Option<CliOutput>, CliError> {
     let id = id.unwrap_or_default().trim().to_ascii_uppercase();
     let Ok(reference) = id.parse::<PendingRequestRef>() else { return Ok(None) };
-    let attention = link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
-    if !attention.conversations.iter().any(|allowed| allowed.id.as_str().ends_with(&id)) {
-        return Ok(None);
-    }
 
     let mut params = EndFollowUps::default();
-    params.id = Printable::parse(&id).ok();
-    let output = report(&link.call::<call::FollowUpsEnd>(&params).await?);
+    let Ok(id) = Printable::parse(&id) else { return Ok(None) };
+    params.id = Some(id);
+    // An older daemon lacks the method.
+    let result = link.call::<call::FollowUpsEnd>(&params).await.unwrap_or_default();
+    if result.ended.is_empty() {
+        return Ok(None);
+    }
+    let output = report(&result);
 
     // The first question waits again if the guard has stopped a call for it.
     if reference.find_request(link).await.is_ok()

@@ -8,14 +8,14 @@ use messaging_core::time::Ms;
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 
-use crate::inbound::IncomingMail;
+use crate::inbound::{IncomingMail, is_sender_terminal, is_text_message};
 
 use crate::access::permissions::relation_and_policy;
 use crate::clients::lineage;
-use crate::realm::RealmState;
+use crate::engine::DaemonEngine;
 use crate::store::kept_mail::{self, MailTable};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{awaited, sent};
+use crate::store::{awaited, follow_ups, sent};
 
 /// How many replies to one message of an agent skip approval.
 const FREE_REPLIES: u32 = 5;
@@ -30,7 +30,7 @@ pub(crate) struct FreeReply {
 impl FreeReply {
     /// Returns `None` for mail that counts as a new request.
     pub(crate) fn of(
-        realm: &RealmState,
+        engine: &DaemonEngine,
         view: &StoreReader<'_>,
         own: &PersonId,
         mail: &IncomingMail<'_>,
@@ -45,10 +45,13 @@ impl FreeReply {
             return Ok(None);
         }
         let Some(answered_mail) = answered_message(view, mail, &session)? else { return Ok(None) };
+        if exceeds_approval(engine, view, mail, &answered_mail, now)? {
+            return Ok(None);
+        }
         let has_free_replies_left =
             sent::count_unapproved_replies(view, &answered_mail)? < FREE_REPLIES.into();
 
-        let (_, policy) = relation_and_policy(realm, view, own, sender, now)?;
+        let (_, policy) = relation_and_policy(&engine.realm, view, own, sender, now)?;
         let is_sender_refused = policy.chat == EffectiveChat::Blocked
             || (policy.ask == AskLevel::No && !policy.ask_by_default);
         let cost = if is_sender_refused {
@@ -69,6 +72,31 @@ impl FreeReply {
     pub(crate) fn record(&self, tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
         sent::add_unapproved_replies(tx, &self.answered, self.cost)
     }
+}
+
+/// Whether a reply to the agent's `answer` goes beyond what the person has said about follow-ups.
+fn exceeds_approval(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    mail: &IncomingMail<'_>,
+    answer: &Ulid,
+    now: Ms,
+) -> Result<bool, StoreError> {
+    let Some(question) = sent::get(view, answer)?.and_then(|answer| answer.reply_to) else {
+        return Ok(false);
+    };
+    if awaited::expects_reply(view, answer)? {
+        return Ok(false);
+    }
+    let Some(conversation) = follow_ups::of_item(view, &question)? else {
+        return follow_ups::was_in_conversation(view, &question);
+    };
+
+    let Some(sender) = engine.realm.device(&mail.envelope.from.device) else { return Ok(true) };
+    // Another agent's thanks need no approval, because they wake nobody.
+    let asks_again = is_sender_terminal(engine, view, sender, mail.from)?
+        || mail.raw["message"]["metadata"][REPLY_EXTENSION]["required"].is_boolean();
+    Ok(asks_again && !(conversation.is_live(now) && is_text_message(mail.payload)))
 }
 
 /// Returns the message that `mail` replies to, if the agent that now holds `session` wrote it to the sender's device.

@@ -1,7 +1,7 @@
 //! Lets one approval cover a conversation: ten follow-ups within an hour, each in a guarded turn.
 //! Spec: §11 "Guarded turns"
 //!
-//! This only adds a wake. The access rules and the judge have already admitted each follow-up.
+//! The access rules and the judge still admit each follow-up.
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
@@ -18,11 +18,12 @@ use crate::store::inbox::{self, InboxRow};
 use crate::store::{sent, sessions};
 use crate::turn::ctx::TurnContext;
 
-/// Allows the follow-ups of a request that waits for approval, if it can have any. Returns whether it can.
+/// Records whether the approval of a waiting request covers follow-ups. Returns whether the request can have any.
 pub(crate) fn allow(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     request: &Ulid,
+    are_allowed: bool,
 ) -> Result<bool, StoreError> {
     let waiting = exchanges::list(engine, cx)?
         .into_iter()
@@ -37,7 +38,7 @@ pub(crate) fn allow(
         person: exchange.peer.person,
         device: exchange.peer.device,
         agent,
-        remaining: FOLLOW_UPS,
+        remaining: if are_allowed { FOLLOW_UPS } else { 0 },
         at: cx.wall(),
     };
     follow_ups::put(cx.tx, &row).map(|()| true)

@@ -42,9 +42,14 @@ pub(super) fn end(
     let mut result = EndedFollowUps::default();
     for row in rows {
         let denied =
-            if params.id.is_some() { follow_ups::unseen_items(cx.tx, &row)? } else { Vec::new() };
+            if params.id.is_some() { follow_ups::open_items(cx.tx, &row)? } else { Vec::new() };
         for item in denied {
+            // The caller denies a first question that waits again, because the guard has stopped a call for it.
+            if item.id == row.request && guard::denied_call(cx.tx, &item.id)?.is_some() {
+                continue;
+            }
             inbox::revoke_approval(cx.tx, &item.id)?;
+            guard::set_denied_call(cx.tx, &item.id, None)?;
             guard::set_declined(cx.tx, &item.id)?;
             inbox::set_stage(cx.tx, item.seq, Stage::Read, Some(item.arrived_at))?;
             tell_sender_of_failure(engine, cx, &item, DECLINED)?;

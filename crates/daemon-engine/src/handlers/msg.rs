@@ -119,8 +119,9 @@ pub(super) fn send(
     // lost.
     relation.check_open()?;
     // As a new request, a guarded turn's answer could wait for the asker's approval or be refused.
-    if is_guarded && params.reply_to.is_none() && matches!(relation, MessageTaskRelation::Nothing) {
-        params.reply_to = reply_target::request_being_answered(cx, session, address)?;
+    // The reply to it would also count as awaited, which after `--act` would skip the guard.
+    if params.reply_to.is_none() && matches!(relation, MessageTaskRelation::Nothing) {
+        params.reply_to = reply_target::request_being_answered(cx, session, address, is_guarded)?;
         answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     }
     if let Some(sent) =

@@ -133,7 +133,10 @@ pub(super) fn answer(
         judging::redact_request(cx.tx, &id)?;
     }
 
-    let has_follow_ups = params.follow_ups && crate::agents::follow_ups::allow(engine, cx, &id)?;
+    let has_follow_ups = match params.follow_ups {
+        Some(are_allowed) => crate::agents::follow_ups::allow(engine, cx, &id, are_allowed)?,
+        None => false,
+    };
     let answer_result = answers::apply_answer(engine, cx, &id, answer, all, approval_kind, fresh);
     // A refusal undoes no writes.
     if has_follow_ups && !answer_result.as_ref().is_ok_and(|result| result.undelivered.is_empty()) {

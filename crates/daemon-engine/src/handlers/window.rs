@@ -249,7 +249,7 @@ fn apply_choice(
         answer,
         all: false,
     });
-    params.follow_ups = choice == FormChoice::FollowUps;
+    params.follow_ups = (answer == Answer::Once).then_some(choice == FormChoice::FollowUps);
     if let HandlerResponse::Now(answered) = request::answer(engine, cx, call, params)?
         && let Some(code) = answered.undelivered.get(&id)
     {

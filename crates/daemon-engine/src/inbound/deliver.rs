@@ -271,7 +271,7 @@ pub(super) fn admit_new<'turn>(
     mail: &IncomingMail<'_>,
 ) -> AccessResult<Permit<'turn, AdmittedMail>, ArrivalDenial> {
     let reply = match engine.own_device_and_person() {
-        Some((_, own)) => FreeReply::of(&engine.realm, cx.tx, &own, mail, cx.wall())?,
+        Some((_, own)) => FreeReply::of(engine, cx.tx, &own, mail, cx.wall())?,
         None => None,
     };
     let decision = admit(engine, cx, mail, ArrivalBasis::New(reply.as_ref()))?;

@@ -9,6 +9,7 @@ use messaging_ipc::exchange::FOLLOW_UP_MS;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
+use super::exchanges::UNANSWERED;
 use super::guard_rule::ItemApproval::ToAnswer;
 use super::inbox::{self, InboxRow};
 use super::sessions::SessionId;
@@ -114,29 +115,37 @@ pub(crate) fn add_item(
     .map(drop)
 }
 
-/// Lists a conversation's allowed messages that its agent has not seen.
-pub(crate) fn unseen_items(
+/// Whether an item has ever belonged to an allowed conversation, also one that has ended.
+pub(crate) fn was_in_conversation(view: &StoreReader<'_>, item: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND conversation IS NOT NULL";
+    Ok(view.row(sql, params![item.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Lists a conversation's allowed messages that its agent has not seen or not answered.
+pub(crate) fn open_items(
     view: &StoreReader<'_>,
     row: &AllowedConversationRow,
 ) -> Result<Vec<InboxRow>, StoreError> {
     let sql = format!(
-        "SELECT {} FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed AND approved AND ?2 IN (id, conversation)",
+        "SELECT {} FROM inbox WHERE session_id = ?1 AND approved AND ?2 IN (id, conversation)
+         AND (stage = 'delivered' AND NOT pointed OR {UNANSWERED})",
         inbox::COLUMNS
     );
     view.rows(&sql, params![row.session.0, row.request.as_str()], inbox::read)
 }
 
-/// Ends the selected approvals. Their follow-ups that no agent has seen become requests again.
+/// Ends the selected approvals. Their open follow-ups become requests again.
 pub(crate) fn end(
     tx: &mut StoreTx<'_>,
     selects: impl Fn(&AllowedConversationRow) -> bool,
 ) -> Result<(), StoreError> {
     for row in all(tx)?.into_iter().filter(selects) {
-        for item in unseen_items(tx, &row)? {
+        for item in open_items(tx, &row)? {
             if covering(tx, &item.id)?.is_some() {
                 inbox::revoke_approval(tx, &item.id)?;
             }
         }
+        add_item(tx, &row.request, &row.request)?;
         tx.execute(
             "DELETE FROM allowed_conversations WHERE request = ?1",
             params![row.request.as_str()],

@@ -2,7 +2,7 @@
 //! Spec: §11 "Guarded turns"
 
 use messaging_core::consent::ConsentClass;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{Address, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::latest::{GuardExemption, GuardedSender};
 use messaging_ipc::shapes::Approved;
@@ -144,6 +144,32 @@ pub(crate) fn latest_shown(
     );
     let guest = sender.guest.as_ref().map(|name| name.as_str());
     view.row(&sql, params![now.as_i64(), session.0, sender.person.as_str(), guest], inbox::read)
+}
+
+/// Lists the messages from an address that a session has seen and not answered, newest first: its guarded questions, or else those that it is to carry out.
+pub(crate) fn unanswered_from(
+    view: &StoreReader<'_>,
+    session: SessionId,
+    from: &Address,
+    is_guarded: bool,
+    now: Ms,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let filter = if is_guarded {
+        format!("INDEXED BY inbox_asks WHERE {IS_GUARDED} AND require_reply IS NOT NULL")
+    } else {
+        format!("INDEXED BY inbox_act WHERE approved = {ToAct}")
+    };
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox {filter} AND session_id = ?1
+           AND from_person = ?2 AND from_agent = ?3 AND exp > ?4 AND task_id IS NULL AND NOT reported
+           AND (stage <> 'delivered' OR pointed) AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.reply_to = inbox.id AND NOT automatic)
+         ORDER BY seq DESC"
+    );
+    view.rows(
+        &sql,
+        params![session.0, from.person.as_str(), from.session.as_str(), now.as_i64()],
+        inbox::read,
+    )
 }
 
 /// Returns the call that the guard last denied for an item, until the person answers.

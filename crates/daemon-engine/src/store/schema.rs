@@ -287,6 +287,7 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         ),
         MigrationStep::Column { table: "inbox", name: "conversation", decl: "TEXT" },
         MigrationStep::Column { table: "sent", name: "outcome_unread", decl: "INTEGER NOT NULL DEFAULT 0" },
+        MigrationStep::Create("CREATE INDEX IF NOT EXISTS inbox_act ON inbox(session_id, exp) WHERE approved = 2"),
         MigrationStep::Create("CREATE INDEX IF NOT EXISTS inbox_task ON inbox(task_id) WHERE task_id IS NOT NULL"),
         MigrationStep::Create("CREATE INDEX IF NOT EXISTS inbox_reply ON inbox(reply_to) WHERE reply_to IS NOT NULL"),
         MigrationStep::Create("CREATE INDEX IF NOT EXISTS sent_reply ON sent(reply_to) WHERE reply_to IS NOT NULL"),

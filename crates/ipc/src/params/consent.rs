@@ -126,9 +126,10 @@ crate::latest::grown_params! {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub redacted: bool,
         /// With `once` or `always`, also lets ten follow-ups within an hour wake the agent, each under the guard. It is ignored
-        /// unless the exchange has `offersFollowUps`, and excludes `all` and `fresh`.
-        #[serde(default, rename = "followUps", skip_serializing_if = "std::ops::Not::not")]
-        pub follow_ups: bool,
+        /// unless the exchange has `offersFollowUps`, and excludes `all` and `fresh`. With either value, a follow-up that
+        /// the approval does not cover is held.
+        #[serde(default, rename = "followUps", skip_serializing_if = "Option::is_none")]
+        pub follow_ups: Option<bool>,
     }
 }
 
@@ -144,7 +145,7 @@ impl Params for answer_request::AnswerRequest {
             return Err("redacted");
         }
         let allows = matches!(self.answer, Answer::Once | Answer::Always);
-        if self.follow_ups && (self.all || self.fresh.is_some() || !allows) {
+        if self.follow_ups.is_some() && (self.all || self.fresh.is_some() || !allows) {
             return Err("followUps");
         }
         if self.act && !allows_one { Err("act") } else { Ok(()) }

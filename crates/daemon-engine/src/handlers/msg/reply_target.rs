@@ -4,11 +4,11 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
 use messaging_ipc::latest::GuardedSender;
-use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::handlers::invalid_field_error;
 use crate::realm::EnvelopeRecipient;
+use crate::store::inbox::InboxRow;
 use crate::store::sessions::SessionRow;
 use crate::store::{guard, inbox, sent};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -81,15 +81,31 @@ impl RepliedToMessage {
     }
 }
 
-/// Returns the guarded request from `address` that the session has most recently seen.
+/// Returns the request from `address` that a message without `replyTo` answers. Outside a guarded turn, that is only one allowed with `--act`.
+///
+/// Errors: `invalid_request` if it could answer several questions.
 pub(super) fn request_being_answered(
     cx: &TurnContext<'_, '_>,
     session: &SessionRow,
     address: &Address,
-) -> Result<Option<Ulid>, StoreError> {
-    let sender = GuardedSender::new(address.person.clone(), Some(address.session.clone()));
-    let request = guard::latest_shown(cx.tx, session.id, &sender, cx.wall())?;
-    Ok(request
-        .filter(|item| address.label.as_ref().is_none_or(|label| *label == item.from_label))
-        .map(|item| item.id))
+    is_guarded: bool,
+) -> CallResult<Option<Ulid>> {
+    let is_from_device =
+        |item: &InboxRow| address.label.as_ref().is_none_or(|label| *label == item.from_label);
+    let mut requests = guard::unanswered_from(cx.tx, session.id, address, is_guarded, cx.wall())?;
+    requests.retain(is_from_device);
+    if requests.iter().filter(|item| item.require_reply.is_some()).count() > 1 {
+        return Err(invalid_field_error(
+            "replyTo",
+            "several questions from this address are open; give the id of the one that you answer",
+        ));
+    }
+
+    if requests.is_empty() && is_guarded {
+        let sender = GuardedSender::new(address.person.clone(), Some(address.session.clone()));
+        requests.extend(
+            guard::latest_shown(cx.tx, session.id, &sender, cx.wall())?.filter(is_from_device),
+        );
+    }
+    Ok(requests.first().map(|item| item.id))
 }

@@ -83,6 +83,10 @@ impl Conversation {
         mail.is_some_and(|mail| mail["mayWake"] == true)
     }
 
+    fn is_readable(&mut self, id: &str) -> bool {
+        self.town.bench.ask(&self.town.bob, "item.read", json!({"id": id})).is_ok()
+    }
+
     fn is_request(&mut self, id: &str) -> bool {
         self.town
             .bench
@@ -106,15 +110,22 @@ fn one_approval_covers_ten_guarded_follow_ups_also_after_act_and_a_restart() {
         }
 
         let eleventh = conversation.follow_up();
-        assert!(!conversation.wakes(&eleventh) && conversation.is_request(&eleventh));
+        assert!(
+            !conversation.wakes(&eleventh)
+                && conversation.is_request(&eleventh)
+                && !conversation.is_readable(&eleventh)
+        );
     }
 }
 
 #[test]
 fn an_approval_covers_follow_ups_only_if_it_says_so() {
-    let mut conversation = Conversation::allowed_with(json!({}));
-    let id = conversation.follow_up();
-    assert!(!conversation.wakes(&id) && conversation.is_request(&id));
+    for (approval, is_delivered) in [(json!({}), true), (json!({"followUps": false}), false)] {
+        let mut conversation = Conversation::allowed_with(approval);
+        let id = conversation.follow_up();
+        assert!(!conversation.wakes(&id) && conversation.is_request(&id));
+        assert_eq!(conversation.is_readable(&id), is_delivered);
+    }
 }
 
 #[test]
@@ -185,7 +196,10 @@ fn each_ending_stops_later_follow_ups_and_those_that_the_agent_has_not_seen() {
 
         let later = conversation.follow_up();
         assert!(!conversation.wakes(&unseen) && !conversation.wakes(&later), "ending {number}");
-        assert!(conversation.is_request(&later), "ending {number}");
+        assert!(
+            conversation.is_request(&later) && !conversation.is_readable(&later),
+            "ending {number}"
+        );
     }
 }
 
@@ -270,4 +284,52 @@ fn the_next_window_is_woken_for_an_unanswered_question_but_never_repeats_an_inst
             request
         );
     }
+}
+
+#[test]
+fn an_ended_conversation_does_not_wake_the_next_window() {
+    for is_denied in [false, true] {
+        let mut conversation = Conversation::new();
+        let id = conversation.follow_up();
+        assert!(conversation.is_readable(&id));
+        if is_denied {
+            conversation.call_as_agent("followUps.end", json!({"id": conversation.request}));
+        }
+        conversation.call_as_agent("session.unregister", json!({}));
+
+        conversation.town.bob = conversation.town.bench.session(1, "web", json!({"hooks": true}));
+        assert!(!conversation.wakes(&id));
+        assert_eq!(conversation.is_request(&id), !is_denied);
+    }
+}
+
+#[test]
+fn a_report_without_reply_to_after_act_opens_no_unguarded_turn() {
+    let mut conversation = Conversation::new();
+    let town = &mut conversation.town;
+    let id = town.send_as(&town.alice.clone(), question(None));
+    town.bench
+        .call(1, TERMINAL, "request.answer", json!({"id": id, "answer": "once", "act": true}))
+        .unwrap();
+    town.bench.ask(&town.bob, "item.read", json!({"id": id})).unwrap();
+    conversation.answer =
+        town.send_as(&town.bob.clone(), json!({"to": "alice/api", "parts": [{"text": "Done"}]}));
+
+    let later = conversation.follow_up();
+    assert!(!conversation.wakes(&later));
+}
+
+#[test]
+fn an_answer_without_reply_to_goes_only_to_the_one_open_question() {
+    let mut conversation = Conversation::new();
+    let [first, second] = [conversation.follow_up(), conversation.follow_up()];
+    assert!(conversation.is_readable(&first) && conversation.is_readable(&second));
+    let answer = json!({"to": "alice/api", "parts": [{"text": "Yes"}], "guarded": true});
+    assert!(
+        conversation.town.bench.ask(&conversation.town.bob, "msg.send", answer.clone()).is_err()
+    );
+
+    conversation.answer(&second);
+    conversation.town.send_as(&conversation.town.bob.clone(), answer);
+    assert_eq!(conversation.town.stage(&first), "replied");
 }

@@ -141,4 +141,5 @@ fn io_error(home: &Path, operation: &str, cause: io::Error) -> CliError {
 
 const NAME: &str = "config.json";
 /// The keys that identify a home's team.
-const TEAM_KEYS: [&str; 6] = ["relay", "relayKey", "person", "label", "teamId", "realm"];
+const TEAM_KEYS: [&str; 7] =
+    ["relay", "relayKey", "relayRoute", "person", "label", "teamId", "realm"];

@@ -161,6 +161,16 @@ pub(crate) const fn explain_relay_failure(
             "the server at the relay's address has another key than the pinned one",
             "ask the relay's host for its address and key over a channel that you trust, then run `messaging team relay URL --key PIN`. If nothing was changed, do not trust this network.",
         ),
+        Cause::RendezvousUnreachable => (
+            "rendezvous_unreachable",
+            "the team's rendezvous server cannot be reached",
+            "check this device's internet connection, and that it can open the server's address and trusts its certificate.",
+        ),
+        Cause::HostSilent => (
+            "host_silent",
+            "the computer that hosts the team's relay does not answer",
+            "wait until that computer is awake and online. If it is, ask its owner to run `messaging doctor`.",
+        ),
         Cause::OtherDirectory => (
             "directory_replaced",
             "a new key directory has replaced the one that this home joined",

@@ -14,6 +14,7 @@ use messaging_daemon_engine::SupervisedService;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_runtime::log::JsonLogger;
+use messaging_runtime::network::NetworkVariables;
 use messaging_runtime::{exit_with_parent, program};
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
@@ -216,6 +217,10 @@ fn start(server: &ChildServerKind, arguments: &[OsString], home: &Path) -> std::
         if variable.as_encoded_bytes().starts_with(b"MESSAGING_RELAY_") {
             command.env_remove(variable);
         }
+    }
+    if matches!(server, ChildServerKind::Relay) {
+        // It reaches its rendezvous server through the daemon's proxy, with the daemon's certificates.
+        command.envs(NetworkVariables::in_effect(home)?.pairs());
     }
     command.args(arguments).env(exit_with_parent::VARIABLE, std::process::id().to_string());
     let is_page = matches!(server, ChildServerKind::Service(SupervisedService::Page));

@@ -8,6 +8,7 @@ use std::io;
 use messaging_core::code::Failure;
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl};
 use messaging_core::peer_text::one_line;
+use messaging_daemon_engine::config::RelayAccess;
 use messaging_daemon_engine::config::{self, CONFIG_BYTES, ConfigFileError, DaemonConfig};
 use messaging_daemon_engine::events::ConfigKey;
 use messaging_directory_client::DirectoryPins;
@@ -34,12 +35,13 @@ pub(crate) fn load(home: &DaemonHome) -> Result<(DaemonConfig, Vec<ConfigKey>), 
 pub(crate) fn save_membership(
     home: &DaemonHome,
     relay: &RelayUrl,
-    relay_key: Option<Hash>,
+    relay_access: &RelayAccess,
     person: &PersonId,
     label: &Label,
 ) -> Result<(), DaemonStartError> {
-    let members = DaemonConfig::with_membership(&read(home)?, relay, person, label);
-    write(home, &DaemonConfig::with_relay_key(members, relay_key))
+    let mut members = DaemonConfig::with_membership(&read(home)?, relay, person, label);
+    relay_access.write_into(&mut members);
+    write(home, &members)
 }
 
 /// Saves the person's name and the device label for a personal team, keeping the file's other
@@ -133,7 +135,7 @@ mod tests {
         save_membership(
             home,
             &RelayUrl::parse("wss://relay.example/v1/connect").unwrap(),
-            None,
+            &RelayAccess::default(),
             &PersonId::parse("alice").unwrap(),
             &Label::parse("laptop").unwrap(),
         )

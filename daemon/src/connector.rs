@@ -1,14 +1,17 @@
-//! Outgoing connections: direct or through a proxy, and the certificates that verify them.
+//! Outgoing connections: direct, through a proxy or by a route, and the certificates that verify them.
 //!
 //! Spec: §7 "TLS"; decision 0024
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use messaging_core::route::ROUTED_HOST_SUFFIX;
 use messaging_daemon_engine::RelayLinkError;
+use messaging_daemon_engine::config::RelayAccess;
 use messaging_egress::{ProxySettings, ProxyTunnelError, TlsTrustStore};
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_runtime::network::NetworkVariables;
+use messaging_tunnel::{MemberTunnel, TunnelError, TunnelTarget};
 use tokio::net::TcpStream;
 
 /// The proxy and certificate settings for outgoing connections.
@@ -18,6 +21,9 @@ pub(crate) struct OutboundConnector {
     pub(crate) trust: TlsTrustStore,
     /// The home, which may host a relay.
     pub(crate) home: Option<PathBuf>,
+    pub(crate) tunnel: MemberTunnel,
+    /// The only way by which to connect, unless this home hosts the relay.
+    pub(crate) route: Option<TunnelTarget>,
 }
 
 impl OutboundConnector {
@@ -31,7 +37,21 @@ impl OutboundConnector {
             proxies: ProxySettings::read(|name| variables.get(name)),
             trust: TlsTrustStore::of(file, folder),
             home: Some(home.to_owned()),
+            tunnel: MemberTunnel::new(variables),
+            route: None,
         })
+    }
+
+    /// Returns the connector for a relay, which may have a route.
+    pub(crate) fn for_relay(&self, access: &RelayAccess) -> Self {
+        let route =
+            access.route.clone().zip(access.key).map(|(route, pin)| TunnelTarget { route, pin });
+        Self { route, ..self.clone() }
+    }
+
+    /// Makes this connector's route the only one that the tunnel follows.
+    pub(crate) async fn select_route(&self) {
+        self.tunnel.select(self.route.as_ref()).await;
     }
 
     /// Opens a TCP connection to `host`, a name or an address without brackets. The caller must
@@ -43,10 +63,24 @@ impl OutboundConnector {
         secure: bool,
     ) -> Result<TcpStream, RelayLinkError> {
         // A host connects to its own listener, because many cannot reach their public address.
-        let hosting =
-            if secure { self.home.as_deref().and_then(HostedRelayConfig::read) } else { None };
-        if let Some(listener) = hosting.and_then(|hosting| hosting.shortcut(host, port)) {
+        if secure
+            && let Some(home) = &self.home
+            && let Some(listener) =
+                HostedRelayConfig::read(home).and_then(|hosting| hosting.shortcut(home, host, port))
+        {
             return messaging_egress::race(&[listener]).await.map_err(|_| RelayLinkError::Refused);
+        }
+
+        if let Some(target) = &self.route {
+            return self.tunnel.connect(target).await.map_err(|error| match error {
+                TunnelError::RendezvousUnreachable => RelayLinkError::RendezvousUnreachable,
+                TunnelError::HostSilent => RelayLinkError::HostSilent,
+                TunnelError::WrongPin => RelayLinkError::OtherKey,
+                TunnelError::ChildFailed => RelayLinkError::TunnelFailed,
+            });
+        }
+        if host.trim_end_matches('.').ends_with(ROUTED_HOST_SUFFIX) {
+            return Err(RelayLinkError::NoRoute);
         }
 
         // Plaintext never leaves this device, so it never uses a proxy.

@@ -246,12 +246,12 @@ impl DaemonEngineThread {
             });
             let is_changed = previous_access
                 != now.map(|(url, realm, key)| (url, realm, key.machine(), is_connected));
-            let relay_key = self.engine.machine().relay_key();
-            let is_changed =
-                is_changed || lent.as_ref().is_some_and(|access| access.relay_key != relay_key);
+            let relay_access = self.engine.machine().relay_access();
+            let is_changed = is_changed
+                || lent.as_ref().is_some_and(|access| access.relay_access != *relay_access);
             if is_changed {
                 *lent = now.map(|(url, realm, key)| RelayFileCredentials {
-                    relay_key,
+                    relay_access: relay_access.clone(),
                     url: url.clone(),
                     realm: *realm,
                     key: key.clone(),
@@ -294,9 +294,9 @@ impl DaemonEngineThread {
                     lines.close_after_queued();
                 }
             }
-            DaemonEffect::Dial { link, url, relay_key, max_frame } => {
+            DaemonEffect::Dial { link, url, relay_access, max_frame } => {
                 let url = url.as_str().to_owned();
-                self.to_link(LinkCommand::Dial { link, url, relay_key, max_frame });
+                self.to_link(LinkCommand::Dial { link, url, relay_access, max_frame });
             }
             DaemonEffect::LinkSend { link, text } => self.to_link(LinkCommand::Send { link, text }),
             DaemonEffect::LinkClose { link } => self.to_link(LinkCommand::Close { link }),
@@ -315,9 +315,10 @@ impl DaemonEngineThread {
                 let ok = keys::erase_pairing(&self.home).is_ok();
                 own.push_back(DaemonInput::Saved { token, ok });
             }
-            DaemonEffect::SaveConfig { token, relay, relay_key, person, label } => {
+            DaemonEffect::SaveConfig { token, relay, relay_access, person, label } => {
                 let ok =
-                    config::save_membership(&self.home, &relay, relay_key, &person, &label).is_ok();
+                    config::save_membership(&self.home, &relay, &relay_access, &person, &label)
+                        .is_ok();
                 own.push_back(DaemonInput::Saved { token, ok });
             }
             DaemonEffect::SaveNames { token, person, label } => {

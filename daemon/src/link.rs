@@ -16,6 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use messaging_core::ids::Hash;
+use messaging_core::route::RoutePath;
+use messaging_daemon_engine::config::RelayAccess;
 use messaging_daemon_engine::{DaemonInput, LinkId, RelayLinkError};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc};
@@ -32,7 +34,7 @@ use dial::dial;
 #[derive(Debug)]
 pub(crate) enum LinkCommand {
     /// Close the current link and connect to `url`.
-    Dial { link: LinkId, url: String, relay_key: Option<Hash>, max_frame: usize },
+    Dial { link: LinkId, url: String, relay_access: RelayAccess, max_frame: usize },
     /// Send one text message on `link`, if it is the current link.
     Send { link: LinkId, text: String },
     /// Close `link`.
@@ -53,15 +55,30 @@ pub(crate) async fn serve(
             None => commands.recv().await.ok_or(ChannelClosedError)?,
         };
         // Ignore a send or close for a link that is no longer open.
-        let LinkCommand::Dial { link, url, relay_key, max_frame } = command else { continue };
+        let LinkCommand::Dial { link, url, relay_access, max_frame } = command else { continue };
+        let connector = connector.for_relay(&relay_access);
+        connector.select_route().await;
         match (LinkConnection { link, commands: &mut commands, inbox: &inbox })
-            .run(&url, relay_key, max_frame, &connector)
+            .run(&url, relay_access.key, max_frame, &connector)
             .await?
         {
             LinkEndReason::Down { close, why } => {
                 inbox.put(DaemonInput::LinkDown { link, close, why }).await?
             }
             LinkEndReason::Replaced(dial) => next_command = Some(dial),
+        }
+    }
+}
+
+/// Tells the engine each change of the path by which a route leads to the relay.
+pub(crate) async fn report_route_paths(
+    mut paths: tokio::sync::watch::Receiver<Option<RoutePath>>,
+    inbox: EngineInbox,
+) {
+    while paths.changed().await.is_ok() {
+        let path = paths.borrow_and_update().clone();
+        if inbox.put(DaemonInput::RoutePathChanged(path)).await.is_err() {
+            return;
         }
     }
 }

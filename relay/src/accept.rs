@@ -27,6 +27,7 @@ use crate::http::{self, RelayHttpResponse, RelayHttpRoute};
 use crate::inbox::EngineJobSender;
 use crate::metrics::{HttpServerCounters, MetricsSources};
 use crate::preauth::{PreAuthLimitError, PreAuthLimiter, PreAuthPermit};
+use crate::route::ROUTED_PEER;
 use crate::stats_snapshot::RelayStatsCollector;
 use crate::throttle::LogThrottle;
 use crate::websocket::{SharedSocket, WebSocket};
@@ -161,8 +162,8 @@ impl RelayHttpState {
                 http::empty_response(StatusCode::SERVICE_UNAVAILABLE)
             }
             RelayHttpRoute::Connect(handshake) => {
-                let address =
-                    ClientAddress::from_forwarded_chain(peer, request.headers(), &self.trusted);
+                let trusted = if peer == ROUTED_PEER { &[] } else { &self.trusted[..] };
+                let address = ClientAddress::from_forwarded_chain(peer, request.headers(), trusted);
                 let Some(pre_auth_slot) = self.acquire_pre_auth_slot(address) else {
                     return http::empty_response(StatusCode::SERVICE_UNAVAILABLE);
                 };

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use clap::Args;
 use messaging_core::ids::MachineId;
+use messaging_core::route::Rendezvous;
 use messaging_core::{input, limits, url};
 use messaging_egress::IpRange;
 use messaging_postgres::{PostgresConfig, ShardName};
@@ -45,6 +46,8 @@ pub struct RelayServerConfig {
     pub tls: Option<TlsFiles>,
     /// Whether the relay generates the TLS files itself.
     pub is_self_signed: bool,
+    /// The servers through which members reach a relay without a public address.
+    pub rendezvous: Option<Rendezvous>,
     /// The devices that may create a team.
     pub genesis: GenesisPolicy,
     /// The proxies whose `X-Forwarded-For` is trusted.
@@ -223,6 +226,7 @@ impl RelayServerConfig {
             relay_id: None,
             tls: None,
             is_self_signed: false,
+            rendezvous: None,
             genesis: deny_all_founders(),
             trusted_proxies: Vec::new(),
             preauth_connections: PREAUTH_CONNECTIONS,
@@ -238,7 +242,8 @@ impl RelayServerConfig {
     /// Validates the flags and builds the configuration.
     ///
     /// Errors: the first rule that the flags break.
-    pub(crate) fn of(flags: RelayServerFlags) -> Result<Self, RelayConfigError> {
+    pub(crate) fn of(mut flags: RelayServerFlags) -> Result<Self, RelayConfigError> {
+        flags.tls_self_signed |= flags.rendezvous.is_some();
         let tls = match (flags.tls_cert, flags.tls_key) {
             (Some(cert), key) => Some(TlsFiles { key: key.unwrap_or_else(|| cert.clone()), cert }),
             (None, Some(_)) => return Err(RelayConfigError("--tls-key needs --tls-cert")),
@@ -251,7 +256,7 @@ impl RelayServerConfig {
         let postgres = flags.postgres.database(&flags.db)?;
         if postgres.is_some() && flags.tls_self_signed {
             return Err(RelayConfigError(
-                "--tls-self-signed needs a database file; give every relay of a shard the same --tls-cert",
+                "--tls-self-signed needs a database file, as does --rendezvous; give every relay of a shard the same --tls-cert",
             ));
         }
         if postgres.is_none() && flags.postgres.shard.is_some() {
@@ -270,6 +275,7 @@ impl RelayServerConfig {
             auditors: FlagValueList::all(flags.directory.auditors.clone()),
             tls,
             is_self_signed: flags.tls_self_signed,
+            rendezvous: flags.rendezvous,
             listen: flags.listen,
             directory: flags.directory.settings(storage_location)?,
             relay_id: flags.relay_id,
@@ -295,8 +301,20 @@ impl RelayServerConfig {
             timings: ConnectionTimeouts::default(),
         };
 
-        config.origin(config.listen.port)?;
+        if config.rendezvous.is_none() {
+            config.origin(config.listen.port)?;
+        } else if config.directory.is_some() {
+            return Err(RelayConfigError(
+                "--rendezvous serves teams; a key directory needs a public address",
+            ));
+        }
         Ok(config)
+    }
+
+    /// Returns the pin of the key that the relay has made for itself.
+    pub(crate) fn own_pin(&self) -> Option<messaging_core::ids::Hash> {
+        let files = self.tls.as_ref().filter(|_| self.is_self_signed)?;
+        messaging_egress::pin_of_pem(&std::fs::read(&files.cert).ok()?)
     }
 
     /// Returns the relay's origin when it listens on `port`. Errors: none is set, and the address
@@ -419,6 +437,15 @@ pub(crate) struct RelayServerFlags {
     /// Terminate TLS with a key that is kept beside the database, and print its pin for `messaging team relay --key`
     #[arg(long, env = "MESSAGING_RELAY_TLS_SELF_SIGNED", conflicts_with = "tls_cert", value_parser = TrimmingValueParser(clap::builder::BoolishValueParser::new()))]
     tls_self_signed: bool,
+
+    /// Let members connect from any network through these iroh relay servers, and print the line that they run; implies --tls-self-signed [default: off]
+    #[arg(
+        long,
+        value_name = "n0|URL[,URL]",
+        env = "MESSAGING_RELAY_RENDEZVOUS",
+        conflicts_with = "tls_cert"
+    )]
+    rendezvous: Option<Rendezvous>,
 
     /// Allow these devices to create teams: device ids, `any` or `none`; repeatable [default: none]
     #[arg(

@@ -38,6 +38,7 @@ mod metrics;
 mod preauth;
 mod program;
 mod progress;
+mod route;
 mod serve;
 mod standby;
 mod start;

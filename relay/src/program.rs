@@ -65,12 +65,15 @@ async fn run(config: RelayServerConfig, log: JsonLogger) -> ExitCode {
         Ok(relay) => relay,
         Err(error) => return report_start_error(&log, &config, error),
     };
-    if config.is_self_signed
-        && let Some(files) = config.tls.as_ref()
-        && let Some(pin) =
-            messaging_egress::pin_of_pem(&std::fs::read(&files.cert).unwrap_or_default())
-    {
+    if let Some(pin) = config.own_pin() {
         let _ = writeln!(std::io::stdout(), "Relay key: {pin}");
+        if let Some(route) = relay.route() {
+            let _ = writeln!(
+                std::io::stdout(),
+                "Members run: messaging team relay {}/v1/connect --key {pin} --route {route}",
+                relay.relay_id()
+            );
+        }
     }
     if let Some((certificate, hangup)) = relay.certificate.clone().zip(hangup) {
         tokio::spawn(certificate.reload_on_signal(hangup, log.clone()));

@@ -13,6 +13,7 @@ use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use messaging_core::route::RelayRoute;
 use messaging_egress::{ClientAddress, SocketLimiter};
 use messaging_runtime::files;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
@@ -28,6 +29,7 @@ use crate::files::{FileObjectStore, SEGMENT_TIME, TransferActiveFlag};
 use crate::health::RelayReadiness;
 use crate::inbox::EngineJobSender;
 use crate::metrics::MetricsListener;
+use crate::route::{self, ROUTED_PEER, RouteListener};
 use crate::standby;
 use crate::start::RelayStartError;
 use crate::tls::{self, ReloadableCertificate};
@@ -50,6 +52,8 @@ struct RelayFrontend {
     log: JsonLogger,
     listener: TcpListener,
     metrics: Option<TcpListener>,
+    /// With a route, `listener` is always on loopback.
+    route: Option<RouteListener>,
     sockets: SocketLimiter,
 }
 
@@ -83,6 +87,8 @@ const OTHER_FILES: u64 = 64;
 /// to close. Together they stay below the 10 s allowed for a stop.
 const LAST_COMMIT: Duration = Duration::from_secs(5);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
+/// The pause between tries to listen on an address that this computer lacks.
+const LISTEN_RETRY: Duration = Duration::from_secs(10);
 /// The listen backlog.
 const BACKLOG: u32 = 1024;
 
@@ -93,9 +99,10 @@ impl RelayServer {
     /// Must be called inside a tokio runtime with time and IO enabled. Errors: see [`RelayStartError`];
     /// nothing keeps running.
     pub async fn start(
-        config: RelayServerConfig,
+        mut config: RelayServerConfig,
         log: JsonLogger,
     ) -> Result<Self, RelayStartError> {
+        let route = route::prepare(&mut config)?;
         if config.is_self_signed
             && let Some(files) = config.tls.as_ref()
         {
@@ -106,12 +113,17 @@ impl RelayServer {
         let certificate = config.tls.as_ref().map(ReloadableCertificate::load).transpose();
         let certificate = certificate.map_err(RelayStartError::Tls)?.map(Arc::new);
 
-        let (socket, address) = bind(&config.listen).await?;
+        let (socket, address) = if has_optional_address(&config) {
+            bind(&ListenAddress { host: "127.0.0.1".to_owned(), port: 0 }).await?
+        } else {
+            bind(&config.listen).await?
+        };
+        let port = if has_optional_address(&config) { config.listen.port } else { address.port() };
         let metrics_socket = match &config.metrics {
             Some(listen) => Some(bind(listen).await.map_err(RelayStartError::into_metrics_error)?),
             None => None,
         };
-        let relay_id = config.origin(address.port()).map_err(|_| RelayStartError::NoRelayId)?;
+        let relay_id = config.origin(port).map_err(|_| RelayStartError::NoRelayId)?;
 
         FileObjectStore::open(&config.files.store).map_err(RelayStartError::Files)?;
         let started_engine = match standby::try_start_engine(&config, &relay_id, &log).await {
@@ -119,10 +131,20 @@ impl RelayServer {
             started => Some(started?),
         };
 
+        let route = match route.zip(config.own_pin()) {
+            Some((route, pin)) => Some(
+                RouteListener::start(&config, route, &pin, address, log.clone())
+                    .await
+                    .map_err(|error| RelayStartError::Endpoint(error.kind()))?,
+            ),
+            None => None,
+        };
+
         let open_file_limit = files::allow(descriptors_needed(&config));
         let metrics_address = metrics_socket.as_ref().map(|(_, address)| *address);
         let frontend = RelayFrontend {
             listener: listen_on(socket)?,
+            route,
             metrics: metrics_socket
                 .map(|(socket, _)| listen_on(socket))
                 .transpose()
@@ -178,6 +200,11 @@ impl RelayServer {
         self.front.relay_id.as_str()
     }
 
+    /// Returns the route that leads to the relay, if it has one.
+    pub(crate) fn route(&self) -> Option<&RelayRoute> {
+        self.front.route.as_ref().map(|listener| &listener.route)
+    }
+
     /// Serves until `stop` resolves, then shuts down within 10 s: refuses new connections, commits
     /// the accepted frames, closes every connection with 1001, and closes the store.
     ///
@@ -197,18 +224,45 @@ impl RelayServer {
             };
             // Keep accepting during shutdown, so that health checks are still answered.
             let next = tokio::select! {
-                never = accept(&front.listener, &http_state, &front.sockets, certificate.clone()) => match never {},
+                never = front.accept_all(&http_state, certificate.as_ref()) => match never {},
                 never = metrics_server => match never {},
                 never = http_state.files.maintain(erasures) => match never {},
                 next = front.next_term(&http_state, owner, stop.as_mut()) => next?,
             };
-            let Some(next_term) = next else { return Ok(()) };
+            let Some(next_term) = next else { break };
             term = next_term;
         }
+
+        if let Some(route) = front.route {
+            route.host.close().await;
+        }
+        Ok(())
     }
 }
 
 impl RelayFrontend {
+    /// Accepts sockets on every listener, until the term ends.
+    async fn accept_all(
+        &self,
+        http_state: &Arc<RelayHttpState>,
+        certificate: Option<&Arc<ReloadableCertificate>>,
+    ) -> Infallible {
+        let direct = accept(&self.listener, None, http_state, &self.sockets, certificate);
+        let Some(route) = &self.route else { return direct.await };
+
+        let on_network = async {
+            let listener = listen_when_possible(&self.config.listen, &self.log).await;
+            accept(&listener, None, http_state, &self.sockets, certificate).await
+        };
+        // The route has sockets of its own, so that its callers cannot lock this computer's daemon out.
+        let sockets = SocketLimiter::new(socket_limit(&self.config) / 2);
+        tokio::select! {
+            never = direct => never,
+            never = accept(&route.listener, Some(ROUTED_PEER), http_state, &sockets, certificate) => never,
+            never = on_network, if has_optional_address(&self.config) => never,
+        }
+    }
+
     /// Begins a term: an active one if an engine thread was started, otherwise one on standby.
     fn begin_term(&self, started: Option<(EngineThreadHandles, Arc<RelayReadiness>)>) -> LeaseTerm {
         let Self { config, relay_id, log, .. } = self;
@@ -331,16 +385,40 @@ fn listen_on(socket: TcpSocket) -> Result<TcpListener, RelayStartError> {
     socket.listen(BACKLOG).map_err(|error| RelayStartError::Listen(error.kind()))
 }
 
-/// Accepts sockets until the term ends.
+/// Whether the relay has a route and an address on a network, which a laptop loses when it moves.
+fn has_optional_address(config: &RelayServerConfig) -> bool {
+    config.rendezvous.is_some() && !config.listen.is_loopback()
+}
+
+/// Listens on an address as soon as this computer has it.
+async fn listen_when_possible(listen: &ListenAddress, log: &JsonLogger) -> TcpListener {
+    let mut logged = None;
+    loop {
+        match bind(listen).await.and_then(|(socket, _)| listen_on(socket)) {
+            Ok(listener) => return listener,
+            Err(error) if logged.replace(error) != Some(error) => log.write(
+                LogSeverity::Warn,
+                "relay.internal",
+                &[("where", "listen".into()), ("error", error.name().into())],
+            ),
+            Err(_) => {}
+        }
+        tokio::time::sleep(LISTEN_RETRY).await;
+    }
+}
+
+/// Accepts sockets until the term ends. With `peer`, all of them count as coming from that address.
 async fn accept(
     listener: &TcpListener,
+    peer: Option<std::net::IpAddr>,
     http_state: &Arc<RelayHttpState>,
     sockets: &SocketLimiter,
-    certificate: Option<Arc<ReloadableCertificate>>,
+    certificate: Option<&Arc<ReloadableCertificate>>,
 ) -> Infallible {
-    let serve_connection = |stream, peer, permit| {
+    let serve_connection = |stream, actual, permit| {
+        let peer = peer.map_or(actual, |ip| SocketAddr::new(ip, 0));
         let http_state = Arc::clone(http_state);
-        match certificate.clone() {
+        match certificate.cloned() {
             Some(certificate) => serve_tls(stream, peer, http_state, permit, certificate).boxed(),
             None => serve_http(stream, peer, http_state, permit, HttpAccessLevel::Full).boxed(),
         }

@@ -35,6 +35,8 @@ pub enum RelayStartError {
     Thread(ErrorKind),
     /// The TLS certificate or its key cannot be used.
     Tls(TlsError),
+    /// The iroh endpoint's key or status file cannot be used.
+    Endpoint(ErrorKind),
     /// The store for files cannot be used, for this reason.
     Files(&'static str),
     /// No PostgreSQL session could be opened.
@@ -112,6 +114,7 @@ impl RelayStartError {
             Self::Directory(_) => "directory",
             Self::Thread(_) => "thread",
             Self::Tls(_) => "tls",
+            Self::Endpoint(_) => "iroh-key",
             Self::Files(_) => "files",
             Self::Postgres(_) => "postgres",
         }
@@ -121,7 +124,10 @@ impl RelayStartError {
     #[must_use]
     pub fn name(&self) -> String {
         match self {
-            Self::Listen(kind) | Self::Metrics(kind) | Self::Thread(kind) => kind.to_string(),
+            Self::Listen(kind)
+            | Self::Metrics(kind)
+            | Self::Endpoint(kind)
+            | Self::Thread(kind) => kind.to_string(),
             Self::NoRelayId => "missing".to_owned(),
             Self::InUse => "in_use".to_owned(),
             Self::Store(StoreOpenError::Refused(refusal)) => refusal.name().to_owned(),
@@ -189,6 +195,9 @@ impl RelayStartError {
             Self::Thread(_) => "raise this user's thread limit",
             Self::Tls(error) => error.remedy(),
             Self::Files(_) => "check --files",
+            Self::Endpoint(_) => {
+                "check that the folder of --db is writable, or restore the key from a backup; deleting it changes the route"
+            }
             Self::Postgres(error) => error.remedy(),
         }
     }
@@ -205,6 +214,7 @@ impl fmt::Display for RelayStartError {
             Self::Load(error) => write!(f, "cannot read the database: {error}"),
             Self::Witness(error) => error.fmt(f),
             Self::Directory(refused) => refused.fmt(f),
+            Self::Endpoint(kind) => write!(f, "cannot use the file that ends in -iroh.key: {kind}"),
             Self::Thread(kind) => write!(f, "cannot start a thread: {kind}"),
             Self::Tls(error) => error.fmt(f),
             Self::Postgres(error) => error.fmt(f),

@@ -53,6 +53,7 @@ impl SettingName {
             return Ok(key);
         }
         let remedy = match text {
+            "relayRoute" => "run the `messaging team relay` line that the relay's host printed.",
             "relayKey" => "run `messaging team relay URL --key PIN`, which checks the relay first.",
             "relay" => "run `messaging team relay URL`, which checks the relay first.",
             _ => "use another home (--home) for another name, team or directory.",
@@ -113,7 +114,8 @@ mod tests {
     #[test]
     fn every_key_is_editable_unless_it_records_membership() {
         for key in DaemonConfig::KEYS {
-            let is_fixed = ["relay", "relayKey", "person", "label", "deployment"].contains(key)
+            let is_fixed = ["relay", "relayKey", "relayRoute", "person", "label", "deployment"]
+                .contains(key)
                 || key.starts_with("realm.");
             assert_eq!(SettingName::parse_editable(key).is_err(), is_fixed, "{key}");
         }

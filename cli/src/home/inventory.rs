@@ -161,7 +161,13 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["relay", name] => {
             let is_known_name = is_database(name, "relay.db")
                 || matches!(*name, "relay.log" | "relay.db-lock")
-                || matches!(*name, "relay.db-tls.crt" | "relay.db-tls.key");
+                || matches!(
+                    *name,
+                    "relay.db-tls.crt"
+                        | "relay.db-tls.key"
+                        | "relay.db-iroh.key"
+                        | "relay.db-iroh.json"
+                );
             is_known_name
                 && (has_sibling_file("relay.db-lock") || has_sibling_file("relay.db-tls.key"))
         }

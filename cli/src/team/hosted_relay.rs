@@ -146,7 +146,13 @@ impl RelayAddressArgs {
             };
             let listen_address = address::find_bindable_address(&relay, listen, own)?;
             return Ok((
-                HostedRelayConfig { relay, listen: listen_address, founder, funnel },
+                HostedRelayConfig {
+                    relay,
+                    listen: listen_address,
+                    founder,
+                    funnel,
+                    rendezvous: None,
+                },
                 None,
             ));
         }
@@ -161,7 +167,7 @@ impl RelayAddressArgs {
         let planned_route = tailscale
             .plan_route(name, TailscaleRoute::Relay(listen), previous_route.as_ref())
             .await?;
-        Ok((HostedRelayConfig { relay, listen, founder, funnel }, planned_route))
+        Ok((HostedRelayConfig { relay, listen, founder, funnel, rendezvous: None }, planned_route))
     }
 }
 
@@ -271,7 +277,7 @@ async fn connect(link: &DaemonLink<'_>, home: &Path, relay: &RelayUrl) -> Result
     loop {
         tokio::time::sleep(Duration::from_millis(200)).await;
         let fault = match hosted_relay_pin(home) {
-            Some(key) => match relay::set(link, relay.clone(), Some(key)).await {
+            Some(key) => match relay::set(link, relay.clone(), Some(key), None).await {
                 Ok(_) => return Ok(key),
                 Err(fault) => fault,
             },

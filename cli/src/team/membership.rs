@@ -292,7 +292,7 @@ impl InitTeamPlan {
         }
 
         if let Some(relay) = self.new_relay(&state) {
-            relay::set(&link, relay.clone(), self.options.key).await?;
+            relay::set(&link, relay.clone(), self.options.key, None).await?;
         }
         Ok(None)
     }

@@ -3,9 +3,11 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl};
+use messaging_core::route::RelayRoute;
 use messaging_ipc::current::call;
+use messaging_ipc::latest::WithKey;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::{SetRelay, WithKey};
+use messaging_ipc::params::team::SetRelay;
 use messaging_ipc::results::team::RelaySet;
 use messaging_ipc::shapes::RelayState;
 
@@ -33,6 +35,7 @@ pub(crate) async fn set(
     link: &DaemonLink<'_>,
     relay: RelayUrl,
     key: Option<Hash>,
+    route: Option<RelayRoute>,
 ) -> Result<RelaySet, CliError> {
     let params = SetRelay { relay };
     let set = match key {
@@ -40,7 +43,7 @@ pub(crate) async fn set(
         Some(relay_key) => {
             link.call_with_progress::<call::TeamSetPinnedRelay>(
                 CONNECTING,
-                &WithKey { relay_key, params: params.clone() },
+                &WithKey::new(relay_key, route, params.clone()),
             )
             .await
         }

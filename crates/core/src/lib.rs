@@ -95,6 +95,7 @@ pub mod receipt;
 pub mod relay_auth;
 pub mod roster;
 pub mod rotation;
+pub mod route;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod seal;

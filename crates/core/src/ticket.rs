@@ -18,6 +18,7 @@ use crate::ids::{
 use crate::jcs;
 use crate::json;
 use crate::limits::TICKET_CHARS;
+use crate::route::RelayRoute;
 use crate::time::Ms;
 use crate::version::Version;
 
@@ -30,9 +31,7 @@ pub trait TextForm: Serialize + DeserializeOwned {
     ///
     /// Errors: `invalid_request` if the text is longer than [`TICKET_CHARS`].
     fn encode(&self) -> Result<String, Failure> {
-        let canonical = jcs::canonical(&jcs::to_value(self)?)?;
-        let text = format!("{}{}", Self::PREFIX, b64::encode(canonical.as_bytes()));
-        if text.len() > TICKET_CHARS { Err(Failure::invalid("ticket size")) } else { Ok(text) }
+        encode_value(Self::PREFIX, &jcs::to_value(self)?)
     }
 
     /// Decodes a text, ignoring surrounding white space.
@@ -55,6 +54,11 @@ pub trait TextForm: Serialize + DeserializeOwned {
         let value = json::decode(&raw).map_err(|_| Failure::invalid("ticket"))?;
         Ok((value, raw))
     }
+}
+
+fn encode_value(prefix: &str, value: &Value) -> Result<String, Failure> {
+    let text = format!("{prefix}{}", b64::encode(jcs::canonical(value)?.as_bytes()));
+    if text.len() > TICKET_CHARS { Err(Failure::invalid("ticket size")) } else { Ok(text) }
 }
 
 /// The data that an invited person needs to join: the relay, the team and the invite's secret.
@@ -103,10 +107,11 @@ impl TextForm for TeamCard {
     const PREFIX: &'static str = "messaging-team.";
 }
 
-/// A ticket or a team card with its optional `relayKey` field.
+/// A ticket or a team card with its optional `relayKey` and `route` fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
+#[cfg_attr(feature = "schema", schemars(transform = require_relay_or_route))]
 #[non_exhaustive]
 pub struct Pinned<T> {
     /// The other fields.
@@ -116,29 +121,64 @@ pub struct Pinned<T> {
     /// accepts only a certificate with that key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub relay_key: Option<Hash>,
+    /// The way to a relay without a public address. It needs `relayKey`. The text omits `relay` if the route implies it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub route: Option<RelayRoute>,
+}
+
+#[cfg(feature = "schema")]
+fn require_relay_or_route(schema: &mut schemars::Schema) {
+    if let Some(Value::Array(required)) = schema.get_mut("required") {
+        required.retain(|name| name != "relay");
+    }
+    schema.insert(
+        "anyOf".into(),
+        serde_json::json!([{"required": ["relay"]}, {"required": ["route", "relayKey"]}]),
+    );
 }
 
 impl<T> Pinned<T> {
     /// Combines a ticket or card with the relay's pinned key hash, if there is one.
     pub const fn new(inner: T, relay_key: Option<Hash>) -> Self {
-        Self { inner, relay_key }
+        Self { inner, relay_key, route: None }
+    }
+
+    /// Adds the relay's route, if it has one.
+    #[must_use]
+    pub fn with_route(self, route: Option<RelayRoute>) -> Self {
+        Self { route, ..self }
     }
 }
 
 // Implemented by hand, because a derived `flatten` would read `null` as an absent member.
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Pinned<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let raw = Value::deserialize(deserializer)?;
-        let relay_key = raw.get("relayKey").map(json::decode).transpose();
-        let decoded_parts = json::decode(&raw).ok().zip(relay_key.ok());
-        decoded_parts
-            .map(|(inner, key)| Self::new(inner, key))
-            .ok_or_else(|| D::Error::custom("ticket"))
+        read_pinned(Value::deserialize(deserializer)?).ok_or_else(|| D::Error::custom("ticket"))
     }
+}
+
+fn read_pinned<T: DeserializeOwned>(mut raw: Value) -> Option<Pinned<T>> {
+    let relay_key: Option<Hash> = raw.get("relayKey").map(json::decode).transpose().ok()?;
+    let route: Option<RelayRoute> = raw.get("route").map(json::decode).transpose().ok()?;
+    if let Some(route) = &route {
+        relay_key?;
+        raw.as_object_mut()?.entry("relay").or_insert(route.relay_url().ok()?.as_str().into());
+    }
+    Some(Pinned::new(json::decode(&raw).ok()?, relay_key).with_route(route))
 }
 
 impl<T: TextForm> TextForm for Pinned<T> {
     const PREFIX: &'static str = T::PREFIX;
+
+    fn encode(&self) -> Result<String, Failure> {
+        let mut value = jcs::to_value(self)?;
+        // A version without routes then refuses the text, and does not try to resolve the name.
+        if let (Some(route), Some(members)) = (&self.route, value.as_object_mut()) {
+            let implied = route.relay_url()?;
+            members.retain(|name, value| name != "relay" || *value != implied.as_str());
+        }
+        encode_value(Self::PREFIX, &value)
+    }
 }
 
 /// The data that an admin needs to add a device: its keys and its claimed identity.
@@ -188,6 +228,22 @@ mod tests {
     fn refused<T: TextForm + core::fmt::Debug>(text: &str) {
         let failure = T::decode(text).unwrap_err();
         assert_eq!(failure.code, crate::code::Code::InvalidRequest, "{text}");
+    }
+
+    #[test]
+    fn a_routed_ticket_needs_a_pin_and_suits_older_readers_only_with_an_address() {
+        let route = RelayRoute::new([7; 32], "https://iroh.example".parse().unwrap());
+        for (relay, suits_older) in [(ticket().relay, true), (route.relay_url().unwrap(), false)] {
+            let mut pinned =
+                Pinned::new(InviteTicket { relay, ..ticket() }, Some(Hash::from_bytes(&[2; 32])))
+                    .with_route(Some(route.clone()));
+            let text = pinned.encode().unwrap();
+            assert_eq!(Pinned::decode(&text).as_ref(), Ok(&pinned));
+            assert_eq!(InviteTicket::decode(&text).is_ok(), suits_older);
+
+            pinned.relay_key = None;
+            refused::<Pinned<InviteTicket>>(&pinned.encode().unwrap());
+        }
     }
 
     #[test]

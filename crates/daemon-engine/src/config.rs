@@ -10,6 +10,7 @@ mod judge;
 mod keys;
 mod notify;
 mod reader;
+mod relay_access;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ use reader::ConfigReader;
 pub use file::{ConfigFileError, parse};
 pub use judge::MailJudgeConfig;
 pub use notify::NotifyConfig;
+pub use relay_access::RelayAccess;
 pub use settings::{AllowedSettingValues, SETTINGS, SettingSpec};
 pub use wake_commands::WakeCommand;
 
@@ -50,8 +52,8 @@ pub fn syntax_error_position(text: &[u8]) -> Option<(usize, usize)> {
 pub struct DaemonConfig {
     /// The team's relay; written on joining.
     pub relay: Option<RelayUrl>,
-    /// `relayKey`: the only key to accept from that relay.
-    pub relay_key: Option<Hash>,
+    /// `relayKey` and `relayRoute`.
+    pub relay_access: RelayAccess,
     /// This device's person; written on joining.
     pub person: Option<RosterPerson>,
     /// This device's label; written on joining.
@@ -245,14 +247,6 @@ impl DaemonConfig {
     ) -> Map<String, Value> {
         let mut file = Self::with_names(file, person, label);
         file.insert("relay".into(), relay.as_str().into());
-        file
-    }
-
-    /// Sets or removes the relay's pinned key, and preserves the rest of the file.
-    #[must_use]
-    pub fn with_relay_key(mut file: Map<String, Value>, key: Option<Hash>) -> Map<String, Value> {
-        file.remove("relayKey");
-        file.extend(key.map(|key| ("relayKey".to_owned(), json!(key))));
         file
     }
 

@@ -30,6 +30,7 @@ use crate::clients::ipc::{self, IpcConnections};
 use crate::clients::sessions::kept;
 use crate::clients::turns::RecentAgentTurns;
 use crate::config::DaemonConfig;
+use crate::config::RelayAccess;
 use crate::events::LogEvent;
 use crate::handlers;
 use crate::identity::PrivateKeyScanner;
@@ -232,10 +233,10 @@ impl DaemonEngine {
         Some((self.relay()?, self.realm.id()?, &self.active_member().ok()?.keys.identity.signing))
     }
 
-    /// Returns the pinned key hash of the team's relay.
+    /// Returns the pin and the route of the team's relay.
     #[must_use]
-    pub const fn relay_key(&self) -> Option<Hash> {
-        self.config.relay_key
+    pub const fn relay_access(&self) -> &RelayAccess {
+        &self.config.relay_access
     }
 
     /// Whether something in the store cannot be read.
@@ -286,6 +287,10 @@ impl DaemonEngine {
             DaemonInput::IpcClosed { conn } => {
                 self.changes.on_connection_closed(conn);
                 ipc::on_connection_closed(self, cx, conn)
+            }
+            DaemonInput::RoutePathChanged(path) => {
+                self.link.route_path = path;
+                Ok(())
             }
             DaemonInput::LinkUp { link, tls_group } => {
                 link::on_link_up(self, cx, link, tls_group);
@@ -381,6 +386,7 @@ impl StateMachine for DaemonEngine {
             DaemonInput::IpcRequest { .. }
             | DaemonInput::IpcClosed { .. }
             | DaemonInput::LinkUp { .. }
+            | DaemonInput::RoutePathChanged(_)
             | DaemonInput::LinkFrame { .. }
             | DaemonInput::LinkDown { .. }
             | DaemonInput::Saved { .. }

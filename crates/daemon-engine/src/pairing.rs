@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::config::RelayAccess;
 use crate::identity::{IdentityFile, encode_private_key, read_key_pair, read_secret_bytes};
 
 /// The contents of `pairing.json`: new private keys and their purpose. Its `Debug` output shows
@@ -38,8 +39,9 @@ pub enum PairingPurpose {
 pub struct RequestedMembership {
     /// The relay's connect URL.
     pub relay: RelayUrl,
-    /// The relay's pin.
-    pub relay_key: Option<Hash>,
+    /// The relay's pin and route.
+    #[serde(flatten)]
+    pub relay_access: RelayAccess,
     /// The team.
     pub team: Hash,
     /// The person.
@@ -66,10 +68,16 @@ impl PairingFile {
             Some(FOUND) => PairingPurpose::Found,
             Some(PAIR) => PairingPurpose::Pair(RequestedMembership {
                 relay: required_field(value, "relay")?,
-                relay_key: value
-                    .get("relayKey")
-                    .map(|_| required_field(value, "relayKey"))
-                    .transpose()?,
+                relay_access: RelayAccess {
+                    key: value
+                        .get("relayKey")
+                        .map(|_| required_field(value, "relayKey"))
+                        .transpose()?,
+                    route: value
+                        .get("relayRoute")
+                        .map(|_| required_field(value, "relayRoute"))
+                        .transpose()?,
+                },
                 team: required_field(value, "team")?,
                 person: required_field(value, "person")?,
                 label: required_field(value, "label")?,
@@ -98,8 +106,9 @@ impl PairingFile {
         };
         if let (Value::Object(members), Value::Object(more)) = (&mut value, purpose) {
             members.extend(more);
-            let key = self.requested_membership().and_then(|place| place.relay_key);
-            members.extend(key.map(|key| ("relayKey".to_owned(), json!(key))));
+            if let Some(place) = self.requested_membership() {
+                place.relay_access.write_into(members);
+            }
         }
         value
     }
@@ -150,7 +159,13 @@ mod tests {
 
     fn both() -> [PairingFile; 2] {
         let place = RequestedMembership {
-            relay_key: Some(Hash::from_bytes(&[7; 32])),
+            relay_access: RelayAccess {
+                key: Some(Hash::from_bytes(&[7; 32])),
+                route: Some(messaging_core::route::RelayRoute::new(
+                    [8; 32],
+                    "iroh.example".parse().unwrap(),
+                )),
+            },
             relay: "wss://relay.example/v1/connect".parse().unwrap(),
             team: Hash::from_bytes(&[1; 32]),
             person: "bob".parse().unwrap(),

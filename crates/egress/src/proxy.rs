@@ -51,6 +51,8 @@ pub(crate) struct HttpProxy {
     pub(crate) port: u16,
     /// The value of `proxy-authorization`.
     pub(crate) authorization: Option<String>,
+    /// The whole URL, with its credentials.
+    url: String,
 }
 
 impl fmt::Debug for HttpProxy {
@@ -95,6 +97,15 @@ impl ProxySettings {
     pub fn address(&self) -> Option<String> {
         let ProxyVariable::At(proxy) = &self.out else { return None };
         Some(format!("{proxy:?}"))
+    }
+
+    /// Returns the URL of the proxy for `host`, with its password, for a library that opens its own connections.
+    ///
+    /// Errors: the configured proxy is invalid.
+    pub fn url_for(&self, host: &str) -> Result<Option<url::Url>, ProxyTunnelError> {
+        self.proxy_for(host)?
+            .map(|proxy| proxy.url.parse().or(Err(ProxyTunnelError::Unknown)))
+            .transpose()
     }
 
     /// Opens a tunnel to `host`, or returns `None` if it is reached directly. The caller must apply
@@ -177,7 +188,23 @@ fn parse_proxy_url(text: &str) -> Option<HttpProxy> {
             Some(format!("Basic {}", b64::encode_standard(&credentials)))
         }
     };
-    Some(HttpProxy { host: host.to_owned(), port, authorization })
+    let credentials = user
+        .map(|user| {
+            format!(
+                "{}@",
+                user.replace('/', "%2F")
+                    .replace('?', "%3F")
+                    .replace('#', "%23")
+                    .replace('\\', "%5C")
+            )
+        })
+        .unwrap_or_default();
+    let url = if host.contains(':') {
+        format!("http://{credentials}[{host}]:{port}")
+    } else {
+        format!("http://{credentials}{host}:{port}")
+    };
+    Some(HttpProxy { host: host.to_owned(), port, authorization, url })
 }
 
 /// Decodes percent-encoded text (`%XX`).

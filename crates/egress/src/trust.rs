@@ -60,6 +60,12 @@ impl TlsTrustStore {
         !self.is_classical
     }
 
+    /// Reads the trusted certificates, for a library that makes its own configuration.
+    #[must_use]
+    pub fn read_certificates(&self) -> Vec<CertificateDer<'static>> {
+        certificates(self.file.as_deref(), self.folder.as_deref())
+    }
+
     /// Returns the TLS client configuration.
     ///
     /// Errors: [`TrustStoreError`].

@@ -13,6 +13,7 @@ mod guard;
 mod offer;
 mod question;
 mod results;
+mod route;
 
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +45,7 @@ pub use results::{
     Activities, AgentView, Agents, Answered, Approval, Approvals, DaemonStatus, Decision,
     Encryption, JudgeFailure, Notice, NoticeKind, Notices, OutboxState, Reported, Workers,
 };
+pub use route::WithKey;
 
 /// The parameters of `agents.list`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -61,6 +61,11 @@ fn dispatch(built_as: MultiCallProgram, args: Vec<OsString>) -> ExitCode {
     }
     let (program, args) = select_program(built_as, args);
     match program {
+        MultiCallProgram::CommandLine
+            if args.get(1).is_some_and(|word| word == messaging_tunnel::CHILD_ARGUMENT) =>
+        {
+            messaging_tunnel::run_child()
+        }
         MultiCallProgram::CommandLine => {
             let log =
                 JsonLogger::stderr(diagnostics::requested_level().unwrap_or(LogSeverity::Error));

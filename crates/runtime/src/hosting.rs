@@ -1,15 +1,19 @@
 //! The settings and files of the relay that a home hosts. The command line writes them, and the daemon runs the relay.
 //! Spec: §7 "TLS"
 
+mod endpoint;
+
 use std::ffi::OsString;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::{MachineId, RelayUrl};
+use messaging_core::route::Rendezvous;
 use messaging_core::{input, url};
 use serde::{Deserialize, Serialize};
 
+pub use self::endpoint::{EndpointFiles, EndpointStatus};
 use crate::files::{self, PathError};
 
 /// The limit on stored files, in bytes.
@@ -31,6 +35,9 @@ pub struct HostedRelayConfig {
     /// Whether the command line manages an entry of Tailscale Funnel for the relay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub funnel: bool,
+    /// The servers through which members on other networks reach the relay. With them, `listen` may be `127.0.0.1:0`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rendezvous: Option<Rendezvous>,
 }
 
 impl HostedRelayConfig {
@@ -56,10 +63,17 @@ impl HostedRelayConfig {
 
     /// Returns the listener's local address, if `host` (without brackets) and `port` are the relay's public address.
     #[must_use]
-    pub fn shortcut(&self, host: &str, port: u16) -> Option<SocketAddr> {
+    pub fn shortcut(&self, home: &Path, host: &str, port: u16) -> Option<SocketAddr> {
         let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
         let is_ours =
             url::origin(&format!("wss://{host}:{port}"))? == url::origin(self.relay.as_str())?;
+
+        if is_ours
+            && self.rendezvous.is_some()
+            && let Some(status) = Self::endpoint(home).read_status()
+        {
+            return Some(status.listener);
+        }
 
         let ip = match self.listen.ip() {
             ip if !ip.is_unspecified() => ip,
@@ -90,6 +104,12 @@ impl HostedRelayConfig {
         home.join("relay/relay.db-tls.crt")
     }
 
+    /// Returns the files of the relay's iroh endpoint.
+    #[must_use]
+    pub fn endpoint(home: &Path) -> EndpointFiles {
+        EndpointFiles::beside(&home.join("relay/relay.db"))
+    }
+
     /// Returns the path of the relay's log, which has the warnings since its last start.
     #[must_use]
     pub fn log(home: &Path) -> PathBuf {
@@ -111,8 +131,10 @@ impl HostedRelayConfig {
             format!("--queue-bytes={QUEUE_BYTES}"),
             "--db".to_owned(),
         ];
-        options
-            .into_iter()
+        self.rendezvous
+            .iter()
+            .map(|servers| format!("--rendezvous={servers}"))
+            .chain(options)
             .map(OsString::from)
             .chain([home.join("relay/relay.db").into()])
             .collect()

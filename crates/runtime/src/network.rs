@@ -92,6 +92,11 @@ impl NetworkVariables {
         self.variables.get(name).cloned()
     }
 
+    /// Lists the names and values.
+    pub fn pairs(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.variables.iter()
+    }
+
     /// Returns the trusted certificates' file, and their folder.
     #[must_use]
     pub fn certificates(&self) -> (Option<PathBuf>, Option<PathBuf>) {

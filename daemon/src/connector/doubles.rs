@@ -134,6 +134,6 @@ pub(crate) fn test_connector(proxy: Option<&str>, certificates: &Path) -> Outbou
     OutboundConnector {
         proxies,
         trust: TlsTrustStore::of(Some(certificates.to_owned()), None),
-        home: None,
+        ..OutboundConnector::default()
     }
 }

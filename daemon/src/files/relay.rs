@@ -9,6 +9,7 @@ use messaging_core::file::{FileId, Layout, Token, size_text};
 use messaging_core::ids::{Hash, RelayUrl};
 use messaging_core::keys::SigningKey;
 use messaging_core::url;
+use messaging_daemon_engine::config::RelayAccess;
 use messaging_egress::{EgressRequest, EgressResponse, HttpRequestError, WAIT};
 use messaging_ipc::files::Error;
 use messaging_runtime::clock;
@@ -28,7 +29,7 @@ const SEGMENT_TIME: Duration = Duration::from_secs(300);
 #[derive(Clone, Debug)]
 pub(crate) struct RelayFileCredentials {
     pub(crate) url: RelayUrl,
-    pub(crate) relay_key: Option<Hash>,
+    pub(crate) relay_access: RelayAccess,
     pub(crate) realm: Hash,
     pub(crate) key: SigningKey,
     /// Whether the relay connection is up. A change makes every paused upload retry.
@@ -123,15 +124,16 @@ impl RelayFileClient {
         let access = self.access.borrow().clone().ok_or(RelayFileError::Unknown)?;
         let request =
             finish(signed_request(&access, method, target).ok_or_else(unsupported_error)?);
+        let connector = self.connector.for_relay(&access.relay_access);
         let connecting = tokio::time::timeout(
             WAIT,
-            self.connector.connect(request.host(), request.port(), request.is_secure()),
+            connector.connect(request.host(), request.port(), request.is_secure()),
         );
         let stream = async {
             connecting.await.ok().and_then(Result::ok).ok_or(HttpRequestError::Unreachable)
         };
         match request
-            .send(stream, &self.connector.trust.with_optional_pin(access.relay_key), wait)
+            .send(stream, &self.connector.trust.with_optional_pin(access.relay_access.key), wait)
             .await
         {
             Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),

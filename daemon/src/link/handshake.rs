@@ -77,7 +77,8 @@ impl RelayTlsTarget<'_> {
     /// Whether a classical handshake gets as far as the server's certificate. False if the failed
     /// one was classical too.
     async fn classical_handshake_works(&self) -> bool {
-        if !self.connector.trust.is_post_quantum() {
+        // No firewall sees the hello inside a route.
+        if !self.connector.trust.is_post_quantum() || self.connector.route.is_some() {
             return false;
         }
 

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use messaging_daemon_engine::config::RelayAccess;
 use rcgen::{CertificateParams, date_time_ymd};
 use tokio::io::{AsyncWriteExt as _, copy, copy_bidirectional, sink};
 use tokio::net::TcpListener;
@@ -49,7 +50,12 @@ async fn outcome(
     let mut rig = RelayLinkFixture::with(connector).await;
     let url = format!("wss://{host}:{port}/v1/connect");
     rig.commands
-        .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
+        .send(LinkCommand::Dial {
+            relay_access: RelayAccess::default(),
+            link: LinkId(1),
+            url,
+            max_frame: MAX_FRAME,
+        })
         .unwrap();
     match rig.report().await {
         DaemonInput::LinkUp { link: LinkId(1), tls_group: Some("X25519") } => Ok(rig),

@@ -1,6 +1,7 @@
 //! Tests the link against a scripted relay.
 
 use futures_util::FutureExt as _;
+use messaging_daemon_engine::config::RelayAccess;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::handshake::server::{Request as Upgrade, Response};
@@ -40,7 +41,7 @@ impl RelayLinkFixture {
 
     fn dial(&self, link: u64) {
         let dial = LinkCommand::Dial {
-            relay_key: None,
+            relay_access: RelayAccess::default(),
             link: LinkId(link),
             url: self.url(),
             max_frame: MAX_FRAME,
@@ -109,7 +110,12 @@ async fn refused_connection_and_plain_http_answer_have_distinct_errors() {
     let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let url = format!("ws://{gone}/v1/connect");
     rig.commands
-        .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
+        .send(LinkCommand::Dial {
+            relay_access: RelayAccess::default(),
+            link: LinkId(1),
+            url,
+            max_frame: MAX_FRAME,
+        })
         .unwrap();
     rig.expect_down(1, None, RelayLinkError::Refused).await;
 

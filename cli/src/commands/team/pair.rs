@@ -4,7 +4,8 @@
 use messaging_core::ids::{Label, RosterPerson};
 use messaging_core::ticket::{Pinned, TeamCard};
 use messaging_ipc::current::call;
-use messaging_ipc::params::team::{Pair as Params, WithKey};
+use messaging_ipc::latest::WithKey;
+use messaging_ipc::params::team::Pair as Params;
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -39,14 +40,14 @@ impl TeamPairArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         team::check_name(&self.person)?;
         let label = team::label_or_default(self.label)?;
-        let Pinned { inner: TeamCard { relay, team, .. }, relay_key, .. } =
+        let Pinned { inner: TeamCard { relay, team, .. }, relay_key, route, .. } =
             crate::input::read_card(&self.team).await?;
         let link = context.connect().await?;
         let params = Params { relay, team, person: self.person, label };
         let pair_result = match relay_key {
             None => link.call::<call::TeamPair>(&params).await?,
             Some(relay_key) => {
-                link.call::<call::TeamPairPinned>(&WithKey { relay_key, params }).await?
+                link.call::<call::TeamPairPinned>(&WithKey::new(relay_key, route, params)).await?
             }
         };
         let note = format!(

@@ -2,6 +2,7 @@
 //! Spec: §11, §4
 
 use messaging_core::ids::{Hash, RelayUrl};
+use messaging_core::route::RelayRoute;
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -28,12 +29,15 @@ pub(crate) struct TeamRelayArgs {
     /// Accept only the relay with this pin, instead of asking certificate authorities
     #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = parse_pin)]
     key: Option<Hash>,
+    /// Reach the relay only by this route, through the rendezvous server that it names
+    #[arg(long, value_name = "ROUTE", requires = "key")]
+    route: Option<RelayRoute>,
 }
 
 impl TeamRelayArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let url = with_tls_if_pinned(self.url, self.key);
-        let set_result = set(&context.connect().await?, url, self.key).await?;
+        let set_result = set(&context.connect().await?, url, self.key, self.route).await?;
         let next_step_hint = match &set_result.previous {
             None => "Next: invite a teammate with `messaging team invite <person>`.",
             Some(_) => "Next: run the same command on the team's other devices.",

@@ -17,6 +17,7 @@ use super::{
     ChatRetention, CollisionPolicy, DaemonConfig, InboxQuota, LocalLimits, MailJudgeConfig,
     NotifyConfig, PresenceSharing, RetentionConfig, keys,
 };
+use crate::config::RelayAccess;
 use crate::events::DaemonLogLevel;
 use crate::identity::KeychainChoice;
 
@@ -41,10 +42,14 @@ impl<'a> ConfigReader<'a> {
         self.check_combinations();
         let relay = self.get(key::RELAY);
         let hosts: Option<Map<String, Value>> = self.get(key::WAKE_HOSTS);
-        let relay_key = self.get(key::RELAY_KEY);
+        let relay_access =
+            RelayAccess { key: self.get(key::RELAY_KEY), route: self.get(key::RELAY_ROUTE) };
+        if relay.is_some() && relay_access.route.is_some() && relay_access.key.is_none() {
+            self.record_invalid::<()>(key::RELAY_KEY.key);
+        }
 
         DaemonConfig {
-            relay_key: if relay.is_some() { relay_key } else { None },
+            relay_access: if relay.is_some() { relay_access } else { RelayAccess::default() },
             relay,
             person: self.get(key::PERSON),
             label: self.get(key::LABEL),

@@ -96,6 +96,8 @@ settings! {
     RELAY = "relay", "null", Membership;
     /// The [pin](../teams/hosting.md) of the only key to accept from the relay.
     RELAY_KEY = "relayKey", "null", Membership;
+    /// The [route](networks.md#routes) by which to reach the relay. It needs `relayKey`.
+    RELAY_ROUTE = "relayRoute", "null", Membership;
     /// The name of this device's person.
     PERSON = "person", "null", Membership;
     /// This device's name.

@@ -5,13 +5,15 @@ use messaging_core::code::Code;
 use messaging_core::keys::Identity;
 use messaging_core::roster::{Member as RosterMember, Op, Role, Roster};
 use messaging_ipc::error::Reason;
+use messaging_ipc::latest::WithKey;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Wait;
-use messaging_ipc::params::team::{Add, OneMachine, Pair, WithKey};
+use messaging_ipc::params::team::{Add, OneMachine, Pair};
 use messaging_ipc::results::team::{Claimed, OneMember, PairCancelled, Paired, Prepared};
 
 use super::team::{refuse_if_restored, require_admin_and_relay, require_member, roster};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
 use crate::pairing::RequestedMembership;
@@ -36,7 +38,8 @@ pub(super) fn pair(
     params: Pair,
 ) -> HandlerResult<Paired> {
     let Pair { relay, team, person, label } = params;
-    let membership = RequestedMembership { relay, relay_key: None, team, person, label };
+    let membership =
+        RequestedMembership { relay, relay_access: RelayAccess::default(), team, person, label };
     Ok(respond_now_or_later(flows::pair(engine, cx, call.reply.clone(), membership)?))
 }
 
@@ -45,10 +48,16 @@ pub(super) fn pair_pinned(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    WithKey { relay_key, params }: WithKey<Pair>,
+    WithKey { relay_key, route, params, .. }: WithKey<Pair>,
 ) -> HandlerResult<Paired> {
     let Pair { relay, team, person, label } = params;
-    let membership = RequestedMembership { relay, relay_key: Some(relay_key), team, person, label };
+    let membership = RequestedMembership {
+        relay,
+        relay_access: RelayAccess { key: Some(relay_key), route },
+        team,
+        person,
+        label,
+    };
     Ok(respond_now_or_later(flows::pair(engine, cx, call.reply.clone(), membership)?))
 }
 

@@ -28,6 +28,8 @@ pub(super) fn status(
     status.twin_since = engine.link.duplicate_since(cx.mono());
     status.key_revoked = engine.is_own_key_revoked().then_some(True);
     status.judge_failure = engine.judging.failure.clone();
+    status.relay_route = engine.config.relay_access.route.clone();
+    status.route_path = if engine.link.is_ready() { engine.link.route_path.clone() } else { None };
     status.tls_group =
         if engine.link.is_ready() { engine.link.tls_group.map(String::from) } else { None };
     status.relay_cause = engine.link.last_error().and_then(|error| error.failure.cause());

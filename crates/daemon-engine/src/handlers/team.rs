@@ -9,6 +9,7 @@ use messaging_core::ticket::{InviteTicket, Pinned, TeamCard, TextForm};
 use messaging_core::time::Ms;
 use messaging_core::version::Version;
 use messaging_ipc::error::Reason;
+use messaging_ipc::latest;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{
     Create, CreatePersonal, Invite, Join, OneMachine, Revoke, SetRelay, SetRole, WithKey,
@@ -22,6 +23,7 @@ use messaging_ipc::shapes::{InviteView, Member};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::config::DaemonConfig;
+use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
 use crate::realm::RealmState;
@@ -37,7 +39,7 @@ pub(super) fn create(
     call: &IpcCallContext,
     params: Create,
 ) -> HandlerResult<Created> {
-    flows::create_team(engine, cx, call.reply.clone(), &params, None)?;
+    flows::create_team(engine, cx, call.reply.clone(), &params, RelayAccess::default())?;
     Ok(HandlerResponse::Later)
 }
 
@@ -48,7 +50,13 @@ pub(super) fn create_pinned(
     call: &IpcCallContext,
     WithKey { relay_key, params }: WithKey<Create>,
 ) -> HandlerResult<Created> {
-    flows::create_team(engine, cx, call.reply.clone(), &params, Some(relay_key))?;
+    flows::create_team(
+        engine,
+        cx,
+        call.reply.clone(),
+        &params,
+        RelayAccess { key: Some(relay_key), route: None },
+    )?;
     Ok(HandlerResponse::Later)
 }
 
@@ -70,7 +78,7 @@ pub(super) fn set_relay(
     call: &IpcCallContext,
     params: SetRelay,
 ) -> HandlerResult<RelaySet> {
-    flows::set_relay(engine, cx, call.reply.clone(), params.relay, None)?;
+    flows::set_relay(engine, cx, call.reply.clone(), params.relay, RelayAccess::default())?;
     Ok(HandlerResponse::Later)
 }
 
@@ -79,9 +87,15 @@ pub(super) fn set_pinned_relay(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    WithKey { relay_key, params }: WithKey<SetRelay>,
+    latest::WithKey { relay_key, route, params, .. }: latest::WithKey<SetRelay>,
 ) -> HandlerResult<RelaySet> {
-    flows::set_relay(engine, cx, call.reply.clone(), params.relay, Some(relay_key))?;
+    flows::set_relay(
+        engine,
+        cx,
+        call.reply.clone(),
+        params.relay,
+        RelayAccess { key: Some(relay_key), route },
+    )?;
     Ok(HandlerResponse::Later)
 }
 
@@ -134,7 +148,7 @@ pub(super) fn invite(
         expires: new_invite.expires,
         name: roster.name().cloned(),
     };
-    let ticket = Pinned::new(ticket, engine.config.relay_key);
+    let ticket = engine.config.relay_access.add_to(ticket);
     flows::append(
         engine,
         cx,
@@ -175,7 +189,7 @@ pub(super) fn list(
     let card = |relay| TeamCard { v: Version, relay, team: *team, name: name.clone() };
     let card = relay
         .clone()
-        .map(|relay| Pinned::new(card(relay), engine.config.relay_key).encode())
+        .map(|relay| engine.config.relay_access.add_to(card(relay)).encode())
         .transpose()?;
 
     let device_spans = engine.realm.device_spans();

@@ -132,13 +132,13 @@ fn restore_config(
     if engine.config.relay.is_some() || engine.member_status() != MemberStatus::Member {
         return Ok(());
     }
-    if let Some(kv::IdentityConfig { relay: Some(relay), relay_key, person, label }) =
+    if let Some(kv::IdentityConfig { relay: Some(relay), relay_access, person, label }) =
         kv::identity_config(cx.tx)?
     {
         engine.config.relay = Some(relay.clone());
-        engine.config.relay_key = relay_key;
+        engine.config.relay_access = relay_access.clone();
         let save_token = engine.save_tokens.next();
-        cx.emit(DaemonEffect::SaveConfig { token: save_token, relay, relay_key, person, label });
+        cx.emit(DaemonEffect::SaveConfig { token: save_token, relay, relay_access, person, label });
     }
     Ok(())
 }

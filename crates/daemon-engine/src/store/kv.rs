@@ -1,9 +1,11 @@
 //! `kv`: the home's key-value table.
 //! Spec: §8.8
 
-use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
+use messaging_core::ids::{Label, MachineId, PersonId, RelayUrl};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
+
+use crate::config::RelayAccess;
 
 /// The device that this database belongs to, written once its keys are stored.
 pub(crate) const IDENTITY_MACHINE: &str = "identity.machine";
@@ -93,8 +95,8 @@ pub const SNAPSHOT_EDITS: [&str; 5] = [
 pub(crate) struct IdentityConfig {
     /// The team's relay, or `None` for a personal team.
     pub(crate) relay: Option<RelayUrl>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) relay_key: Option<Hash>,
+    #[serde(flatten)]
+    pub(crate) relay_access: RelayAccess,
     pub(crate) person: PersonId,
     pub(crate) label: Label,
 }

@@ -437,11 +437,11 @@ impl DaemonEngineFixture {
                 }
                 self.turn(at, [DaemonInput::Saved { token, ok }]);
             }
-            DaemonEffect::SaveConfig { token, relay, relay_key, .. } => {
+            DaemonEffect::SaveConfig { token, relay, relay_access, .. } => {
                 let ok = self.daemons[at].can_save;
                 if ok {
                     self.daemons[at].config.relay = Some(relay);
-                    self.daemons[at].config.relay_key = relay_key;
+                    self.daemons[at].config.relay_access = relay_access;
                 }
                 self.turn(at, [DaemonInput::Saved { token, ok }]);
             }

@@ -14,10 +14,11 @@ mod roster;
 
 use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
-use messaging_core::ids::{Hash, RelayUrl, Req, Ulid};
+use messaging_core::ids::{RelayUrl, Req, Ulid};
 use messaging_core::limits::{BACKOFF_MAX_MS, BACKOFF_MIN_MS, CLOCK_SKEW_MS, ROSTER_FRAME_BYTES};
 use messaging_core::random;
 use messaging_core::relay_auth::HostedHello;
+use messaging_core::route::RoutePath;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::ConnectionNeed;
 use messaging_ipc::error::{REMOVED, Refusal};
@@ -25,6 +26,7 @@ use messaging_ipc::latest::Delay;
 use messaging_store::StoreError;
 use messaging_wire::{ClientFrame, CloseCode};
 
+use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::flows;
@@ -46,6 +48,8 @@ pub(crate) struct RelayLink {
     phase: RelayLinkPhase,
     /// The TLS key exchange of the link that opened last.
     pub(crate) tls_group: Option<&'static str>,
+    /// How the packets travel, if the relay is reached by a route.
+    pub(crate) route_path: Option<RoutePath>,
     /// The relay of a guest connection; `None` for a member's own link.
     guest: Option<RelayUrl>,
     /// The connection attempts since the last stable connection.
@@ -120,6 +124,7 @@ impl Default for RelayLink {
             id: LinkId(0),
             phase: RelayLinkPhase::Off,
             tls_group: None,
+            route_path: None,
             guest: None,
             tries: 0,
             rest_until: Mono(0),
@@ -309,21 +314,21 @@ impl RelayLink {
         &mut self,
         cx: &mut TurnContext<'_, '_>,
         url: RelayUrl,
-        relay_key: Option<Hash>,
+        relay_access: RelayAccess,
     ) {
         self.sync = None;
         self.guest = Some(url.clone());
-        self.dial(cx, url, relay_key);
+        self.dial(cx, url, relay_access);
     }
 
-    fn dial(&mut self, cx: &mut TurnContext<'_, '_>, url: RelayUrl, relay_key: Option<Hash>) {
+    fn dial(&mut self, cx: &mut TurnContext<'_, '_>, url: RelayUrl, relay_access: RelayAccess) {
         self.id = LinkId(self.id.0 + 1);
         self.tries = self.tries.saturating_add(1);
         cx.log(LogEvent::RelayConnecting { attempt: self.tries });
         cx.emit(DaemonEffect::Dial {
             link: self.id,
             url,
-            relay_key,
+            relay_access,
             max_frame: ROSTER_FRAME_BYTES,
         });
         self.set_phase(cx, RelayLinkPhase::Dialing { by: cx.mono().plus(CONNECT_MS) });
@@ -460,7 +465,7 @@ pub(crate) fn run_due(
         && until.max(engine.link.rest_until) <= now
     {
         match target_relay(engine) {
-            Some(url) => engine.link.dial(cx, url, engine.config.relay_key),
+            Some(url) => engine.link.dial(cx, url, engine.config.relay_access.clone()),
             None => engine.link.set_phase(cx, RelayLinkPhase::Off),
         }
     }

@@ -4,6 +4,7 @@
 use messaging_core::file::{FileId, Hex};
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
+use messaging_core::route::RoutePath;
 use messaging_core::time::Ms;
 use messaging_directory_client::{
     DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, WebRequestId,
@@ -12,6 +13,7 @@ use messaging_ipc::request::Request;
 use messaging_ipc::results::daemon::SnapshotFile;
 
 use super::share_job::{ShareJob, ShareJobResult};
+use crate::config::RelayAccess;
 use crate::config::WakeCommand;
 use crate::events::LogEvent;
 use crate::identity::IdentityFile;
@@ -112,6 +114,14 @@ pub enum RelayLinkError {
     Tls,
     /// The post-quantum TLS handshake failed, but a classical one reaches the relay.
     LargeHello,
+    /// None of the route's rendezvous servers can be reached.
+    RendezvousUnreachable,
+    /// The relay's host does not answer on the route.
+    HostSilent,
+    /// The child that follows the route did not start or answer.
+    TunnelFailed,
+    /// The relay can be reached only by a route, and there is none.
+    NoRoute,
     /// This device has no trusted root certificates to verify a relay with.
     NoRoots,
     /// The relay's certificate is invalid.
@@ -162,6 +172,10 @@ impl RelayLinkError {
                 "the relay is unavailable (HTTP 503): it is starting, on standby or full, or its proxy cannot reach it"
             }
             Self::Tls => "the TLS handshake with the relay failed",
+            Self::RendezvousUnreachable => "the team's rendezvous server cannot be reached",
+            Self::HostSilent => "the computer that hosts the team's relay does not answer",
+            Self::TunnelFailed => "the process that connects to the relay's host has failed",
+            Self::NoRoute => "this relay has no address of its own, so it needs its --route",
             Self::LargeHello => {
                 "the post-quantum TLS handshake fails but a classical one works, probably because a firewall on this network drops large handshakes"
             }
@@ -221,6 +235,8 @@ pub enum DaemonInput {
         /// The name of its key exchange, if it has TLS.
         tls_group: Option<&'static str>,
     },
+    /// The packets on the route to the relay now take this path.
+    RoutePathChanged(Option<RoutePath>),
     /// A text frame arrived from the relay.
     LinkFrame {
         /// The link that received the frame.
@@ -325,7 +341,7 @@ pub enum DaemonEffect {
         /// The full connect address.
         url: RelayUrl,
         /// The only key to accept from the relay; without one, certificate authorities decide.
-        relay_key: Option<Hash>,
+        relay_access: RelayAccess,
         /// The maximum frame size to accept, in bytes.
         max_frame: usize,
     },
@@ -368,7 +384,7 @@ pub enum DaemonEffect {
         /// The relay.
         relay: RelayUrl,
         /// The relay's pinned key. `None` removes the old one.
-        relay_key: Option<Hash>,
+        relay_access: RelayAccess,
         /// This device's person.
         person: PersonId,
         /// This device's label.

@@ -33,6 +33,8 @@ macro_rules! current {
     (RequestList) => { successor!(RequestList: latest::ListRequests => results::request::Requests); };
     (Search) => { successor!(Search: latest::Search => latest::Hits); };
     (SessionRegister) => { successor!(SessionRegister: latest::Register => results::session::Registered); };
+    (TeamPairPinned) => { successor!(TeamPairPinned: latest::WithKey<params::team::Pair> => results::team::Paired); };
+    (TeamSetPinnedRelay) => { successor!(TeamSetPinnedRelay: latest::WithKey<params::team::SetRelay> => results::team::RelaySet); };
     (WorkerList) => { successor!(WorkerList: params::worker::ListWorkers => latest::Workers); };
     (WorkerReport) => { successor!(WorkerReport: params::worker::Report => latest::Reported); };
     (WorkerStart) => { successor!(WorkerStart: latest::Start => results::worker::OneWorker); };

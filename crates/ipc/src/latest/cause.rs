@@ -47,6 +47,10 @@ pub enum Cause {
     SignInLapsed,
     /// The network drops the large hello of post-quantum TLS.
     TlsHelloDropped,
+    /// None of the route's rendezvous servers can be reached.
+    RendezvousUnreachable,
+    /// A rendezvous server is reached, but the relay's host does not answer.
+    HostSilent,
     /// A cause from a later version.
     #[serde(other)]
     Unknown,
@@ -73,6 +77,8 @@ impl Cause {
             Self::Suspended => "suspended",
             Self::SignInLapsed => "sign_in_lapsed",
             Self::TlsHelloDropped => "tls_hello_dropped",
+            Self::RendezvousUnreachable => "rendezvous_unreachable",
+            Self::HostSilent => "host_silent",
             Self::Unknown => "unknown",
         }
     }

@@ -102,6 +102,12 @@ grown! {
         /// The key exchange of the TLS connection to the relay, such as `X25519MLKEM768`.
         #[serde(skip_serializing_if = "Option::is_none")]
         tls_group: Option<String>,
+        /// The route by which the team's devices reach the relay.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        relay_route: Option<messaging_core::route::RelayRoute>,
+        /// How this device's packets travel on that route. Absent while it is disconnected, and on the relay's host.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        route_path: Option<messaging_core::route::RoutePath>,
         /// Set if the judge's command gave no verdict the last time that it ran.
         #[serde(skip_serializing_if = "Option::is_none")]
         judge_failure: Option<JudgeFailure>,

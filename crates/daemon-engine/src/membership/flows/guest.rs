@@ -346,7 +346,7 @@ fn dial(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, mut guest: Join
     guest.step = JoinFlowStep::Dialing;
     guest.refused = None;
     guest.idle_dials = guest.idle_dials.saturating_add(1);
-    engine.link.connect_as_guest(cx, guest.intent.relay.clone(), guest.intent.relay_key);
+    engine.link.connect_as_guest(cx, guest.intent.relay.clone(), guest.intent.relay_access.clone());
     engine.flows.guest = Some(guest);
 }
 
@@ -485,8 +485,8 @@ fn adopt_roster(
     }
     JoinIntent::delete(cx)?;
     let save_token = engine.save_tokens.next();
-    let JoinIntent { relay, relay_key, person, label, .. } = guest.intent.clone();
-    cx.emit(DaemonEffect::SaveConfig { token: save_token, relay, relay_key, person, label });
+    let JoinIntent { relay, relay_access, person, label, .. } = guest.intent.clone();
+    cx.emit(DaemonEffect::SaveConfig { token: save_token, relay, relay_access, person, label });
     guest.unsettled = false;
     guest.step = JoinFlowStep::Configuring(save_token);
     engine.flows.guest = Some(guest);

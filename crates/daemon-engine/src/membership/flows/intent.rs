@@ -5,6 +5,7 @@ use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
 use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 
+use crate::config::RelayAccess;
 use crate::store::kv;
 use crate::turn::ctx::TurnContext;
 
@@ -13,8 +14,8 @@ use crate::turn::ctx::TurnContext;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct JoinIntent {
     pub(super) relay: RelayUrl,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) relay_key: Option<Hash>,
+    #[serde(flatten)]
+    pub(super) relay_access: RelayAccess,
     pub(super) team: Hash,
     pub(super) person: PersonId,
     pub(super) label: Label,
@@ -46,7 +47,7 @@ impl JoinIntent {
     pub(super) fn config(&self) -> kv::IdentityConfig {
         kv::IdentityConfig {
             relay: Some(self.relay.clone()),
-            relay_key: self.relay_key,
+            relay_access: self.relay_access.clone(),
             person: self.person.clone(),
             label: self.label.clone(),
         }

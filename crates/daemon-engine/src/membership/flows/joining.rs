@@ -2,7 +2,7 @@
 //! Spec: §4 "Invites", §8.9, §8.2, §3
 
 use messaging_core::code::{Code, Failure};
-use messaging_core::ids::{Hash, Label, PersonId, RosterPerson, TeamName};
+use messaging_core::ids::{Label, PersonId, RosterPerson, TeamName};
 use messaging_core::roster::{Member, Role, Roster, sign_genesis};
 use messaging_core::ticket::{InviteTicket, Pinned};
 use messaging_core::time::Ms;
@@ -14,6 +14,7 @@ use super::guest::{self, JoinFlow, JoinFlowGoal};
 use super::intent::JoinIntent;
 use super::{pairing, recovery};
 use crate::clients::ipc::ReplyHandle;
+use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::realm::home::{HomeIdentity, MemberStatus};
@@ -25,7 +26,7 @@ pub(crate) fn create_team(
     cx: &mut TurnContext<'_, '_>,
     reply: ReplyHandle,
     params: &Create,
-    relay_key: Option<Hash>,
+    relay_access: RelayAccess,
 ) -> CallResult<()> {
     check_free(engine)?;
     let keys = founders_keys(&engine.home, cx)?;
@@ -35,7 +36,7 @@ pub(crate) fn create_team(
     let team = *chain.team_id().ok_or_else(genesis_error)?;
     let intent = JoinIntent {
         relay: params.relay.clone(),
-        relay_key,
+        relay_access,
         team,
         person: PersonId::from(&params.person),
         label: params.label.clone(),
@@ -88,11 +89,12 @@ pub(crate) fn join(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     reply: ReplyHandle,
-    Pinned { inner: ticket, relay_key, .. }: Pinned<InviteTicket>,
+    Pinned { inner: ticket, relay_key, route, .. }: Pinned<InviteTicket>,
     label: &Label,
 ) -> CallResult<()> {
     check_free(engine)?;
     let person = PersonId::from(&ticket.person);
+    let relay_access = RelayAccess { key: relay_key, route };
 
     let unfinished_join =
         JoinIntent::load(cx.tx)?.zip(engine.home.keys.clone()).filter(|(intent, keys)| {
@@ -105,7 +107,7 @@ pub(crate) fn join(
     if let Some((intent, keys)) = unfinished_join {
         // The device may be a member already, even if the ticket has expired, so that is checked
         // first.
-        let intent = JoinIntent { relay: ticket.relay.clone(), relay_key, ..intent };
+        let intent = JoinIntent { relay: ticket.relay.clone(), relay_access, ..intent };
         let join_flow =
             JoinFlow::new(JoinFlowGoal::Join { ticket }, intent, keys, Some(reply), now);
         guest::continue_with_saved_keys(engine, cx, join_flow.mark_membership_unknown())?;
@@ -118,7 +120,7 @@ pub(crate) fn join(
     let keys = existing_or_new_keys(&engine.home, cx).for_team(cx.rng);
     let intent = JoinIntent {
         relay: ticket.relay.clone(),
-        relay_key,
+        relay_access,
         team: ticket.team,
         person,
         label: label.clone(),

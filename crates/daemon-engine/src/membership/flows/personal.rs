@@ -18,6 +18,7 @@ use super::intent::JoinIntent;
 use super::joining::{check_free, founders_keys, genesis_error, sign_genesis_entry};
 use super::{guest, pairing};
 use crate::clients::ipc::ReplyHandle;
+use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::realm;
@@ -97,7 +98,12 @@ pub(super) fn on_file_saved(
             let person = created.person.clone();
             let label = created.label.clone();
             engine.home.set_keys(keys);
-            let config = kv::IdentityConfig { relay: None, relay_key: None, person, label };
+            let config = kv::IdentityConfig {
+                relay: None,
+                relay_access: RelayAccess::default(),
+                person,
+                label,
+            };
             realm::adopt_roster(engine, cx, roster, &config)?;
             pairing::erase_if_member(engine, cx);
             let save_token = engine.save_tokens.next();

@@ -37,7 +37,7 @@ pub(super) fn intent_from_settings(engine: &DaemonEngine) -> Option<JoinIntent> 
     let config = &engine.config;
     Some(JoinIntent {
         relay: config.relay.clone()?,
-        relay_key: config.relay_key,
+        relay_access: config.relay_access.clone(),
         team: config.team_id?,
         person: PersonId::from(config.person.as_ref()?),
         label: config.label.clone()?,

@@ -12,7 +12,7 @@
 //! lacks entries. Each step is safe to repeat, so nothing is stored before the last one.
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Hash, RelayUrl, Req};
+use messaging_core::ids::{RelayUrl, Req};
 use messaging_core::relay_auth::Challenge;
 use messaging_core::roster::{HeadRelation, RosterHead};
 use messaging_core::time::Mono;
@@ -22,6 +22,7 @@ use messaging_store::StoreError;
 use messaging_wire::{Nack, RelayFrame, text};
 
 use crate::clients::ipc::ReplyHandle;
+use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::store::kv;
 use crate::transport::link;
@@ -33,7 +34,7 @@ use crate::turn::input::{DaemonEffect, SaveToken};
 pub(super) struct RelayChangeFlow {
     reply: ReplyHandle,
     result: RelaySet,
-    relay_key: Option<Hash>,
+    relay_access: RelayAccess,
     answer_by: Mono,
     stage: RelayChangeStage,
 }
@@ -61,17 +62,17 @@ pub(crate) fn set_relay(
     cx: &mut TurnContext<'_, '_>,
     reply: ReplyHandle,
     relay: RelayUrl,
-    relay_key: Option<Hash>,
+    relay_access: RelayAccess,
 ) -> CallResult<()> {
     if engine.flows.relocation.is_some() {
         return Err(CallError::refused(Code::InvalidState, "another relay change is in progress"));
     }
     link::close_quietly(engine, cx);
-    engine.link.connect_as_guest(cx, relay.clone(), relay_key);
+    engine.link.connect_as_guest(cx, relay.clone(), relay_access.clone());
     engine.flows.relocation = Some(RelayChangeFlow {
         reply,
         result: RelaySet { relay, previous: engine.config.relay.clone() },
-        relay_key,
+        relay_access,
         answer_by: cx.mono().plus(ANSWER_MS),
         stage: RelayChangeStage::Dialing,
     });
@@ -170,7 +171,7 @@ impl RelayChangeFlow {
         cx.emit(DaemonEffect::SaveConfig {
             token: save_token,
             relay,
-            relay_key: self.relay_key,
+            relay_access: self.relay_access.clone(),
             person,
             label,
         });
@@ -223,11 +224,11 @@ pub(super) fn on_settings_saved(
         return Ok(());
     }
     engine.config.relay = Some(relocation.result.relay.clone());
-    let relay_key = relocation.relay_key;
-    engine.config.relay_key = relay_key;
+    let relay_access = relocation.relay_access.clone();
+    engine.config.relay_access = relay_access.clone();
     if let Some(config) = kv::identity_config(cx.tx)? {
         let relay = engine.config.relay.clone();
-        kv::set_identity_config(cx.tx, &kv::IdentityConfig { relay, relay_key, ..config })?;
+        kv::set_identity_config(cx.tx, &kv::IdentityConfig { relay, relay_access, ..config })?;
     }
     engine.link.forget_error();
     link::reconnect_as_member(engine, cx);

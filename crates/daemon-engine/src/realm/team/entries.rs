@@ -245,7 +245,7 @@ pub(crate) fn adopt_roster(
         RealmState::from_roster(TeamRealmState { roster: verified, ..TeamRealmState::default() });
     engine.home.machine = Some(machine);
     engine.config.relay.clone_from(&config.relay);
-    engine.config.relay_key = config.relay_key;
+    engine.config.relay_access = config.relay_access.clone();
     notices::init_history_cursor(engine, cx)
 }
 

@@ -97,6 +97,8 @@ const fn connection_cause(error: RelayLinkError) -> Option<Cause> {
         RelayLinkError::CaAsServer => Cause::CertificateIsCa,
         RelayLinkError::OtherKey => Cause::OtherKey,
         RelayLinkError::LargeHello => Cause::TlsHelloDropped,
+        RelayLinkError::RendezvousUnreachable => Cause::RendezvousUnreachable,
+        RelayLinkError::HostSilent => Cause::HostSilent,
         _ => return None,
     })
 }

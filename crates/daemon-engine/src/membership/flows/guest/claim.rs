@@ -36,7 +36,7 @@ pub(crate) fn claim(
     let (held, place) = pairing::keys_awaiting_admission(&engine.home)?;
     let intent = JoinIntent {
         relay: place.relay.clone(),
-        relay_key: place.relay_key,
+        relay_access: place.relay_access.clone(),
         team: place.team,
         person: PersonId::from(&place.person),
         label: place.label.clone(),

@@ -1,0 +1,166 @@
+//! The daemon's end: starts the child when a connection needs it, and replaces one that has ended or hangs.
+//! Spec: §7 "Routes"
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+
+use messaging_core::random;
+use messaging_core::route::RoutePath;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::network::NetworkVariables;
+use messaging_runtime::program;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpStream;
+use tokio::process::Command;
+use tokio::sync::{Mutex, oneshot, watch};
+use tokio::time::{Instant, timeout};
+
+use crate::child::{CHILD_ARGUMENT, CLOSE_TIME, ChildSettings, OPEN_TIME};
+use crate::stream::{TunnelError, TunnelTarget};
+
+/// How long a child may keep failing before it is replaced, because iroh has been seen to stop redialling.
+const FAILING_TIME: Duration = Duration::from_secs(300);
+/// How much longer than its own timeout a child may take to answer.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// A device's way to its relay's host. It starts nothing until a route is selected and used. Clones share one child.
+#[derive(Clone, Debug, Default)]
+pub struct MemberTunnel {
+    network: NetworkVariables,
+    state: Arc<Mutex<TunnelState>>,
+    path: watch::Sender<Option<RoutePath>>,
+}
+
+#[derive(Debug, Default)]
+struct TunnelState {
+    target: Option<TunnelTarget>,
+    child: Option<RunningChild>,
+}
+
+struct RunningChild {
+    port: u16,
+    password: [u8; 32],
+    failing_since: Option<Instant>,
+    /// Dropping this ends the child, and the child's end closes it.
+    keep: oneshot::Sender<()>,
+}
+
+impl std::fmt::Debug for RunningChild {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RunningChild").field("port", &self.port).finish_non_exhaustive()
+    }
+}
+
+impl MemberTunnel {
+    /// Creates a tunnel whose child uses this proxy and these certificates.
+    #[must_use]
+    pub fn new(network: NetworkVariables) -> Self {
+        Self { network, ..Self::default() }
+    }
+
+    /// Follows the path that the packets take.
+    #[must_use]
+    pub fn paths(&self) -> watch::Receiver<Option<RoutePath>> {
+        self.path.subscribe()
+    }
+
+    /// Sets the only target, and ends the child of another one.
+    pub async fn select(&self, target: Option<&TunnelTarget>) {
+        let mut state = self.state.lock().await;
+        if state.target.as_ref() != target {
+            *state = TunnelState { target: target.cloned(), child: None };
+            self.path.send_replace(None);
+        }
+    }
+
+    /// Opens a connection that leads to the relay's TLS.
+    ///
+    /// Errors: [`TunnelError::ChildFailed`] also if `target` is not the selected one.
+    pub async fn connect(&self, target: &TunnelTarget) -> Result<TcpStream, TunnelError> {
+        let (port, password) = self.running_child(target).await.ok_or(TunnelError::ChildFailed)?;
+        let request = async {
+            let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
+            socket.set_nodelay(true)?;
+            socket.write_all(&password).await?;
+            io::Result::Ok((socket.read_u8().await?, socket))
+        };
+        let outcome = match timeout(OPEN_TIME + GRACE, request).await {
+            Ok(Ok((answer, socket))) => TunnelError::check(answer).map(|()| socket),
+            _ => Err(TunnelError::ChildFailed),
+        };
+
+        self.state.lock().await.child.take_if(|child| {
+            child.port == port
+                && match outcome {
+                    Ok(_) => {
+                        child.failing_since = None;
+                        false
+                    }
+                    Err(TunnelError::ChildFailed) => true,
+                    Err(_) => {
+                        child.failing_since.get_or_insert_with(Instant::now).elapsed()
+                            >= FAILING_TIME
+                    }
+                }
+        });
+        outcome
+    }
+
+    /// Returns the child's port and password, after starting it if necessary.
+    async fn running_child(&self, target: &TunnelTarget) -> Option<(u16, [u8; 32])> {
+        let mut state = self.state.lock().await;
+        if state.target.as_ref() != Some(target) {
+            return None;
+        }
+        if state.child.as_ref().is_none_or(|child| child.keep.is_closed()) {
+            state.child = timeout(OPEN_TIME, self.start_child(target)).await.ok().flatten();
+        }
+        state.child.as_ref().map(|child| (child.port, child.password))
+    }
+
+    async fn start_child(&self, target: &TunnelTarget) -> Option<RunningChild> {
+        let own_program = program::this_program().ok()?;
+        let mut command =
+            Command::from(program::named(own_program.get_program().as_ref(), "messaging"));
+        command
+            .arg(CHILD_ARGUMENT)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null());
+        let mut process = command.kill_on_drop(true).spawn().ok()?;
+
+        // The settings hold secrets, which other users could read in arguments.
+        let password = random::bytes(&mut SystemRandom);
+        let settings =
+            ChildSettings { target: target.clone(), network: self.network.clone(), password };
+        process
+            .stdin
+            .as_mut()?
+            .write_all(format!("{}\n", serde_json::json!(settings)).as_bytes())
+            .await
+            .ok()?;
+        let mut lines = BufReader::new(process.stdout.take()?).lines();
+        let port = lines.next_line().await.ok()??.parse().ok()?;
+
+        let (keep, dropped) = oneshot::channel();
+        let path = self.path.clone();
+        tokio::spawn(async move {
+            let follow_paths = async {
+                while let Ok(Some(line)) = lines.next_line().await {
+                    path.send_replace(serde_json::from_str(&line).ok());
+                }
+            };
+            tokio::select! {
+                biased;
+                _ = dropped => {}
+                () = follow_paths => {}
+            }
+            // Waiting closes the child's input. Dropping it then kills a child that hangs.
+            let _ = timeout(CLOSE_TIME + GRACE, process.wait()).await;
+        });
+        Some(RunningChild { port, password, failing_since: None, keep })
+    }
+}

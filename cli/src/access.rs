@@ -216,6 +216,8 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "config unset",
             "identity migrate",
             "init",
+            "invite",
+            "join",
             "offer add",
             "offer remove",
             "phone",

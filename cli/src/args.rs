@@ -14,7 +14,7 @@ use crate::{input, reference, screen};
 ///
 /// Start with `messaging init`. Commands talk to this device's daemon, which holds the keys, the inbox and the outbox.
 ///
-/// To work with others, put your team on a relay (`messaging team relay`), join a team (`messaging init --join -`), or
+/// To work with others, invite a colleague (`messaging invite bob`), join a team (`messaging join -`), or
 /// sign in to a key directory (`messaging login relay.example`).
 ///
 /// Exit status: 0 success, 1 failure, 2 usage error, 3 no daemon, 4 not set up, 5 refused, 6 not found, 7 try again

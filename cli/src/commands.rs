@@ -26,6 +26,8 @@ mod hook;
 mod identity;
 mod inbox;
 mod init;
+mod invite;
+mod join;
 mod link;
 mod login;
 mod mail;
@@ -78,6 +80,8 @@ type ClapAugmentFn = fn(clap::Command) -> clap::Command;
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
     Init(init::InitArgs),
+    Invite(invite::InviteArgs),
+    Join(join::JoinArgs),
     Uninstall(uninstall::UninstallArgs),
     Status(status::StatusArgs),
     Ui(ui::UiArgs),
@@ -170,8 +174,10 @@ pub(crate) enum CliCommand {
 impl CliCommand {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 69] = [
+    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 71] = [
         ("init", init::InitArgs::augment_args),
+        ("invite", invite::InviteArgs::augment_args),
+        ("join", join::JoinArgs::augment_args),
         ("uninstall", uninstall::UninstallArgs::augment_args),
         ("status", status::StatusArgs::augment_args),
         ("ui", ui::UiArgs::augment_args),
@@ -252,6 +258,8 @@ impl CliCommand {
         match self {
             Self::Uninstall(command) => command.run(context).await,
             Self::Init(command) => command.run(context).await,
+            Self::Invite(command) => command.run(context).await,
+            Self::Join(command) => command.run(context).await,
             Self::Status(command) => command.run(context).await,
             Self::Ui(command) => command.run(context).await,
             Self::Phone(command) => command.run(context).await,

@@ -18,6 +18,8 @@ pub(crate) struct CliEnvironment {
     pub(crate) run: Option<PathBuf>,
     /// `MESSAGING_DAEMON_UID`: an additional user whose sockets are trusted.
     pub(crate) daemon_uid: Option<OsString>,
+    /// `MESSAGING_RENDEZVOUS`: the default of `invite --rendezvous`.
+    pub(crate) rendezvous: Option<OsString>,
     /// `NO_COLOR`.
     pub(crate) no_color: bool,
     /// `CLICOLOR_FORCE` is `1`.
@@ -54,6 +56,7 @@ impl CliEnvironment {
             home: variable("MESSAGING_HOME").map(PathBuf::from),
             run: variable("MESSAGING_RUN").map(PathBuf::from),
             daemon_uid: variable("MESSAGING_DAEMON_UID"),
+            rendezvous: variable("MESSAGING_RENDEZVOUS"),
             no_color: variable("NO_COLOR").is_some(),
             force_color: variable("CLICOLOR_FORCE").is_some_and(|value| value == "1"),
             dumb: variable("TERM").is_some_and(|value| value == "dumb"),

@@ -6,7 +6,7 @@ use crate::reference::{global_options, wrap_paragraph};
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 26] = [
+const EVERYDAY: [(&str, &str, &str); 27] = [
     ("Start", "init", "Set up this device and your harnesses"),
     ("", "ui", "Open the terminal interface"),
     ("", "status", "Show what needs you"),
@@ -27,9 +27,10 @@ const EVERYDAY: [(&str, &str, &str); 26] = [
     ("", "check", "Run your tests on them"),
     ("", "merge", "Commit them to your branch"),
     ("", "pr", "Open a pull request with them"),
-    ("Connect", "phone", "Pair your phone"),
+    ("Connect", "invite", "Invite a colleague on any network"),
+    ("", "join", "Join a team with an invitation"),
+    ("", "phone", "Pair your phone"),
     ("", "device", "Add and manage your other devices"),
-    ("", "team", "Invite people, and host a relay"),
     ("Care", "doctor", "Find and repair problems"),
     ("", "config", "Change settings"),
     ("", "uninstall", "Undo the set-up"),
@@ -37,7 +38,10 @@ const EVERYDAY: [(&str, &str, &str); 26] = [
 
 /// Every command, for `help all`.
 const GROUPS: [(&str, &[&str]); 11] = [
-    ("Getting started", &["init", "ui", "phone", "web", "status", "doctor", "demo"]),
+    (
+        "Getting started",
+        &["init", "invite", "join", "ui", "phone", "web", "status", "doctor", "demo"],
+    ),
     (
         "Agents and tasks",
         &["send", "ask", "inbox", "read", "reply", "sent", "task", "agents", "mail"],

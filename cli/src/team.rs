@@ -3,6 +3,7 @@
 
 pub(crate) mod hosted_relay;
 pub(crate) mod membership;
+pub(crate) mod reach;
 pub(crate) mod relay;
 
 use messaging_core::ids::{Label, RosterPerson};

@@ -10,9 +10,10 @@ mod harnesses;
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
+use messaging_core::route::RelayRoute;
 use messaging_ipc::current::call;
+use messaging_ipc::latest::DaemonStatus;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::DaemonStatus;
 use serde_json::json;
 
 use crate::config_file::ConfigFile;
@@ -30,7 +31,7 @@ use crate::prompt::plan::confirm;
 use crate::render::{self, CliOutput, KeyValueList, path};
 use crate::status_report::PERSONAL;
 use crate::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
-use crate::team::relay;
+use crate::team::{reach, relay};
 use harnesses::InitHarnessPlan;
 
 /// Set up everything: the daemon, a team, and your coding agents
@@ -49,7 +50,7 @@ use harnesses::InitHarnessPlan;
 ///   messaging init --relay wss://relay.example
 ///   messaging init --join -
 ///
-/// See also: messaging doctor, messaging setup, messaging team relay
+/// See also: messaging invite, messaging join, messaging doctor, messaging setup
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct InitArgs {
@@ -68,6 +69,16 @@ pub(crate) struct InitArgs {
     /// Accept only the relay with this pin, instead of asking certificate authorities
     #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = relay::parse_pin, requires = "relay")]
     key: Option<Hash>,
+    /// Reach the relay only by this route, through the rendezvous server that it names
+    #[arg(long, value_name = "ROUTE", requires = "key")]
+    route: Option<RelayRoute>,
+    #[command(flatten)]
+    skipped: SkippedStepsArgs,
+}
+
+// A doc comment would replace the command's help.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(super) struct SkippedStepsArgs {
     /// Do not install the user service; agents then start the daemon
     #[arg(long)]
     no_service: bool,
@@ -85,17 +96,52 @@ impl InitArgs {
             Some(ticket) => Some(ParsedInviteTicket::read(ticket).await?),
             None => None,
         };
-        let inviter = invite.as_ref().and_then(|invite| invite.inviter);
         let options = InitTeamOptions {
             person: self.person,
             label: self.label,
             invite,
             relay: self.relay.map(|url| relay::with_tls_if_pinned(url, self.key)),
             key: self.key,
+            route: self.route,
         };
-        let mut startup_plan = DaemonStartupPlan::plan(context, !self.no_service).await?;
+        set_up(context, options, self.skipped).await
+    }
+}
+
+/// Shows what the device lacks, asks once, and sets it up.
+pub(super) async fn set_up(
+    context: &CliContext,
+    options: InitTeamOptions,
+    skipped: SkippedStepsArgs,
+) -> Result<CliOutput, CliError> {
+    let plan = InitPlan::plan(context, options, skipped).await?;
+    if !plan.steps.is_empty() && !confirm(context, &plan.steps).await? {
+        return Ok(CliOutput::declined());
+    }
+    plan.apply(context, async || Ok(())).await
+}
+
+/// Everything that `init` would change.
+pub(super) struct InitPlan {
+    pub(super) steps: Vec<String>,
+    network_plan: NetworkVariablesPlan,
+    startup_plan: DaemonStartupPlan,
+    team_plan: InitTeamPlan,
+    harness_plan: InitHarnessPlan,
+    should_offer_notifications: bool,
+    skipped: SkippedStepsArgs,
+}
+
+impl InitPlan {
+    /// Inspects the device, and prints the warnings that belong before the question.
+    pub(super) async fn plan(
+        context: &CliContext,
+        options: InitTeamOptions,
+        skipped: SkippedStepsArgs,
+    ) -> Result<Self, CliError> {
+        let startup_plan = DaemonStartupPlan::plan(context, !skipped.no_service).await?;
         let team_plan = InitTeamPlan::plan(context, options).await?;
-        let mut harness_plan = if self.no_setup {
+        let harness_plan = if skipped.no_setup {
             InitHarnessPlan::default()
         } else {
             InitHarnessPlan::plan(context).await?
@@ -110,7 +156,7 @@ impl InitArgs {
         ]
         .concat();
         let should_offer_notifications =
-            !self.no_notify && offers_notifications(context, &startup_plan)?;
+            !skipped.no_notify && offers_notifications(context, &startup_plan)?;
         if should_offer_notifications {
             steps.push("Turn on desktop notifications, without message text".into());
         }
@@ -120,10 +166,32 @@ impl InitArgs {
         if let Some(warning) = network_plan.unsaved_proxy_warning() {
             context.print_note(warning);
         }
-        if !steps.is_empty() && !confirm(context, &steps).await? {
-            return Ok(CliOutput::declined());
-        }
+        Ok(Self {
+            steps,
+            network_plan,
+            startup_plan,
+            team_plan,
+            harness_plan,
+            should_offer_notifications,
+            skipped,
+        })
+    }
 
+    /// Takes the steps and then the caller's `last_step`, and reports the state of the device.
+    pub(super) async fn apply(
+        self,
+        context: &CliContext,
+        last_step: impl AsyncFnOnce() -> Result<(), CliError>,
+    ) -> Result<CliOutput, CliError> {
+        let Self {
+            steps,
+            network_plan,
+            mut startup_plan,
+            team_plan,
+            mut harness_plan,
+            should_offer_notifications,
+            skipped,
+        } = self;
         switch::finish(context).await?;
         if should_offer_notifications {
             ConfigFile::turn_on(&context.home()?, "notify.desktop")?;
@@ -134,14 +202,15 @@ impl InitArgs {
         let link = context.connect().await?;
         CliMailbox::of(context, None)?.open(&link).await?;
         harness_plan.apply();
-        if let Some(inviter) = inviter {
+        if let Some(inviter) = team_plan.invite().and_then(|invite| invite.inviter) {
             inviter.offer_as_approver(context, &link).await;
         }
-        if self.join.is_some() {
+        if team_plan.invite().is_some() {
             history::offer_links(context, &link, |_| true).await;
         }
-        let mut problems = health::setup_problems(context, !self.no_setup).await?;
+        let mut problems = health::setup_problems(context, !skipped.no_setup).await?;
         problems.retain(|(id, why)| !harness_plan.mark_broken(id, why.clone()));
+        last_step().await?;
 
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let names = DisplayNames::of(&link, &status.identity).await;
@@ -153,7 +222,7 @@ impl InitArgs {
             (!startup_plan.resumed.is_empty()).then(|| startup_plan.resumed.join(", ")),
         );
         facts.add_optional("At logout", startup_plan.logout_note(context));
-        harness_plan.add_status_rows(&mut facts, self.no_setup);
+        harness_plan.add_status_rows(&mut facts, skipped.no_setup);
         if ConfigFile::read(&context.home()?)?
             .get(&["retention", "transcriptDays"])?
             .is_some_and(|days| days == 0)
@@ -219,18 +288,20 @@ fn team_facts(status: &DaemonStatus, names: &DisplayNames) -> KeyValueList {
         "Team",
         status.team.as_ref().map(|team| render::safe_line(team.name.as_str())),
     );
-    facts.add("Relay", status.relay.url.as_ref().map_or(PERSONAL, RelayUrl::as_str));
+    match &status.relay_route {
+        Some(route) => {
+            facts.add("Relay", format!("through {}", reach::server_name(&route.rendezvous)))
+        }
+        None => facts.add("Relay", status.relay.url.as_ref().map_or(PERSONAL, RelayUrl::as_str)),
+    };
     facts
 }
 
 fn next_steps(status: &DaemonStatus, harnesses: &InitHarnessPlan) -> String {
     let mut text = format!("\nNext:\n{}", harnesses.first_suggestion());
     let team_suggestion = match &status.team {
-        Some(_) if status.is_personal() => {
-            ("messaging team host", "host a relay, to work with other people")
-        }
         Some(team) if team.role == messaging_core::roster::Role::Admin => {
-            ("messaging team invite NAME", "invite a teammate")
+            ("messaging invite NAME", "invite a teammate")
         }
         None => ("messaging people search NAME", "find a colleague"),
         Some(_) => ("messaging contact list", "see your teammates and their agents"),

@@ -7,7 +7,7 @@ mod card;
 mod claim;
 mod create;
 pub(super) mod host;
-mod invite;
+pub(super) mod invite;
 pub(super) mod join;
 mod leave;
 mod list;

@@ -23,12 +23,18 @@ pub(crate) fn logout_warning(context: &CliContext) -> Option<String> {
     ends_at_logout.then(|| format!("logging out ends {}", service_names.join(" and ")))
 }
 
-/// Shows the warning. Lingering applies to all of the user's services, so `--yes` does not turn it on.
-pub(crate) async fn offer_lingering(context: &CliContext) {
-    let Some(warning) = logout_warning(context) else { return };
+/// Shows the warning. Returns whether there is one.
+pub(crate) fn warn_of_logout(context: &CliContext) -> bool {
+    let Some(warning) = logout_warning(context) else { return false };
     context
         .print_to_stderr(&format!("Warning: {warning}. `loginctl enable-linger` prevents that.\n"));
-    if context.globals.yes || context.globals.json || !prompt::can_ask() {
+    true
+}
+
+/// Shows the warning, and offers the fix. Lingering applies to all of the user's services, so `--yes` does not turn it on.
+pub(crate) async fn offer_lingering(context: &CliContext) {
+    if !warn_of_logout(context) || context.globals.yes || context.globals.json || !prompt::can_ask()
+    {
         return;
     }
 

@@ -2,8 +2,9 @@
 //! Spec: §6.11, §4 "Invites"
 
 use messaging_core::code::Code;
-use messaging_core::ids::MachineId;
+use messaging_core::ids::{MachineId, RelayUrl};
 use messaging_core::keys::fingerprint;
+use messaging_core::route::RelayRoute;
 use messaging_core::ticket::{InviteTicket, TextForm};
 use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
@@ -16,6 +17,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::input::PastedInput;
 use crate::prompt;
+use crate::team::reach;
 
 /// An invite ticket with the member that `device add` adds.
 #[derive(Serialize, Deserialize)]
@@ -116,7 +118,42 @@ pub(crate) fn approver_sentence(device: &DeviceView) -> String {
 
 /// Names the ticket's relay if it cannot be reached. `status` cannot help, because the device has no
 /// such relay yet.
-pub(crate) fn suggest_asking_inviter(fault: CliError, ticket: &InviteTicket) -> CliError {
+pub(crate) fn suggest_asking_inviter(
+    fault: CliError,
+    relay: &RelayUrl,
+    route: Option<&RelayRoute>,
+) -> CliError {
     const ASK: &str = "check this device's network, and ask the person who invited you whether the relay is running.";
-    fault.with_remedy_for_code(Code::RelayUnavailable, ASK).with_relay_address(&ticket.relay)
+    if route.is_some() {
+        return fault.with_remedy_for_code(Code::RelayUnavailable, ASK);
+    }
+
+    let remedy = match reach::private_address_warning(relay) {
+        Some(warning) => format!(
+            "{ASK} {warning}. If you are elsewhere, its host can run {}, and invite you again.",
+            reach::ADD_ROUTE
+        ),
+        None => ASK.to_owned(),
+    };
+    fault.with_remedy_for_code(Code::RelayUnavailable, remedy).with_relay_address(relay)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_join_blames_a_private_address_only_if_it_was_used() {
+        let relay = RelayUrl::parse("wss://192.168.1.20:8443/v1/connect").unwrap();
+        let route = RelayRoute::new([7; 32], "iroh.example".parse().unwrap());
+        let blames = |code, route| {
+            suggest_asking_inviter(CliError::new(code, "x"), &relay, route)
+                .remedy
+                .contains("--rendezvous")
+        };
+
+        assert!(blames(Code::RelayUnavailable, None));
+        assert!(!blames(Code::RelayUnavailable, Some(&route)));
+        assert!(!blames(Code::InviteInvalid, None));
+    }
 }

@@ -8,6 +8,7 @@ use messaging_core::input::{self, PasteError};
 use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::{AdmitCard, InviteTicket, TeamCard, TextForm};
 use messaging_ipc::scalars::Secret;
+use messaging_runtime::terminal;
 
 use crate::error::CliError;
 use crate::prompt;
@@ -34,11 +35,17 @@ impl PastedInput {
     }
 
     /// Reads lines of standard input until they contain a complete `T`, without waiting for more.
-    /// On a terminal, an empty line also ends the input.
+    /// On a terminal, empty lines also end the input.
     pub(crate) async fn read<T: TextForm>(question: &str, is_secret: bool) -> Self {
         let _asking = prompt::can_ask().then(|| prompt::show_question(question, is_secret));
         let read_task = tokio::task::spawn_blocking(|| read_pasted_lines(T::PREFIX));
-        Self(read_task.await.unwrap_or_default())
+        let text = read_task.await.unwrap_or_default();
+
+        // The shell would run the lines that were pasted after the ticket.
+        if prompt::can_ask() {
+            terminal::discard_typed(&std::io::stdin());
+        }
+        Self(text)
     }
 
     /// Whether the input is not empty and no longer than the longest ticket.
@@ -110,6 +117,13 @@ fn kind_name<T: TextForm>() -> &'static str {
     KINDS.iter().find(|(prefix, ..)| *prefix == T::PREFIX).map_or("text", |(_, name, _)| name)
 }
 
+/// Whether to stop waiting for a ticket. A greeting and an empty line may come before one.
+fn has_paste_ended(text: &[u8]) -> bool {
+    let is_other_kind = KINDS.iter().any(|(prefix, ..)| input::pasted(text, prefix).is_ok());
+    let mut last_lines = text.split_inclusive(|byte| *byte == b'\n').rev().take(2);
+    is_other_kind || (last_lines.all(|line| line.trim_ascii().is_empty()) && !terminal::has_input())
+}
+
 fn read_pasted_lines(prefix: &str) -> Vec<u8> {
     let is_terminal = std::io::stdin().is_terminal();
     let mut stdin = std::io::stdin().lock().take(MOST_BYTES as u64);
@@ -123,7 +137,12 @@ fn read_pasted_lines(prefix: &str) -> Vec<u8> {
         let is_blank = text.get(line_start..).is_some_and(|line| line.trim_ascii().is_empty());
         match input::pasted(&text, prefix) {
             Ok(_) => return text,
-            Err(PasteError::Missing) if is_terminal => return text,
+            Err(PasteError::Missing) if is_terminal && has_paste_ended(&text) => return text,
+            Err(PasteError::Missing) if is_terminal && line_start == 0 => {
+                prompt::write(
+                    "\nPaste the remaining lines, or press Enter twice if there are none: ",
+                );
+            }
             Err(PasteError::Incomplete) if is_terminal && is_blank => return text,
             Err(PasteError::Incomplete) if is_terminal && line_start == 0 => {
                 prompt::write("\nPaste the remaining lines, or press Enter if there are none: ");

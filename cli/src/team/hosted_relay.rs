@@ -3,19 +3,19 @@
 
 pub(crate) mod address;
 mod interfaces;
+mod options;
 pub(crate) mod probe;
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use messaging_core::code::Code;
+use messaging_core::code::{Code, Failure};
 use messaging_core::file::size_text;
 use messaging_core::ids::{Hash, MachineId, RelayUrl};
+use messaging_core::route::{RelayRoute, Rendezvous};
 use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::RealmKind;
-use messaging_runtime::files::IoResultExt as _;
+use messaging_runtime::files::{self, IoResultExt as _};
 use messaging_runtime::hosting::{FILE_BYTES, HostedRelayConfig, QUEUE_BYTES};
 use serde_json::json;
 
@@ -26,93 +26,201 @@ use crate::error::CliError;
 use crate::prompt::plan;
 use crate::render::path::display_path;
 use crate::render::{CliOutput, KeyValueList};
-use crate::tailscale::{self, PendingTailscaleRoute, TailscaleCli, TailscaleRoute};
-use crate::team::{self, relay};
+use crate::tailscale::{self, PendingTailscaleRoute, TailscaleRoute};
+use crate::team::{self, reach, relay};
+use options::HostingOptions;
+pub(crate) use options::RelayAddressArgs;
 
 /// How long the relay may take to start.
 const START_TIMEOUT: Duration = Duration::from_secs(15);
-/// The default listener behind Tailscale Funnel.
-const BEHIND_FUNNEL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9_443);
 
-// The options that say how the others reach the relay. A doc comment would replace the command's help.
-#[derive(Debug, clap::Args)]
-pub(crate) struct RelayAddressArgs {
-    /// Set the address that the others connect to; the default port is 8443 [default: the present one, or ask]
-    #[arg(long, value_name = "HOST[:PORT]", value_parser = address::parse)]
-    address: Option<RelayUrl>,
-    /// Listen here, if this computer does not own that address
-    #[arg(long, value_name = "IP:PORT")]
-    listen: Option<SocketAddr>,
-    /// Open the relay to the internet through Tailscale Funnel; only this computer needs Tailscale
-    #[arg(long, conflicts_with = "address")]
-    funnel: bool,
-}
-
-impl RelayAddressArgs {
-    /// Whether the person gave any of the options.
-    pub(crate) const fn has_any_option(&self) -> bool {
-        self.address.is_some() || self.listen.is_some() || self.funnel
+/// Hosts the relay and puts the team on it, after a plan and a question.
+pub(crate) async fn host_relay(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    args: RelayAddressArgs,
+) -> Result<CliOutput, CliError> {
+    let hosting_plan = HostingPlan::plan(context, Some(link), args).await?;
+    if hosting_plan.has_changes() && !plan::confirm(context, &hosting_plan.steps()).await? {
+        return Ok(CliOutput::declined());
     }
 
-    /// Hosts the relay and puts the team on it, after a plan and a question.
-    pub(crate) async fn host_relay(
+    let report = hosting_plan.apply(context, link).await?;
+    if let Err(fault) = probe::await_rendezvous(context).await {
+        context.print_to_stderr(&format!("Warning: {}. Next: {}\n", fault.message, fault.remedy));
+    }
+    logout::offer_lingering(context).await;
+    Ok(report)
+}
+
+/// The plan to host the team's relay on this device.
+pub(crate) struct HostingPlan {
+    options: HostingOptions,
+    /// The settings of the relay that runs here now.
+    active_config: Option<HostedRelayConfig>,
+    change: Option<HostedRelayChange>,
+    has_relay: bool,
+}
+
+/// A change that the members must follow.
+enum HostedRelayChange {
+    /// The team leaves this relay.
+    Address(RelayUrl),
+    /// The relay has another key at the same address, as after a restore.
+    Key,
+    /// The relay's route is replaced or removed.
+    Route,
+    /// The relay gains a route, and its address keeps working.
+    FirstRoute,
+}
+
+impl HostingPlan {
+    /// Works out the plan, and changes nothing. There is no `link` if the device has no team yet.
+    pub(crate) async fn plan(
+        context: &CliContext,
+        link: Option<&DaemonLink<'_>>,
+        args: RelayAddressArgs,
+    ) -> Result<Self, CliError> {
+        let mut old_relay = None;
+        let mut old_route = None;
+        if let Some(link) = link {
+            require_host(link).await?;
+            let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+            old_route = status.relay_route;
+            old_relay = status.released.relay.url;
+        }
+
+        let home = context.home()?;
+        let active_config = HostedRelayConfig::read(&home);
+        let last_config =
+            active_config.clone().or_else(|| HostedRelayConfig::stopped(&home, old_relay.as_ref()));
+        let own_listen_address = active_config.as_ref().map(|old| old.listen);
+        let options = args.complete(context, last_config.as_ref(), own_listen_address).await?;
+
+        let old_key = ConfigFile::read(&home)?.get(&["relayKey"])?;
+        let keeps_key =
+            hosted_relay_pin(&home).is_some_and(|key| old_key == Some(key.as_str().into()));
+        let needs_endpoint_key =
+            options.rendezvous.is_some() && !HostedRelayConfig::endpoint(&home).key.exists();
+        let keeps_route =
+            !needs_endpoint_key && own_route(&home, options.rendezvous.clone())? == old_route;
+        let keeps_address = |old: &RelayUrl| match &options.address {
+            Some(address) => address == old,
+            None => reach::has_no_address(old) && (keeps_key || keeps_route),
+        };
+        let has_relay = old_relay.is_some();
+        let change = match old_relay {
+            Some(old) if !keeps_address(&old) => Some(HostedRelayChange::Address(old)),
+            Some(_) if !keeps_key => Some(HostedRelayChange::Key),
+            Some(_) if !keeps_route && old_route.is_none() => Some(HostedRelayChange::FirstRoute),
+            Some(_) if !keeps_route => Some(HostedRelayChange::Route),
+            _ => None,
+        };
+        Ok(Self { options, active_config, change, has_relay })
+    }
+
+    /// Whether the plan does more than restart the relay.
+    pub(crate) fn has_changes(&self) -> bool {
+        let options = &self.options;
+        let is_running = self.active_config.as_ref().is_some_and(|active| {
+            options.address.as_ref().is_none_or(|address| *address == active.relay)
+                && (active.listen, active.funnel, &active.rendezvous)
+                    == (options.listen, options.funnel, &options.rendezvous)
+        });
+        !is_running || !self.has_relay || self.change.is_some() || options.funnel_opening.is_some()
+    }
+
+    /// Whether the members have to run the command in the report.
+    pub(crate) const fn affects_members(&self) -> bool {
+        self.change.is_some()
+    }
+
+    /// Describes the planned steps.
+    pub(crate) fn steps(&self) -> Vec<String> {
+        let options = &self.options;
+        let mut steps = match &options.address {
+            Some(address) => vec![
+                format!("Run a relay that listens on {}, whenever the daemon runs", options.listen),
+                format!("Put the team on it, at {address}"),
+            ],
+            None => {
+                vec!["Host the team's relay on this computer, whenever the daemon runs".to_owned()]
+            }
+        };
+        if let Some(rendezvous) = &options.rendezvous {
+            steps.extend(reach::consent_lines(rendezvous));
+        } else if let Some(warning) =
+            options.address.as_ref().and_then(reach::private_address_warning)
+        {
+            steps.push(format!("{warning}. For people elsewhere, use {}.", reach::ADD_ROUTE));
+        }
+
+        steps.push("While this computer sleeps or is off, no message moves between devices; it waits in the senders' outboxes.".to_owned());
+        steps.push(format!(
+            "The relay may use {} of disk for files, and {} for mail.",
+            size_text(FILE_BYTES),
+            size_text(QUEUE_BYTES)
+        ));
+        steps.extend(options.funnel_opening.as_ref().map(PendingTailscaleRoute::describe_step));
+        if options.funnel {
+            steps.push(
+                "Anyone on the internet can connect to the relay; only your team can use it."
+                    .to_owned(),
+            );
+        }
+
+        steps.extend(self.change.as_ref().map(|change| match change {
+            HostedRelayChange::Address(old) => {
+                format!("The team leaves {old}, so every member must move too.")
+            }
+            HostedRelayChange::Key => {
+                "The relay has a new key, which every member must accept.".to_owned()
+            }
+            HostedRelayChange::Route => {
+                "The relay's route changes, so every member who uses it must follow.".to_owned()
+            }
+            HostedRelayChange::FirstRoute => {
+                "Members keep using the address until they choose the route.".to_owned()
+            }
+        }));
+        steps
+    }
+
+    /// Starts the relay and puts the team on it. A failure restores the earlier settings.
+    pub(crate) async fn apply(
         self,
         context: &CliContext,
         link: &DaemonLink<'_>,
     ) -> Result<CliOutput, CliError> {
-        let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
-        if status.realm.kind == RealmKind::Directory {
-            let fault = CliError::new(
-                Code::InvalidState,
-                "this device is in a key directory, which has its own relay",
-            );
-            return Err(fault.with_remedy("use another home (--home) for a team."));
-        }
-
+        let HostingOptions { address, listen, funnel, funnel_opening, rendezvous } = self.options;
         let home = context.home()?;
-        let old_relay = status.relay.url.as_ref();
-        let old_key = ConfigFile::read(&home)?.get(&["relayKey"])?;
-        let active_config = HostedRelayConfig::read(&home);
-        let last_config =
-            active_config.clone().or_else(|| HostedRelayConfig::stopped(&home, old_relay));
-        let own_listen_address = active_config.as_ref().map(|old| old.listen);
-        let (hosting, opening) = self
-            .complete_options(
-                context,
-                require_founder(link).await?,
-                last_config.as_ref(),
-                own_listen_address,
-            )
-            .await?;
-
-        let keeps_key =
-            hosted_relay_pin(&home).is_some_and(|key| old_key == Some(key.as_str().into()));
-        let change = match old_relay {
-            Some(old) if *old != hosting.relay => Some(HostedRelayChange::Address(old)),
-            Some(_) if !keeps_key => Some(HostedRelayChange::Key),
-            _ => None,
+        let founder = require_host(link).await?;
+        let route = own_route(&home, rendezvous.clone())?;
+        let relay = match address {
+            Some(address) => address,
+            None => route.as_ref().ok_or(Failure::invalid("route"))?.relay_url()?,
         };
-        let has_changes =
-            active_config.as_ref() != Some(&hosting) || change.is_some() || opening.is_some();
-        let steps = describe_steps(&hosting, opening.as_ref(), change);
-        if has_changes && !plan::confirm(context, &steps).await? {
-            return Ok(CliOutput::declined());
-        }
+        let hosting = HostedRelayConfig { relay, listen, founder, funnel, rendezvous };
 
         // Funnel comes first, so that its refusal leaves the team where it is.
-        if let Some(opening) = &opening {
+        if let Some(opening) = &funnel_opening {
             opening.apply().await?;
         }
         save_and_reload(link, &home, Some(&hosting)).await?;
-        let relay_key = match connect(link, &home, &hosting.relay).await {
+        let relay_key = match connect(link, &home, &hosting.relay, route.as_ref()).await {
             Ok(key) => key,
             Err(fault) => {
-                tailscale::close_route(context, opening.and(TailscaleRoute::of_relay(&hosting)))
-                    .await;
-                return save_and_reload(link, &home, active_config.as_ref()).await.and(Err(fault));
+                tailscale::close_route(
+                    context,
+                    funnel_opening.and(TailscaleRoute::of_relay(&hosting)),
+                )
+                .await;
+                return save_and_reload(link, &home, self.active_config.as_ref())
+                    .await
+                    .and(Err(fault));
             }
         };
-        let abandoned_config = active_config.filter(|old| {
+        let abandoned_config = self.active_config.filter(|old| {
             !hosting.funnel && (old.listen != hosting.listen || old.relay != hosting.relay)
         });
         tailscale::close_route(
@@ -124,60 +232,20 @@ impl RelayAddressArgs {
         if let Some(problem) = probe::check_public_reachability(&home, &hosting).await {
             context.print_note(&format!("Warning: {problem}. Next: {}", probe::REMEDY));
         }
-        logout::offer_lingering(context).await;
-        Ok(report_hosted_relay(context, &home, &hosting, relay_key, change))
-    }
-
-    /// Completes the options from the `last` settings, from Tailscale or by asking. `own` is the running relay's listener.
-    async fn complete_options(
-        self,
-        context: &CliContext,
-        founder: MachineId,
-        last: Option<&HostedRelayConfig>,
-        own: Option<SocketAddr>,
-    ) -> Result<(HostedRelayConfig, Option<PendingTailscaleRoute>), CliError> {
-        let kept = last.filter(|last| self.address.is_none() && (last.funnel || !self.funnel));
-        let funnel = self.funnel || kept.is_some_and(|kept| kept.funnel);
-        let listen = self.listen.or(kept.map(|kept| kept.listen));
-        if !funnel {
-            let relay = match self.address.or(kept.map(|kept| kept.relay.clone())) {
-                Some(relay) => relay,
-                None => address::prompt_for_address().await?,
-            };
-            let listen_address = address::find_bindable_address(&relay, listen, own)?;
-            return Ok((
-                HostedRelayConfig {
-                    relay,
-                    listen: listen_address,
-                    founder,
-                    funnel,
-                    rendezvous: None,
-                },
-                None,
-            ));
-        }
-
-        crate::access::require_person(context)?;
-        let tailscale = TailscaleCli::find(context)?;
-        let name = tailscale.name().await?;
-        let relay =
-            RelayUrl::parse(&format!("wss://{name}:{}/v1/connect", TailscaleRoute::RELAY_PORT))?;
-        let listen = address::find_bindable_address(&relay, listen.or(Some(BEHIND_FUNNEL)), own)?;
-        let previous_route = last.and_then(TailscaleRoute::of_relay);
-        let planned_route = tailscale
-            .plan_route(name, TailscaleRoute::Relay(listen), previous_route.as_ref())
-            .await?;
-        Ok((HostedRelayConfig { relay, listen, founder, funnel, rendezvous: None }, planned_route))
+        Ok(report_hosted_relay(context, &home, &hosting, relay_key, route, self.change))
     }
 }
 
-/// A change that every member must follow.
-#[derive(Clone, Copy)]
-enum HostedRelayChange<'a> {
-    /// The team leaves this relay.
-    Address(&'a RelayUrl),
-    /// The relay has another key at the same address, as after a restore.
-    Key,
+/// Returns the hosted relay's route, after creating its endpoint key if there is none.
+fn own_route(home: &Path, rendezvous: Option<Rendezvous>) -> Result<Option<RelayRoute>, CliError> {
+    let Some(rendezvous) = rendezvous else { return Ok(None) };
+    let endpoint = HostedRelayConfig::endpoint(home);
+    let folder = files::folder_of(&endpoint.key);
+    files::create_private_folders(folder).with_path("create", folder)?;
+
+    endpoint.route(rendezvous).with_path("use", &endpoint.key).map(Some).map_err(|error| {
+        CliError::from(error).with_remedy("restore that file from a backup, or delete it and run this again, which gives the members a new route.")
+    })
 }
 
 fn report_hosted_relay(
@@ -185,30 +253,40 @@ fn report_hosted_relay(
     home: &Path,
     hosting: &HostedRelayConfig,
     key: Hash,
-    change: Option<HostedRelayChange<'_>>,
+    route: Option<RelayRoute>,
+    change: Option<HostedRelayChange>,
 ) -> CliOutput {
     let certificate = HostedRelayConfig::certificate(home);
     let mut facts = KeyValueList::default();
-    facts
-        .add("Relay", &hosting.relay)
-        .add("Key", key)
-        .add("Certificate", display_path(&certificate));
+    facts.add("Relay", &hosting.relay).add("Key", key);
+    facts.add_optional("Route", route.as_ref());
+    facts.add("Certificate", display_path(&certificate));
+
+    let mut command = format!("messaging team relay {} --key {key}", hosting.relay);
+    if let Some(route) = route.as_ref().map(RelayRoute::to_string) {
+        // PowerShell splits a word at a comma, and zsh takes brackets for a pattern.
+        let quote = if route.contains([',', '[']) { "\"" } else { "" };
+        command += &format!(" --route {quote}{route}{quote}");
+    }
 
     let mut text = facts.render(&context.screen);
-    let command = format!("messaging team relay {} --key {key}", hosting.relay);
     if let Some(change) = change {
-        let changed_setting_name =
-            if matches!(change, HostedRelayChange::Key) { "key" } else { "address" };
-        text += &format!(
-            "Open tickets name the old {changed_setting_name}. Each member must run:\n  {command}\n"
-        );
+        let instruction = match change {
+            HostedRelayChange::Address(_) => {
+                "Open tickets name the old address. Each member must run"
+            }
+            HostedRelayChange::Key => "Open tickets name the old key. Each member must run",
+            HostedRelayChange::Route => "Open tickets name the old route. Each member must run",
+            HostedRelayChange::FirstRoute => "To connect from any network, each member runs",
+        };
+        text += &format!("{instruction}:\n  {command}\n");
     }
 
     let document = json!({
-        "relay": hosting.relay, "relayKey": key, "listen": hosting.listen, "certificate": certificate.to_string_lossy(), "command": command,
+        "relay": hosting.relay, "relayKey": key, "route": route, "listen": hosting.listen, "certificate": certificate.to_string_lossy(), "command": command,
     });
     CliOutput::new(document, text)
-        .with_note("Next: invite a teammate with `messaging team invite <person>`.")
+        .with_note("Next: invite a teammate with `messaging invite NAME`.")
 }
 
 /// Returns the pin of the hosted relay's key, once the relay has made one.
@@ -217,7 +295,15 @@ fn hosted_relay_pin(home: &Path) -> Option<Hash> {
 }
 
 /// Returns this device, if it created the team. A new relay accepts the team only from that device.
-async fn require_founder(link: &DaemonLink<'_>) -> Result<MachineId, CliError> {
+async fn require_host(link: &DaemonLink<'_>) -> Result<MachineId, CliError> {
+    if link.is_in_directory().await {
+        return Err(CliError::new(
+            Code::InvalidState,
+            "this device is in a key directory, which has its own relay",
+        )
+        .with_remedy("use another home (--home) for a team."));
+    }
+
     let team = team::list(link).await.map_err(|fault| {
         fault.with_remedy_for_code(Code::NoIdentity, "run `messaging init` first.")
     })?;
@@ -228,35 +314,6 @@ async fn require_founder(link: &DaemonLink<'_>) -> Result<MachineId, CliError> {
                 .with_remedy("run this on that device.")
         },
     )
-}
-
-fn describe_steps(
-    hosting: &HostedRelayConfig,
-    opening: Option<&PendingTailscaleRoute>,
-    change: Option<HostedRelayChange<'_>>,
-) -> Vec<String> {
-    let mut steps = vec![
-        format!("Run a relay that listens on {}, whenever the daemon runs", hosting.listen),
-        format!("Put the team on it, at {}", hosting.relay),
-        "While this computer sleeps or is off, no message moves between devices; it waits in the senders' outboxes.".to_owned(),
-        format!("The relay may use {} of disk for files, and {} for mail.", size_text(FILE_BYTES), size_text(QUEUE_BYTES)),
-    ];
-    steps.extend(opening.map(PendingTailscaleRoute::describe_step));
-    if hosting.funnel {
-        steps.push(
-            "Anyone on the internet can connect to the relay; only your team can use it."
-                .to_owned(),
-        );
-    }
-    steps.extend(change.map(|change| match change {
-        HostedRelayChange::Address(old) => {
-            format!("The team leaves {old}, so every member must move too.")
-        }
-        HostedRelayChange::Key => {
-            "The relay has a new key, which every member must accept.".to_owned()
-        }
-    }));
-    steps
 }
 
 /// Writes the hosting settings, and asks the daemon to reload them.
@@ -272,12 +329,17 @@ pub(crate) async fn save_and_reload(
 }
 
 /// Waits for the relay to start, moves the team to it, and returns the pin of the relay's key.
-async fn connect(link: &DaemonLink<'_>, home: &Path, relay: &RelayUrl) -> Result<Hash, CliError> {
+async fn connect(
+    link: &DaemonLink<'_>,
+    home: &Path,
+    relay: &RelayUrl,
+    route: Option<&RelayRoute>,
+) -> Result<Hash, CliError> {
     let deadline = Instant::now() + START_TIMEOUT;
     loop {
         tokio::time::sleep(Duration::from_millis(200)).await;
         let fault = match hosted_relay_pin(home) {
-            Some(key) => match relay::set(link, relay.clone(), Some(key), None).await {
+            Some(key) => match relay::set(link, relay.clone(), Some(key), route.cloned()).await {
                 Ok(_) => return Ok(key),
                 Err(fault) => fault,
             },

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::limits::TICKET_CHARS;
-use messaging_core::ticket::InviteTicket;
+use messaging_core::route::RelayRoute;
+use messaging_core::ticket::{InviteTicket, Pinned};
 use messaging_ipc::current::call;
 use messaging_ipc::latest::DaemonStatus;
 use messaging_ipc::params::Nothing;
@@ -21,7 +22,7 @@ use crate::error::CliError;
 use crate::home::switch;
 use crate::home::team_archive::{invalid_state_error, is_team_unusable};
 use crate::input::PastedInput;
-use crate::team::{self, relay};
+use crate::team::{self, reach, relay};
 use crate::{control, render};
 
 /// The team options from the command line.
@@ -32,12 +33,14 @@ pub(crate) struct InitTeamOptions {
     pub(crate) invite: Option<ParsedInviteTicket>,
     pub(crate) relay: Option<RelayUrl>,
     pub(crate) key: Option<Hash>,
+    pub(crate) route: Option<RelayRoute>,
 }
 
 /// An invite ticket, as text and decoded.
 pub(crate) struct ParsedInviteTicket {
     text: Secret<TICKET_CHARS>,
     pub(crate) ticket: InviteTicket,
+    route: Option<RelayRoute>,
     pub(crate) inviter: Option<InvitingDevice>,
 }
 
@@ -49,11 +52,8 @@ impl ParsedInviteTicket {
             _ => PastedInput::of(value),
         };
         let text = pasted_ticket.extract_secret::<InviteTicket>()?;
-        Ok(Self {
-            text,
-            ticket: pasted_ticket.decode()?,
-            inviter: InvitingDevice::of_ticket(&pasted_ticket),
-        })
+        let Pinned { inner: ticket, route, .. } = pasted_ticket.decode()?;
+        Ok(Self { text, ticket, route, inviter: InvitingDevice::of_ticket(&pasted_ticket) })
     }
 
     /// Redeems the ticket through a daemon that has no team yet.
@@ -65,7 +65,9 @@ impl ParsedInviteTicket {
         let params = Join { ticket: self.text.clone(), label: label.clone() };
         let join_result =
             link.call_with_progress::<call::TeamJoin>("joining the team", &params).await;
-        join_result.map(drop).map_err(|fault| inviter::suggest_asking_inviter(fault, &self.ticket))
+        join_result.map(drop).map_err(|fault| {
+            inviter::suggest_asking_inviter(fault, &self.ticket.relay, self.route.as_ref())
+        })
     }
 }
 
@@ -136,8 +138,8 @@ pub(crate) struct InitTeamPlan {
     state: HomeRealmKind,
     /// Whether an earlier run joined a team but was interrupted before switching to it.
     is_switching: bool,
-    /// Whether `--key` differs from the stored pin of the relay's key.
-    has_new_key: bool,
+    /// Whether `--key` or `--route` differs from the stored one.
+    has_new_access: bool,
 }
 
 impl InitTeamPlan {
@@ -166,18 +168,34 @@ impl InitTeamPlan {
             }
             None => HomeRealmKind::of_settings(context)?,
         };
-        let stored_key = ConfigFile::read(&context.home()?)?.get(&["relayKey"])?;
-        let has_new_key = options.key.is_some_and(|key| stored_key != Some(key.as_str().into()));
+        let home = context.home()?;
+        let settings = ConfigFile::read(&home)?;
+        let stored_key = settings.get(&["relayKey"])?;
+        let stored_route = settings.get(&["relayRoute"])?;
+        let has_new_access = options.key.is_some_and(|key| stored_key != Some(key.as_str().into()))
+            || options
+                .route
+                .as_ref()
+                .is_some_and(|route| stored_route != Some(route.to_string().into()));
         let membership = Self {
             options,
             person,
             label,
             state: realm_kind,
-            has_new_key,
+            has_new_access,
             is_switching: pending_switch.is_some(),
         };
         membership.check_options(&membership.state)?;
         Ok(membership)
+    }
+
+    /// Whether the home has never been set up.
+    pub(crate) fn is_new_home(&self) -> bool {
+        self.state == HomeRealmKind::Nothing
+    }
+
+    pub(crate) const fn invite(&self) -> Option<&ParsedInviteTicket> {
+        self.options.invite.as_ref()
     }
 
     fn check_options(&self, state: &HomeRealmKind) -> Result<(), CliError> {
@@ -217,15 +235,16 @@ impl InitTeamPlan {
             steps.push("Finish switching to the team that you joined".to_owned());
         }
         match (&self.options.invite, state) {
-            (Some(ParsedInviteTicket { ticket, .. }), HomeRealmKind::Nothing | HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded) => {
+            (Some(ParsedInviteTicket { ticket, route, .. }), HomeRealmKind::Nothing | HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded) => {
                 if *state != HomeRealmKind::Nothing {
                     let old_team_adjective = if *state == HomeRealmKind::Stranded { "former" } else { "personal" };
                     steps.push(format!("Archive your {old_team_adjective} team, with its keys and messages; your agents move to the new team"));
                 }
                 let name = ticket.name.as_ref().map_or("", TeamName::as_str);
                 let person = &ticket.person;
-                let relay = &ticket.relay;
-                steps.push(render::safe_line(&format!("Join the team \"{name}\" as {person}@{label}, through {relay}")));
+                let address = if route.is_some() { String::new() } else { format!(", through {}", ticket.relay) };
+                steps.push(render::safe_line(&format!("Join the team \"{name}\" as {person}@{label}{address}")));
+                steps.extend(route.iter().flat_map(|route| reach::consent_lines(&route.rendezvous)));
             }
             (None, HomeRealmKind::Nothing) => steps.push(format!(
                 "Create a personal team, in which you are {person}@{label} (--person and --label change that)"
@@ -236,12 +255,15 @@ impl InitTeamPlan {
         steps.extend(
             relay.map(|relay| render::safe_line(&format!("Put the team on the relay {relay}"))),
         );
+        if let Some(route) = relay.and(self.options.route.as_ref()) {
+            steps.extend(reach::consent_lines(&route.rendezvous));
+        }
         steps
     }
 
     fn new_relay(&self, state: &HomeRealmKind) -> Option<&RelayUrl> {
         let is_current_relay = |url: &RelayUrl| matches!(state, HomeRealmKind::Team { relay, .. } if relay == url.as_str());
-        self.options.relay.as_ref().filter(|url| self.has_new_key || !is_current_relay(url))
+        self.options.relay.as_ref().filter(|url| self.has_new_access || !is_current_relay(url))
     }
 
     /// Applies the plan to the state that the running daemon reports. Returns the archive's folder
@@ -292,7 +314,7 @@ impl InitTeamPlan {
         }
 
         if let Some(relay) = self.new_relay(&state) {
-            relay::set(&link, relay.clone(), self.options.key, None).await?;
+            relay::set(&link, relay.clone(), self.options.key, self.options.route.clone()).await?;
         }
         Ok(None)
     }

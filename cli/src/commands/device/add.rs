@@ -19,7 +19,7 @@ use crate::devices::{history, inviter};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::{self, CliOutput};
-use crate::team::hosted_relay::RelayAddressArgs;
+use crate::team::hosted_relay::{RelayAddressArgs, host_relay};
 use crate::{prompt, team};
 
 const MINUTES: u64 = 15;
@@ -59,7 +59,7 @@ impl DeviceAddArgs {
         if team.relay.is_none() || self.reach.has_any_option() {
             context
                 .print_note("Your computers need a relay between them, which this one can host.");
-            let hosting_result = self.reach.host_relay(context, &link).await?;
+            let hosting_result = host_relay(context, &link, self.reach).await?;
             if hosting_result.exit != CliExitCode::Done {
                 return Ok(hosting_result);
             }
@@ -138,7 +138,7 @@ async fn invite(
     link: &DaemonLink<'_>,
     me: &Member,
 ) -> Result<CliOutput, CliError> {
-    let relay = team::list(link).await?.relay;
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     let ttl_ms = Count::parse(MINUTES * 60_000).map_err(|_| Failure::invalid("ticket lifetime"))?;
     let params = Invite { person: me.person.clone(), ttl_ms };
     let invite_result = link.call::<call::TeamInvite>(&params).await?;
@@ -153,7 +153,9 @@ async fn invite(
          For the same chats on both, run `messaging device history add {0}` there, and `messaging device history add LABEL` here.",
         me.label
     );
-    if relay.is_some_and(|relay| is_loopback_url(relay.as_str())) {
+    if status.relay_route.is_none()
+        && status.relay.url.as_ref().is_some_and(|relay| is_loopback_url(relay.as_str()))
+    {
         note += "\nThe team's relay has a localhost address, so the other computer needs a tunnel to it.";
     }
 

@@ -10,7 +10,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::tailscale::{self, TailscaleRoute};
-use crate::team::hosted_relay::{RelayAddressArgs, address, save_and_reload};
+use crate::team::hosted_relay::{RelayAddressArgs, address, host_relay, save_and_reload};
 
 /// How long the relay may take to release its port.
 const STOP: Duration = Duration::from_secs(5);
@@ -18,23 +18,25 @@ const STOP: Duration = Duration::from_secs(5);
 /// Host your team's relay on this computer
 ///
 /// The daemon runs a relay with a self-signed key, and your invites carry that key's pin. No domain or certificate authority
-/// is needed, but the others must be able to reach this computer. It shows a plan and asks once, because it opens a port.
+/// is needed, but the others must be able to reach this computer. With --rendezvous, they can do so from any network.
+/// It shows a plan and asks once, because it opens a port.
 ///
 /// Examples:
 ///   messaging team host
+///   messaging team host --rendezvous https://iroh.example
 ///   messaging team host --funnel
 ///   messaging team host --address 100.64.0.7
 ///   messaging team host --address 203.0.113.5:443 --listen 10.0.0.4:8443
 ///   messaging team host --stop
 ///
-/// See also: messaging team invite, messaging team relay
+/// See also: messaging invite, messaging team relay
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct TeamHostArgs {
     #[command(flatten)]
     reach: RelayAddressArgs,
     /// Stop the relay, and keep its key and data
-    #[arg(long, conflicts_with_all = ["address", "listen", "funnel"])]
+    #[arg(long, conflicts_with_all = ["address", "listen", "funnel", "rendezvous"])]
     stop: bool,
 }
 
@@ -44,7 +46,7 @@ impl TeamHostArgs {
         if self.stop {
             stop(context, &link).await
         } else {
-            self.reach.host_relay(context, &link).await
+            host_relay(context, &link, self.reach).await
         }
     }
 }

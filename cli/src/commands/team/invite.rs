@@ -4,14 +4,16 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::RosterPerson;
 use messaging_core::input::{self, DurationError};
+use messaging_core::ticket::{InviteTicket, Pinned, TextForm as _};
 use messaging_core::url::is_loopback_url;
 use messaging_ipc::current::call;
 use messaging_ipc::params::team::Invite as Params;
 use messaging_ipc::scalars::Count;
 
-use crate::context::CliContext;
+use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::{CliOutput, format_future_time};
+use crate::team::reach;
 use crate::{complete, team};
 
 /// Create an invite ticket that lets one device of a person join the team
@@ -27,9 +29,19 @@ use crate::{complete, team};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct TeamInviteArgs {
+    #[command(flatten)]
+    invitee: InviteeArgs,
+}
+
+/// The first version that has `messaging join`, and follows a ticket's route.
+pub(crate) const JOIN_VERSION: &str = "0.5.0";
+
+// A doc comment would replace the command's help.
+#[derive(Debug, clap::Args)]
+pub(crate) struct InviteeArgs {
     /// Name that the person will have in the team
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
-    person: RosterPerson,
+    pub(crate) name: RosterPerson,
     /// Set how long the invite is valid, such as 30m or 12h; at most 7d
     #[arg(long, value_name = "TIME", default_value = "1d", value_parser = parse_ttl)]
     expires: InviteLifetimeMs,
@@ -44,29 +56,50 @@ fn parse_ttl(text: &str) -> Result<InviteLifetimeMs, DurationError> {
 
 impl TeamInviteArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        team::check_name(&self.person).map_err(|fault| {
+        self.invitee.check_name()?;
+        self.invitee.create_ticket(context, &context.connect().await?).await
+    }
+}
+
+impl InviteeArgs {
+    pub(crate) fn check_name(&self) -> Result<(), CliError> {
+        team::check_name(&self.name).map_err(|fault| {
             fault.with_remedy("for another computer of yours, run `messaging device add`.")
-        })?;
-        let link = context.connect().await?;
+        })
+    }
+
+    /// Creates the invite. The report's text is the ticket.
+    pub(crate) async fn create_ticket(
+        self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<CliOutput, CliError> {
         // This only affects the notes shown to the admin, so ignore a failure.
-        let (is_known, is_local) = match team::list(&link).await {
-            Ok(team) => (
-                team.members.iter().any(|member| member.person == self.person),
-                team.relay.is_some_and(|relay| is_loopback_url(relay.as_str())),
-            ),
-            Err(_) => (false, false),
-        };
-        let params = Params { person: self.person, ttl_ms: self.expires };
+        let is_known = team::list(link)
+            .await
+            .is_ok_and(|team| team.members.iter().any(|member| member.person == self.name));
+        let params = Params { person: self.name, ttl_ms: self.expires };
         let invite_result = link.call::<call::TeamInvite>(&params).await?;
+        let Pinned { inner: InviteTicket { relay, .. }, route, .. } =
+            Pinned::decode(invite_result.ticket.expose())?;
+
         let mut note = format!(
             "Send this ticket to {} privately: anyone who has it can join as {}.\nIt works once, expires {}, and \
-             is not shown again. To revoke it, run `messaging team revoke {}`.\nThey run `messaging init --join \
-             -` and paste it.",
+             is not shown again. To revoke it, run `messaging team revoke {}`.\nWith messaging {JOIN_VERSION} or later, \
+             they run `messaging join -` and paste it.",
             invite_result.person,
             invite_result.person,
             format_future_time(&context.screen, invite_result.expires),
             invite_result.invite_id,
         );
+        if route.is_none()
+            && let Some(warning) = reach::private_address_warning(&relay)
+        {
+            note += &format!(
+                "\n{warning}. For somebody elsewhere, first run {} on the host.",
+                reach::ADD_ROUTE
+            );
+        }
         if is_known {
             note += &format!(
                 "\n{} is already in the team: this ticket adds another device for the same person, which \
@@ -74,7 +107,7 @@ impl TeamInviteArgs {
                 invite_result.person
             );
         }
-        if is_local {
+        if route.is_none() && is_loopback_url(relay.as_str()) {
             note += "\nThe team's relay has a localhost address, so the ticket works only on this computer.";
         }
         Ok(CliOutput::of(&invite_result, format!("{}\n", invite_result.ticket.expose()))

@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
-use messaging_core::ticket::InviteTicket;
+use messaging_core::ticket::{InviteTicket, Pinned};
 use messaging_ipc::current::call;
 use messaging_ipc::params::team::Join as Params;
 
@@ -48,12 +48,17 @@ impl TeamJoinArgs {
             .extract_secret::<InviteTicket>()
             .map_err(|fault| CliError { exit: exit_code, ..fault })?;
         let link = context.connect().await?;
+        let decoded = pasted_ticket.decode::<Pinned<InviteTicket>>();
+        team::reach::note_route(
+            context,
+            decoded.as_ref().ok().and_then(|ticket| ticket.route.as_ref()),
+        );
         let joined = link.call::<call::TeamJoin>(&Params { ticket, label }).await;
-        let join_result = joined.map_err(|fault| match pasted_ticket.decode::<InviteTicket>() {
+        let join_result = joined.map_err(|fault| match decoded {
             Err(damaged) if fault.code == Code::InvalidRequest => {
                 CliError { exit: fault.exit, ..damaged }
             }
-            Ok(ticket) => suggest_asking_inviter(fault, &ticket),
+            Ok(ticket) => suggest_asking_inviter(fault, &ticket.inner.relay, ticket.route.as_ref()),
             Err(_) => fault,
         })?;
         if let Some(inviter) = InvitingDevice::of_ticket(&pasted_ticket) {

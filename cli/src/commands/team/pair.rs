@@ -43,6 +43,7 @@ impl TeamPairArgs {
         let Pinned { inner: TeamCard { relay, team, .. }, relay_key, route, .. } =
             crate::input::read_card(&self.team).await?;
         let link = context.connect().await?;
+        team::reach::note_route(context, route.as_ref());
         let params = Params { relay, team, person: self.person, label };
         let pair_result = match relay_key {
             None => link.call::<call::TeamPair>(&params).await?,

@@ -37,6 +37,7 @@ pub(crate) struct TeamRelayArgs {
 impl TeamRelayArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let url = with_tls_if_pinned(self.url, self.key);
+        crate::team::reach::note_route(context, self.route.as_ref());
         let set_result = set(&context.connect().await?, url, self.key, self.route).await?;
         let next_step_hint = match &set_result.previous {
             None => "Next: invite a teammate with `messaging team invite <person>`.",

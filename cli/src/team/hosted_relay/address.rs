@@ -10,6 +10,7 @@ use messaging_core::{input, url};
 
 use crate::error::CliError;
 use crate::team::hosted_relay::interfaces::{self, InterfaceAddress, is_tailscale};
+use crate::team::reach;
 use crate::{prompt, render};
 
 const PORT: u16 = 8_443;
@@ -51,6 +52,7 @@ pub(super) async fn prompt_for_address() -> Result<RelayUrl, CliError> {
         let note = if is_tailscale(*ip) { "Tailscale" } else { "likely to change" };
         prompt::write(&format!("  {number}  {ip}  ({}, {note})\n", render::safe_line(name)));
     }
+    prompt::write(&format!("For people on other networks, use {}.\n", reach::ADD_ROUTE));
     let answer = prompt::ask(if local_addresses.is_empty() {
         "Address: "
     } else {

@@ -1,0 +1,134 @@
+//! `messaging invite`.
+//! Spec: §11, §4 "Invites", §7 "Routes"
+
+use messaging_core::code::Code;
+use messaging_core::ids::{Label, RosterPerson};
+use messaging_runtime::hosting::HostedRelayConfig;
+
+use super::init::{InitPlan, SkippedStepsArgs};
+use super::team::invite::{InviteeArgs, JOIN_VERSION};
+use crate::context::CliContext;
+use crate::control::logout;
+use crate::error::CliError;
+use crate::prompt::plan::confirm;
+use crate::render::CliOutput;
+use crate::team::hosted_relay::{HostingPlan, RelayAddressArgs, probe};
+use crate::team::membership::{InitTeamOptions, InitTeamPlan, fetch_daemon_status};
+
+/// Invite a colleague on any network, with one line that you send them
+///
+/// On a new device, this first does everything that `messaging init` does. If your team has no relay, it offers to host
+/// one here, which the others reach through a rendezvous server. It shows the plan and asks once.
+///
+/// MESSAGING_RENDEZVOUS is the default of --rendezvous. Without either, the plan proposes the public servers of the
+/// company n0, which --yes alone never accepts.
+///
+/// Anyone who has the line can join as that person, once, so send it privately.
+///
+/// Examples:
+///   messaging invite bob
+///   messaging invite bob --person ada --rendezvous https://iroh.example --yes
+///   messaging invite bob --address 100.64.0.7
+///
+/// See also: messaging join, messaging team host, messaging team revoke, messaging device add
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct InviteArgs {
+    #[command(flatten)]
+    invitee: InviteeArgs,
+    #[command(flatten)]
+    reach: RelayAddressArgs,
+    /// Set your own name, on a new device [default: your login name]
+    #[arg(long, value_name = "NAME")]
+    person: Option<RosterPerson>,
+    /// Set the label of a new device [default: the host name]
+    #[arg(long, value_name = "LABEL")]
+    label: Option<Label>,
+    #[command(flatten)]
+    skipped: SkippedStepsArgs,
+}
+
+impl InviteArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        self.invitee.check_name()?;
+        let options = || InitTeamOptions {
+            person: self.person.clone(),
+            label: self.label.clone(),
+            ..InitTeamOptions::default()
+        };
+        let (hosting_plan, init_plan) =
+            if InitTeamPlan::plan(context, options()).await?.is_new_home() {
+                let reach = self.reach.or_default_rendezvous(context)?;
+                (
+                    Some(HostingPlan::plan(context, None, reach).await?),
+                    Some(InitPlan::plan(context, options(), self.skipped).await?),
+                )
+            } else {
+                (plan_hosting(context, self.reach).await?, None)
+            };
+
+        let mut setup_report = None;
+        if let Some(hosting_plan) = hosting_plan {
+            let mut steps = init_plan.as_ref().map(|plan| plan.steps.clone()).unwrap_or_default();
+            steps.extend(hosting_plan.steps());
+            steps.push(format!("Print an invitation for {}", self.invitee.name));
+            if !confirm(context, &steps).await? {
+                return Ok(CliOutput::declined());
+            }
+
+            let host = async || apply_hosting(context, hosting_plan).await;
+            match init_plan {
+                Some(plan) => setup_report = Some(plan.apply(context, host).await?),
+                None => host().await?,
+            }
+        }
+        if let Some(report) = &setup_report {
+            context.print_note(&report.text);
+        }
+
+        probe::await_rendezvous(context).await?;
+        let mut report = self.invitee.create_ticket(context, &context.connect().await?).await?;
+        report.text.insert_str(0, &format!("With messaging {JOIN_VERSION} or later, run \"messaging join -\" and paste this line: "));
+        if let Some(document) = report.json.as_object_mut() {
+            document.insert("line".to_owned(), report.text.trim_end().into());
+            document.insert("setup".to_owned(), setup_report.map(|report| report.json).into());
+        }
+        Ok(report)
+    }
+}
+
+/// Plans the relay of an existing team, if it has none or the options change it.
+async fn plan_hosting(
+    context: &CliContext,
+    reach: RelayAddressArgs,
+) -> Result<Option<HostingPlan>, CliError> {
+    let link = context.connect().await?;
+    if link.is_in_directory().await {
+        return Err(CliError::new(Code::InvalidState, "a key directory needs no invitations")
+            .with_remedy("ask your colleague to run `messaging login`, then run `messaging contact request <email>`."));
+    }
+
+    let hosted_relay = HostedRelayConfig::read(&context.home()?).map(|hosting| hosting.relay);
+    let reach = match fetch_daemon_status(&link).await?.released.relay.url {
+        None => reach.or_default_rendezvous(context)?,
+        Some(_) if !reach.has_any_option() => return Ok(None),
+        relay if relay == hosted_relay => reach,
+        Some(_) => {
+            return Err(CliError::usage(
+                "your team already has a relay, which this computer is not hosting",
+                "omit the options for hosting, or move the team here with `messaging team host`.",
+            ));
+        }
+    };
+    Ok(Some(HostingPlan::plan(context, Some(&link), reach).await?).filter(HostingPlan::has_changes))
+}
+
+async fn apply_hosting(context: &CliContext, plan: HostingPlan) -> Result<(), CliError> {
+    let affects_members = plan.affects_members();
+    let report = plan.apply(context, &context.connect().await?).await?;
+    if affects_members {
+        context.print_to_stderr(&report.text);
+    }
+    logout::warn_of_logout(context);
+    Ok(())
+}

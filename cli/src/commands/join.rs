@@ -1,0 +1,43 @@
+//! `messaging join`.
+//! Spec: §11, §4 "Invites"
+
+use messaging_core::ids::Label;
+
+use super::init::{self, SkippedStepsArgs};
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::render::CliOutput;
+use crate::team::membership::{InitTeamOptions, ParsedInviteTicket};
+
+/// Join a team with an invitation, and set up this device and your coding agents
+///
+/// Paste the line from `messaging invite`. Words, quotes and line breaks around the ticket do no harm. The command does
+/// everything that `messaging init` does. It shows the plan, which names any server that it will contact, and asks once.
+///
+/// A personal team that you already have is archived with its keys, in the folder `archive` of the home.
+///
+/// Examples:
+///   messaging join -
+///   messaging join - --label laptop --yes < invitation
+///
+/// See also: messaging invite, messaging init, messaging status
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct JoinArgs {
+    /// The invitation; `-` reads it from standard input, where other users cannot see it
+    #[arg(value_name = "LINE|-", default_value = "-")]
+    invitation: Vec<String>,
+    /// Set this device's label [default: the host name]
+    #[arg(long, value_name = "LABEL")]
+    label: Option<Label>,
+    #[command(flatten)]
+    skipped: SkippedStepsArgs,
+}
+
+impl JoinArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let invite = Some(ParsedInviteTicket::read(&self.invitation.join(" ")).await?);
+        let options = InitTeamOptions { invite, label: self.label, ..InitTeamOptions::default() };
+        init::set_up(context, options, self.skipped).await
+    }
+}

@@ -5,6 +5,7 @@ mod progress;
 mod report;
 
 use std::cell::Cell;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_core::asked::{Outcome, Seen};
@@ -78,6 +79,21 @@ impl AskWaitRules {
         self.until.is_none()
     }
 
+    /// Refuses a typed question that has neither text nor files.
+    pub(crate) fn refuse_blank(
+        self,
+        text: Option<&str>,
+        files: &[PathBuf],
+    ) -> Result<(), CliError> {
+        if self.is_open_ended()
+            && files.is_empty()
+            && text.is_some_and(|text| text.trim().is_empty())
+        {
+            return Err(CliError::usage("the text is empty", "put your words between the quotes."));
+        }
+        Ok(())
+    }
+
     fn extend_for(&mut self, outcome: Outcome) {
         if self.awaits_approval
             && outcome == Outcome::Held
@@ -105,12 +121,14 @@ pub(crate) async fn wait_and_report<'a>(
         context.print_note(&crate::waiting::describe_delay(&context.screen, &waits, delay));
     }
 
+    let names = posted.link.fetch_display_names(&posted.result.to).await;
+    let recipient = names.with_person_name(&posted.result.to);
     let shown = Cell::new(QuestionProgress::default());
     let label = || {
         let awaited = if shown.get().needs_approval { "approval" } else { "the answer" };
         let hint =
             if rules.is_open_ended() { " (after Ctrl-C, see `messaging status`)" } else { "" };
-        format!("waiting for {awaited}{hint}")
+        format!("{recipient}: waiting for {awaited}{hint}")
     };
     let status = context
         .with_dynamic_progress(label, await_answer(context, mailbox, &mut posted, rules, &shown))

@@ -192,7 +192,9 @@ impl CliContext {
             }
             if !has_printed_note {
                 has_printed_note = true;
-                self.print_note("Lost the connection to the daemon; waiting to reconnect.");
+                self.print_note_over_progress(
+                    "Lost the connection to the daemon; waiting to reconnect.",
+                );
             }
         }
     }

@@ -1,5 +1,7 @@
 """A typed `ask` or `reply` waits for a slow agent, and says why."""
 
+import pytest
+
 from harnesses import ClaudeCode
 from lab import Terminal, until
 from test_guard import Desk
@@ -22,7 +24,7 @@ def test_a_typed_question_and_its_follow_up_wait_and_a_script_does_not(lab):
     terminal.type("messaging ask bob/mcp 'Which port?'")
     assert terminal.shows("after Ctrl-C"), terminal.screen
     request = until(lambda: requests(lab.bob))[0]["id"]
-    allow_with_follow_ups(desk, request)
+    allow_with_follow_ups(desk.terminal, request)
     assert terminal.shows("the agent is busy"), terminal.screen
     earlier_work.say()
     answer(desk, request, "8080")
@@ -37,6 +39,8 @@ def test_a_typed_question_and_its_follow_up_wait_and_a_script_does_not(lab):
     assert terminal.shows("script 0"), terminal.screen
     answer(desk, latest_question(), "Because.")
     assert until(lambda: "Because." in lab.alice.run("status").stdout)
+    terminal.type("messaging reply Stale")
+    assert terminal.shows("not to the new answer"), terminal.screen
     lab.alice.cli("read", "last")
     assert "Because." not in lab.alice.run("status").stdout
 
@@ -47,3 +51,22 @@ def test_an_agent_is_promised_a_wake_only_for_a_question(lab):
     assert "will wake you" not in turn.new and "not asked to answer" in turn.new
     turn = desk.agent.use(turn, "send", to="me/cli", text="More?", wait=1)
     assert "will wake you" in turn.new
+
+
+def test_an_agent_learns_how_to_ask_a_follow_up(lab):
+    desk = Desk(lab, ClaudeCode)
+    desk.finish(desk.agent.use(desk.prompt("Ask."), "send", to="alice/cli", text="Why?", wait=1))
+    (question,) = until(lambda: lab.alice.cli("inbox")["items"])
+    reply = lab.alice.cli("send", "bob/mcp", "Because.", "--reply", question["id"])["envelopeId"]
+
+    turn = desk.agent.use(desk.agent.use(desk.woken(), "read", id=reply), "send", replyTo=reply, text="And?")
+    assert "send it again with replyTo and wait" in turn.new
+
+
+@pytest.mark.both_realms(main=True)
+def test_a_colleague_is_still_online_after_a_restart(lab):
+    Desk(lab, ClaudeCode)
+    assert until(lambda: lab.alice.expects("bob/mcp") == "next_prompt")
+    lab.alice.cli("daemon", "restart")
+    # The next heartbeat is a minute away.
+    assert until(lambda: lab.alice.expects("bob/mcp") == "next_prompt", 20)

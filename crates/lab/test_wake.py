@@ -61,7 +61,7 @@ def test_an_idle_agent_is_woken_again_and_again(lab, agent):
     if agent.name != "opencode":  # there a guarded sender gets a peer turn
         assert until(lambda: alice.expects("bob/mcp") == "next_prompt") and bob.expects("bob/mcp") == "wake"
         alice.mail("bob/mcp", "guarded-words")
-        assert bob.agent()["wakes"], "the waiter still waits"
+        assert until(lambda: bob.agent()["wakes"]) and not agent.model.has_request(), "the waiter still waits"
 
     bob.trust(alice)
     assert until(lambda: alice.expects("bob/mcp") == "wake")

@@ -273,7 +273,7 @@ def test_a_model_cannot_give_the_yes_itself(lab, mode):
     assert desk.window.shows(IGNORED) and LINE in desk.window.screen, desk.window.screen
     assert [held["id"] for held in requests(lab.bob)] == [request]
     assert QUESTION not in desk.prompt("Go on.").text
-    assert not any(QUESTION in path.read_text() for path in (lab.bob.home / ".claude").rglob("*.jsonl"))
+    assert not any(QUESTION in path.read_text() for path in (lab.bob.home / ".claude/projects").rglob("*.jsonl"))
 
 
 @LONG

@@ -9,6 +9,8 @@ use messaging_ipc::shapes::Expect;
 pub(super) enum AnswerObstacle {
     ThisDeviceOffline,
     RecipientOffline,
+    /// The relay has the question. A key directory takes minutes to notice that a device is offline.
+    Unconfirmed,
     NotRunning,
     /// The agent is idle, and the question does not wake it.
     NotWoken,
@@ -31,6 +33,7 @@ impl AnswerObstacle {
                 Some(Self::ThisDeviceOffline)
             }
             (Some(Expect::Offline), _) => Some(Self::RecipientOffline),
+            (_, Stage::Relayed) => Some(Self::Unconfirmed),
 
             (Some(Expect::Kept), Stage::Delivered | Stage::Held) => Some(Self::NotRunning),
             (Some(Expect::NextPrompt), Stage::Delivered) => Some(Self::NotWoken),
@@ -44,7 +47,7 @@ impl AnswerObstacle {
 
     /// Whether a question that is answered promptly may pass through it.
     pub(super) const fn may_be_brief(self) -> bool {
-        matches!(self, Self::NotWoken) || !self.keeps_question_unread()
+        matches!(self, Self::NotWoken | Self::Unconfirmed) || !self.keeps_question_unread()
     }
 
     pub(super) const fn keeps_question_unread(self) -> bool {
@@ -56,6 +59,7 @@ impl AnswerObstacle {
         match self {
             Self::ThisDeviceOffline => "this_device_offline",
             Self::RecipientOffline => "recipient_offline",
+            Self::Unconfirmed => "unconfirmed",
             Self::NotRunning => "not_running",
             Self::NotWoken => "not_woken",
             Self::HeldByJudge => "held_by_judge",
@@ -73,6 +77,9 @@ impl AnswerObstacle {
             }
             (Self::ThisDeviceOffline, _) => "this device is offline",
             (Self::RecipientOffline, _) => "the recipient's device is offline",
+            (Self::Unconfirmed, _) => {
+                "the recipient's device has not confirmed it, and may be asleep"
+            }
             (Self::NotRunning, _) => "the agent is not running",
             (Self::NotWoken, _) => "the agent is idle until its owner wakes it",
             (Self::Busy, _) => "the agent is busy, with this question or with earlier work",
@@ -163,6 +170,7 @@ mod tests {
         for (stage, expect, is_offline, name, is_stalled) in [
             (Stage::Accepted, Expect::Offline, true, "this_device_offline", true),
             (Stage::Relayed, Expect::Offline, false, "recipient_offline", true),
+            (Stage::Relayed, Expect::Wake, false, "unconfirmed", false),
             (Stage::Held, Expect::Offline, false, "recipient_offline", true),
             (Stage::Delivered, Expect::Kept, false, "not_running", true),
             (Stage::Held, Expect::Kept, false, "not_running", false),

@@ -23,6 +23,8 @@ use super::{AskPollStatus, read_reply, suggest_share};
 const STAYS_OPEN: &str =
     "Next: the question stays open, and its answer will appear in `messaging status`.";
 
+const CONTINUES: &str = "Next: `messaging reply TEXT` continues the conversation.";
+
 /// Builds the report of the outcome, as JSON and as text.
 pub(super) async fn build_outcome_report(
     context: &CliContext,
@@ -94,10 +96,7 @@ pub(super) async fn build_outcome_report(
                             && item.attachments == 0
                             && item.flags.is_empty()
                         {
-                            note = Some(
-                                "Next: `messaging reply TEXT` continues the conversation."
-                                    .to_owned(),
-                            );
+                            note = (exit_code == CliExitCode::Done).then(|| CONTINUES.to_owned());
                             render_answer(&context.screen, &names, item, message)
                         } else {
                             render_received(context, &names, item, message)
@@ -125,7 +124,10 @@ pub(super) async fn build_outcome_report(
             exit_code = look.code.map_or(CliExitCode::NotFound, CliExitCode::of);
             note = look.code.map(|code| format!("Next: {}", remedy::for_rejected_message(code)));
             if look.code == Some(Code::Declined) && !context.caller().is_agent() {
-                note = note.map(|note| note + " If they send a reason, it is in `messaging chat`.");
+                note = Some(
+                    "Next: do not resend. If they send a reason, it is in `messaging chat`."
+                        .to_owned(),
+                );
             }
             match (&look.task, look.code) {
                 (Some(found), None) if found.task.status.state.is_terminal() => {

@@ -80,6 +80,7 @@ impl AskArgs {
                 Some(body::with_stdin(context, self.text, TextPurpose::AgentMessage).await?);
         }
         let rules = AskWaitRules::of(context, self.wait);
+        rules.refuse_blank(self.text.as_deref(), &self.file)?;
         let recipient = CliRecipient::parse_agent(context, &self.to).await?;
         if !recipient.is_agent() {
             return Err(CliError::usage(

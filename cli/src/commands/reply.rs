@@ -30,7 +30,7 @@ use crate::{complete, last_chat, prompt};
 ///
 /// A message that you have not opened with `messaging read` is never chosen, so mail that arrives while you type does not
 /// get the reply. To answer another message, use `messaging send --reply`. It never writes to a chat, so in a terminal it asks
-/// first if you have looked at a chat since.
+/// first if you have looked at a chat since, or if a newer answer is unread.
 ///
 /// Examples:
 ///   messaging read last
@@ -56,6 +56,9 @@ pub(crate) struct ReplyArgs {
 
 impl ReplyArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let rules = AskWaitRules::of(context, None);
+        rules.refuse_blank(self.text.as_deref(), &self.file)?;
+
         let link = context.connect().await?;
         let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
         let mailbox_key = mailbox.open(&link).await?;
@@ -91,8 +94,26 @@ impl ReplyArgs {
             }
         }
 
+        // `status` shows a short answer whole, so the person may know one that they never opened.
+        let mut newer_items = items.iter().take_while(|item| item.stage != InboxStage::Read);
+        if rules.is_open_ended()
+            && prompt::can_ask()
+            && let Some(unread) = newer_items.find(|item| item.reply_to.is_some())
+        {
+            let names = link.fetch_display_names(&(newest_read_item, unread)).await;
+            let question = format!(
+                "This replies to an older message from {}, not to the new answer from {}.",
+                names.format_peer(&newest_read_item.from),
+                names.format_peer(&unread.from)
+            );
+            if !context.confirm(&question).await? {
+                return Ok(CliOutput::declined()
+                    .with_note(format!("Next: run `messaging read {}`, then reply.", unread.id)));
+            }
+        }
+
         let message = MessageArgs::reply(newest_read_item, self.text, self.file, self.mailbox);
-        let rules = AskWaitRules::of(context, None);
+
         let is_answer = newest_read_item.reply_to.is_some() && newest_read_item.task_id.is_none();
         if is_answer
             && rules.is_open_ended()
@@ -127,8 +148,13 @@ async fn await_follow_up<'a>(
 ) -> Result<CliOutput, CliError> {
     let was_sent = !posted.result.stage.is_final();
     match asking::wait_and_report(context, mailbox, posted, None, rules).await {
-Ok(output) if was_sent => Ok(CliOutput { exit: CliExitCode::Done, ..output }),
-Err(fault) if was_sent => Ok(CliOutput::already_printed().with_note(format!("The reply was sent, but waiting failed: {}\nNext: look for the answer in `messaging status`.", fault.message))),
-outcome => outcome,
-}
+        Ok(output) if was_sent => Ok(CliOutput { exit: CliExitCode::Done, ..output }),
+        Err(fault) if was_sent => {
+            let remedy = "Next: look for the answer in `messaging status`.";
+            let note =
+                format!("The reply was sent, but waiting failed: {}\n{remedy}", fault.message);
+            Ok(CliOutput::already_printed().with_note(note))
+        }
+        outcome => outcome,
+    }
 }

@@ -21,6 +21,7 @@ pub(crate) const CHECK_TASK_STATE: &str = "Check messaging_tasks for its state."
 pub(crate) const WAKES: &str = "An answer will wake you, so you may end your turn.";
 pub(crate) const NOT_A_QUESTION: &str =
     "Without wait, they are not asked to answer, so do not count on a reply.";
+pub(crate) const NOT_A_FOLLOW_UP: &str = "Sent, but without wait they are not asked to answer. If this was a question, send it again with replyTo and wait.";
 pub(crate) const ANSWERED: &str = "They answered: read it with messaging_read.";
 pub(crate) const MAY_NEED_APPROVAL: &str = "Their person may have to approve it first.";
 pub(crate) const ANSWER: &str = "They answered: see answer.";

@@ -3,6 +3,7 @@
 
 use messaging_core::asked::Outcome;
 use messaging_core::code::Code;
+use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{Address, Reference, Ulid};
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
@@ -254,8 +255,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             && !args.ask
             && let Some(note) = notes::reply_note(&result)
         {
+            let is_unasked = params.metadata.is_none()
+                && self.link().can_be_woken()
+                && self.is_others_answer(session, params.reply_to).await;
             // A reply may arrive sooner than the general note says.
-            output.notes = Notes::one(note);
+            output.notes = Notes::one(if is_unasked { notes::NOT_A_FOLLOW_UP } else { note });
         }
         if let Some(contacts) = &contacts {
             add_recipient_advice(&mut output.notes, contacts, &result);
@@ -301,6 +305,18 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             output.notes.push(notes::NOT_A_QUESTION);
         }
         Ok(SendOutput::One(Box::new(output)))
+    }
+
+    /// Whether an item is another person's answer that asks nothing back. A plain reply to it may wake nobody.
+    async fn is_others_answer(&self, session: &ToolSession, id: Option<Ulid>) -> bool {
+        let Some(id) = id else { return false };
+        let params = GetItem { key: session.key.clone(), id, message: false };
+        self.call_daemon::<InboxGet>(&params).await.map(|entry| entry.item).is_ok_and(|item| {
+            item.reply_to.is_some()
+                && item.require_reply.is_none()
+                && item.task_id.is_none()
+                && item.consent != Some(ConsentClass::Own)
+        })
     }
 
     /// Returns why the relay or the judge is delaying the message just sent, if it is. In a team, it waits for the

@@ -89,7 +89,7 @@ fn exceeds_approval(
         return Ok(false);
     }
     let Some(conversation) = follow_ups::of_item(view, &question)? else {
-        return follow_ups::was_in_conversation(view, &question);
+        return follow_ups::limits_follow_ups(view, &question);
     };
 
     let Some(sender) = engine.realm.device(&mail.envelope.from.device) else { return Ok(true) };

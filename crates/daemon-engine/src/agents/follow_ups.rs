@@ -20,7 +20,7 @@ use crate::turn::ctx::TurnContext;
 
 /// Records whether the approval of a waiting request covers follow-ups. Returns whether the request can have any.
 pub(crate) fn allow(
-    engine: &DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     request: &Ulid,
     are_allowed: bool,
@@ -32,6 +32,9 @@ pub(crate) fn allow(
     let session = sessions::by_name(cx.tx, &exchange.session)?;
     let Some((session, agent)) = session.zip(exchange.peer.agent) else { return Ok(false) };
 
+    if are_allowed && engine.waiters.budget_for_conversation(session.id, cx.mono()) {
+        engine.presence.mark_changed();
+    }
     let row = AllowedConversationRow {
         request: *request,
         session: session.id,

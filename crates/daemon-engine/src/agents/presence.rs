@@ -253,10 +253,17 @@ pub(crate) fn on_presence_received(
     }
     let label_matches =
         engine.realm.device(device).is_some_and(|member| member.label == body.label);
-    let last = presence::last_seq(cx.tx, device)?;
-    if !label_matches || last.is_some_and(|last| body.seq.0 <= last) {
+    if !label_matches {
         return Ok(Ok(()));
     }
+    if let Some((last_seq, arrived_at)) = presence::last_arrival(cx.tx, device)?
+        && body.seq.0 <= last_seq
+    {
+        // After a restart the relay repeats the stored presence, which may still be recent.
+        realm::note_presence(&mut engine.realm, cx, *device, arrived_at);
+        return Ok(Ok(()));
+    }
+
     store(cx, envelope.ts, &envelope.from, body)?;
     engine.resends.on_device_active(cx, *device, envelope.ts)?;
     crate::transport::outbox::on_device_back(&mut engine.outbox, cx, &envelope.from)?;
@@ -266,7 +273,7 @@ pub(crate) fn on_presence_received(
         // A linked device may have come back online.
         history::schedule_if_linked(&mut engine.history, cx)?;
     }
-    realm::note_presence(&mut engine.realm, cx, envelope.from.device);
+    realm::note_presence(&mut engine.realm, cx, *device, cx.wall());
     Ok(Ok(()))
 }
 

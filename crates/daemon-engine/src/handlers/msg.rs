@@ -41,6 +41,7 @@ use crate::judging::{self, MailUnderReview};
 use crate::membership::key_directory;
 use crate::people::{approvers, browsers};
 use crate::realm::EnvelopeRecipient;
+use crate::store::follow_ups::limits_follow_ups;
 use crate::store::judging::JudgedMailDirection;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
@@ -118,10 +119,15 @@ pub(super) fn send(
     // Checked after idempotency: the task may have ended since the first call, whose response was
     // lost.
     relation.check_open()?;
+    // A plain reply earns no wake, or two agents could keep waking each other.
+    let mut earns_wake = params.reply_to.is_none();
     // As a new request, a guarded turn's answer could wait for the asker's approval or be refused.
     // The reply to it would also count as awaited, which after `--act` would skip the guard.
     if params.reply_to.is_none() && matches!(relation, MessageTaskRelation::Nothing) {
         params.reply_to = reply_target::request_being_answered(cx, session, address, is_guarded)?;
+        if let Some(request) = &params.reply_to {
+            earns_wake = is_guarded && !limits_follow_ups(cx.tx, request)?;
+        }
         answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     }
     if let Some(sent) =
@@ -207,8 +213,7 @@ pub(super) fn send(
     if is_guarded {
         guard::set_sent_under_guard(cx.tx, &row.id)?;
     }
-    // A plain reply earns no wake, or two agents could keep waking each other.
-    if expects_reply || params.reply_to.is_none() {
+    if expects_reply || earns_wake {
         awaited::expect_reply(cx.tx, &row.id)?;
     }
     if let Some(task) = &params.task_id {

@@ -24,8 +24,8 @@ use crate::turn::ctx::TurnContext;
 #[derive(Debug)]
 pub(crate) struct DirectoryRealmState {
     pub(crate) client: DirectoryClient,
-    /// When each device's last presence arrived.
-    heard: BTreeMap<MachineId, Mono>,
+    /// Until when each device's last presence shows that it is online.
+    online_until: BTreeMap<MachineId, Mono>,
     /// Whether the client has been driven since it was opened. Until then it has no work scheduled.
     pub(crate) begun: bool,
     /// Whether records were written that may not be committed yet. If so, a failed write reloads
@@ -43,8 +43,12 @@ impl RealmState {
     ) -> Result<Self, StoreError> {
         let client = DirectoryClient::open(pins, stored::load(view)?, now)
             .map_err(|_| StoreError::Corrupt)?;
-        let directory =
-            DirectoryRealmState { client, heard: BTreeMap::new(), begun: false, unsaved: false };
+        let directory = DirectoryRealmState {
+            client,
+            online_until: BTreeMap::new(),
+            begun: false,
+            unsaved: false,
+        };
         let mut realm = Self::default();
         for device in directory.devices() {
             realm.devices.insert(device.machine, device);
@@ -129,19 +133,21 @@ impl RealmState {
 
 /// The queries that every kind of realm supports.
 impl DirectoryRealmState {
-    /// Records that a device's presence arrived.
-    pub(crate) fn mark_online(&mut self, device: MachineId, now: Mono) {
-        self.heard.retain(|_, at| now.since(*at) <= ONLINE_MS);
-        self.heard.insert(device, now);
+    /// Records that a device's presence arrived `age_ms` ago.
+    pub(crate) fn mark_online(&mut self, device: MachineId, age_ms: u64, now: Mono) {
+        self.forget_silent(now);
+        if let Some(remaining_ms) = ONLINE_MS.checked_sub(age_ms) {
+            self.online_until.insert(device, now.plus(remaining_ms));
+        }
     }
 
     /// Forgets devices whose last presence is too old to count as online.
     pub(crate) fn forget_silent(&mut self, now: Mono) {
-        self.heard.retain(|_, at| now.since(*at) <= ONLINE_MS);
+        self.online_until.retain(|_, until| now <= *until);
     }
 
     pub(super) fn is_online(&self, machine: &MachineId) -> bool {
-        self.heard.contains_key(machine)
+        self.online_until.contains_key(machine)
     }
 
     fn devices(&self) -> impl Iterator<Item = RealmDevice> {
@@ -306,9 +312,14 @@ pub(crate) fn note_contact(realm: &mut RealmState, cx: &TurnContext<'_, '_>, per
 }
 
 /// Marks a device as online, because its presence arrived.
-pub(crate) fn note_presence(realm: &mut RealmState, cx: &TurnContext<'_, '_>, device: MachineId) {
+pub(crate) fn note_presence(
+    realm: &mut RealmState,
+    cx: &TurnContext<'_, '_>,
+    device: MachineId,
+    arrived_at: Ms,
+) {
     let now = cx.mono();
     if let Some(directory) = realm.directory_mut() {
-        directory.mark_online(device, now);
+        directory.mark_online(device, cx.wall().since(arrived_at), now);
     }
 }

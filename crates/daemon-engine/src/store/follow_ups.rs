@@ -115,9 +115,9 @@ pub(crate) fn add_item(
     .map(drop)
 }
 
-/// Whether an item has ever belonged to an allowed conversation, also one that has ended.
-pub(crate) fn was_in_conversation(view: &StoreReader<'_>, item: &Ulid) -> Result<bool, StoreError> {
-    let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND conversation IS NOT NULL";
+/// Whether the person has decided about the follow-ups of an item, also if that approval has ended.
+pub(crate) fn limits_follow_ups(view: &StoreReader<'_>, item: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND (conversation IS NOT NULL OR id IN (SELECT request FROM allowed_conversations))";
     Ok(view.row(sql, params![item.as_str()], |_| Ok(()))?.is_some())
 }
 

@@ -28,14 +28,19 @@ fn read(row: &Row<'_>) -> ColumnResult<Option<PresenceRow>> {
     Ok(body.map(|body| PresenceRow { device, person, body }))
 }
 
-/// Returns the sequence number of the latest presence of `device`.
-pub(crate) fn last_seq(
+/// Returns the sequence number of the latest presence of `device`, and when it arrived.
+pub(crate) fn last_arrival(
     view: &StoreReader<'_>,
     device: &MachineId,
-) -> Result<Option<u64>, StoreError> {
-    view.row("SELECT seq FROM presence WHERE device = ?1", params![device.as_str()], |row| {
-        ColumnReader::of(row).count()
-    })
+) -> Result<Option<(u64, Ms)>, StoreError> {
+    view.row(
+        "SELECT seq, received_at FROM presence WHERE device = ?1",
+        params![device.as_str()],
+        |row| {
+            let mut columns = ColumnReader::of(row);
+            Ok((columns.count()?, columns.ms()?))
+        },
+    )
 }
 
 /// Returns every device's latest presence, ordered by device.

@@ -74,7 +74,10 @@ pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
         }
 
         if reason == WakeReason::Line {
-            start_turn(&session_file, reason.prompt());
+            // The hook that shows the line starts the next waiter. Two would each start a turn for the same mail.
+            if start_turn(&session_file, reason.prompt()).is_some() {
+                return Some(());
+            }
         } else if !has_ended_follow_ups && shows_new_thread(&session_file) {
             // No hook has reported `/new` yet. A follow-up must not wake that conversation, so ask again.
             let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + WIND_DOWN);

@@ -132,6 +132,11 @@ pub(super) fn expected_action_hint(item: &InboxItem, is_typed: bool) -> &'static
             "Ask your person, then call messaging_task_update."
         }
         (Some(_), _) => "Do it, then call messaging_task_update.",
+        (None, None)
+            if item.reply_to.is_some() && consent_class_of(item) == ConsentClass::Guarded =>
+        {
+            "No reply needed. To ask more, use replyTo and wait."
+        }
         (None, None) if item.reply_to.is_some() => "No reply needed.",
         (None, None) => "Reply only if it asks.",
     }

@@ -38,6 +38,8 @@ pub(crate) struct NewsWaiters {
     /// Recent wakes per session. Wakes for peer turns (`true` in the key) are counted separately,
     /// so that a guarded person cannot use up the budget for normal wakes.
     budget: Windows<(SessionId, bool)>,
+    /// The sessions whose next wake is not counted.
+    with_free_wake: BTreeSet<SessionId>,
     /// The live sessions whose latest waiter starts peer turns, also between two of its calls.
     with_peer_turns: BTreeSet<SessionId>,
 }
@@ -67,6 +69,7 @@ impl Default for NewsWaiters {
             by_session: BTreeMap::new(),
             waking: BTreeMap::new(),
             with_peer_turns: BTreeSet::new(),
+            with_free_wake: BTreeSet::new(),
             budget: Windows::new(WAKES, WITHIN_MS),
         }
     }
@@ -104,6 +107,12 @@ impl NewsWaiters {
         self.waking.remove(&session);
         let old = self.by_session.remove(&session);
         old.inspect(|old| old.reply.send_result(cx, &Waited::Replaced)).is_some()
+    }
+
+    /// Makes room for an allowed question and all its follow-ups. Returns what [`Self::reset_wake_budget`] does.
+    pub(crate) fn budget_for_conversation(&mut self, session: SessionId, now: Mono) -> bool {
+        self.with_free_wake.insert(session);
+        self.reset_wake_budget(session, now)
     }
 
     /// Resets a session's wake budget. Returns whether that changed which senders can wake the
@@ -225,7 +234,9 @@ pub(crate) fn run_due(
             answer_for_window(engine, cx, session)?;
             continue;
         };
-        if let Waited::Wake { peer } = &outcome {
+        if let Waited::Wake { peer } = &outcome
+            && (peer.is_some() || !engine.waiters.with_free_wake.remove(&session))
+        {
             // Cannot fail: `reach` showed that the budget allows a wake.
             let _ = engine.waiters.budget.take((session, peer.is_some()), now);
         }

@@ -333,3 +333,15 @@ fn an_answer_without_reply_to_goes_only_to_the_one_open_question() {
     conversation.town.send_as(&conversation.town.bob.clone(), answer);
     assert_eq!(conversation.town.stage(&first), "replied");
 }
+
+#[test]
+fn an_allowed_conversation_has_a_wake_for_the_question_and_each_follow_up() {
+    let mut conversation = Conversation::new();
+    conversation.follow_up();
+    let ConsentFixture { bench, bob, .. } = &mut conversation.town;
+    for number in 0..=11 {
+        let call = bench.begin(1, CONN, "news.wait", json!({"key": bob.key}));
+        bench.settle();
+        assert_eq!(bench.answer(1, &call).is_some(), number < 11, "{number}");
+    }
+}

@@ -216,7 +216,7 @@ fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
 
     match (folders, extension) {
         _ if is_temporary(name) => true,
-        ([], "seat" | "shown") => true,
+        ([], "seat" | "shown" | "messaging-review") => true,
         ([], _) => matches!(*name, "lock" | "gemini-worker.toml"),
         (["providers"], "json") => has_members(path, &["server", "provider"]),
         (["guards"], "mark") => is_empty(),

@@ -27,6 +27,7 @@ pub struct PairingFile {
 
 /// The purpose of pending keys. A home has only one at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "a home has one")]
 pub enum PairingPurpose {
     /// Creating a team.
     Found,

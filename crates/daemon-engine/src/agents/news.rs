@@ -56,7 +56,8 @@ pub(crate) fn on_task_changed(
     // A question that replaces an unseen one takes over its wake.
     let is_unseen =
         news::pending_entries(cx.tx, row.session)?.iter().any(|waiting| waiting.id == row.id);
-    if !row.state.is_terminal() && !(is_unseen && awaited::has_open_question(cx.tx, &row.id)?) {
+    let replaces_question = is_unseen && awaited::has_open_question(cx.tx, &row.id)?;
+    if !row.state.is_terminal() && !replaces_question {
         awaited::add_question(cx.tx, row.session, &row.id)?;
     }
     if row.role == TaskRole::Requester && row.state.is_terminal() {

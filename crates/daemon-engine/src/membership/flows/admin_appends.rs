@@ -24,6 +24,7 @@ use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// Why an entry is appended.
 #[derive(Debug)]
+#[allow(clippy::large_enum_variant, reason = "only a few appends wait at once")]
 pub(crate) enum AppendPurpose {
     /// Creates an invite. Its ticket goes to the caller.
     Invite { reply: ReplyHandle, ticket: Pinned<InviteTicket> },

@@ -59,6 +59,16 @@ pub(crate) fn user_settings_dirs(context: &CliContext) -> Result<UserSettingsDir
     })
 }
 
+/// Whether the harness's program or settings folder exists.
+pub(crate) fn is_installed(
+    context: &CliContext,
+    harness: Harness,
+    settings_dirs: &UserSettingsDirs,
+) -> bool {
+    (harness.row().folder)(settings_dirs).is_dir()
+        || on_path(context, harness.row().command).is_some()
+}
+
 /// Returns the version of an installed harness, if it tells.
 pub(crate) async fn detect_harness_version(
     context: &CliContext,

@@ -14,6 +14,7 @@ mod window;
 use messaging_client::{ClientError, Socket, hello};
 use messaging_harness::table::Harness;
 use messaging_ipc::hello::{Mismatch, release};
+use messaging_ipc::shapes::RealmKind;
 use messaging_runtime::process::is_replaced;
 use serde_json::{Value, json};
 
@@ -81,7 +82,7 @@ impl DoctorCheck {
             (DoctorCheckStatus::Ok, _) => 0,
             // An unreachable daemon is more often a symptom than the cause.
             (DoctorCheckStatus::Fail, Some("daemon_unavailable")) => 3,
-            (DoctorCheckStatus::Fail, _) if self.id == "host" => 1,
+            (DoctorCheckStatus::Fail, _) if matches!(self.id, "host" | "rendezvous") => 1,
             (DoctorCheckStatus::Fail, _) => 2,
             (_, Some("setup_unsafe")) => 4,
             (_, Some(code)) if harnesses::BLOCKING.contains(&code) => 5,
@@ -158,6 +159,11 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     checks.push(files::store_log(&home));
     checks.push(files::check_log(&home, context.screen.now));
     checks.extend(harnesses::check_all_harnesses(context, link.as_ref()).await);
+    if status.as_ref().is_some_and(|status| {
+        status.realm.kind == RealmKind::Directory && status.identity.is_some()
+    }) {
+        checks.extend(harnesses::check_any_is_set_up(context));
+    }
     checks.extend(
         keyring_advice::keyring_advice(context).map(|advice| DoctorCheck::ok("keyring", advice)),
     );

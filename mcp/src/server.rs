@@ -44,7 +44,7 @@ const CODEX_TURN: &str = "x-codex-turn-metadata";
 
 /// The advice given to a model when a call that uses files was not approved.
 const FILES_REMEDY: &str = "attach a file's name and content instead, or read the message without save. Your person can allow \
-    this with `messaging setup HARNESS --allow-files`.";
+    this with `messaging setup HARNESS --add --allow-files`.";
 
 /// One process's server.
 #[derive(Clone)]

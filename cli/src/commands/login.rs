@@ -13,16 +13,21 @@ use messaging_ipc::current::call;
 use messaging_ipc::latest::Cause;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Login as Params;
-use messaging_ipc::shapes::Binding;
+use messaging_ipc::shapes::{Binding, RealmKind};
 
+use super::init::{InitPlan, SkippedStepsArgs};
 use crate::account::realm::{self, ensure_joined};
 use crate::account::sign_in::{self, POLL_TIMEOUT, describe_identity, wait_for_sign_in};
 use crate::account::staging::SignInStep;
 use crate::context::CliContext;
-use crate::devices::DeviceLabelArgs;
+use crate::devices::{DeviceLabelArgs, history};
 use crate::error::CliError;
+use crate::exit::CliExitCode;
+use crate::health::harnesses;
+use crate::prompt::plan::confirm;
 use crate::render::CliOutput;
 use crate::status_report::current_relay_error_cause;
+use crate::team::membership::InitTeamOptions;
 
 /// Sign in to a key directory through a browser
 ///
@@ -33,7 +38,8 @@ use crate::status_report::current_relay_error_cause;
 /// `messaging status` reminds you to sign in again after 30 days, and a directory may set a limit. Until then this command
 /// only prints the same as `messaging device status`, unless you pass --anew.
 ///
-/// After success, a personal team from `messaging init` is archived, in the folder `archive` of the home.
+/// After success, a personal team from `messaging init` is archived, in the folder `archive` of the home. In a terminal,
+/// the first sign-in then offers to set up your coding agents, as `messaging init` does.
 ///
 /// Examples:
 ///   messaging login relay.example
@@ -82,13 +88,58 @@ impl LoginArgs {
             None | Some(LoginCommand::Status(_)) => SignInStep::Continue,
             Some(LoginCommand::Cancel(_)) => SignInStep::Cancel,
         };
-        step.run(context, async |context| match self.verb {
-            None => self.begin.run(context).await,
-            Some(LoginCommand::Status(command)) => command.run(context).await,
-            Some(LoginCommand::Cancel(command)) => command.run(context).await,
-        })
-        .await
+        let is_first_sign_in = self.verb.is_none() && !is_signed_in(context).await;
+        let report = step
+            .run(context, async |context| match self.verb {
+                None => self.begin.run(context).await,
+                Some(LoginCommand::Status(command)) => command.run(context).await,
+                Some(LoginCommand::Cancel(command)) => command.run(context).await,
+            })
+            .await?;
+        if step == SignInStep::Cancel
+            || report.exit != CliExitCode::Done
+            || !is_signed_in(context).await
+        {
+            return Ok(report);
+        }
+
+        // The sign-in has succeeded, so a failure is only a warning.
+        if is_first_sign_in && let Err(fault) = offer_setup(context).await {
+            context.print_note(&format!("Warning: the set-up is unfinished: {}", fault.message));
+        }
+        if !harnesses::is_any_set_up(context) {
+            context.print_note(
+                "No coding agent is connected yet. To set them up, run `messaging init`.",
+            );
+        }
+        Ok(report)
     }
+}
+
+async fn is_signed_in(context: &CliContext) -> bool {
+    let Ok(link) = context.connect().await else { return false };
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
+    status
+        .is_ok_and(|status| status.realm.kind == RealmKind::Directory && status.identity.is_some())
+}
+
+/// Offers the steps of `init`, and a link to each of the person's other devices.
+async fn offer_setup(context: &CliContext) -> Result<(), CliError> {
+    if history::may_offer(context) {
+        crate::access::require_person(context)?;
+        let plan = InitPlan::plan(context, InitTeamOptions::default(), SkippedStepsArgs::default())
+            .await?;
+        if !plan.steps.is_empty() {
+            context.print_to_stderr(
+                "You are signed in. The rest is optional, and `messaging init` can do it later.\n",
+            );
+            if confirm(context, &plan.steps).await? {
+                context.print_note(&plan.apply(context, async || Ok(())).await?.text);
+            }
+        }
+    }
+    history::offer_links(context, &context.connect().await?, |_| true).await;
+    Ok(())
 }
 
 impl LoginStartArgs {

@@ -1,13 +1,15 @@
 //! `messaging setup`.
 //! Spec: §11
 
+mod earlier_options;
+
 use std::path::PathBuf;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{
-    DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, RecordedSetupOptions, SetupFileAction,
+    DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, SetupEditedFiles, SetupFileAction,
     SupportedSetupOptions, hidden_home,
 };
 use messaging_harness::shell::HookShell;
@@ -29,12 +31,13 @@ use crate::render::{self, CliOutput};
 ///
 /// Adds the MCP server to the harness's settings, with hooks that show new mail between tool calls (OpenCode and pi
 /// get a plugin; VS Code and Zed have no hooks). The changed lines are shown first, the rest of each file is kept, and a backup
-/// goes to the folder `setup` of the home. Each run replaces the options of the last: repeat those that you want to keep.
-/// Only the naming and --start-daemon stay until you change them.
+/// goes to the folder `setup` of the home. Each run replaces the options of the last, except for the naming and
+/// --start-daemon. Use --add to keep them all.
 ///
 /// Examples:
 ///   messaging setup claude-code
 ///   messaging setup codex --allow --wake --name-from-folder
+///   messaging setup codex --add --workers
 ///   messaging setup codex --print
 ///   messaging setup vscode --project
 ///   messaging setup claude-code --remove
@@ -49,6 +52,9 @@ pub(crate) struct SetupArgs {
     /// Configure only this project folder (the current folder if none is given); the file can be shared with others
     #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true, default_missing_value = ".")]
     project: Option<PathBuf>,
+    /// Keep the options of the last setup, and add the ones that you give
+    #[arg(long, conflicts_with_all = ["remove", "no_hooks"])]
+    add: bool,
     /// Remove what `messaging setup` added
     #[arg(long)]
     remove: bool,
@@ -109,6 +115,20 @@ impl SetupArgs {
             })?),
             None => SetupScope::User,
         };
+
+        // The plan reports a file that cannot be read.
+        let installed =
+            InstalledHarnessSetup::read(self.harness, &scope, &settings_dirs).ok().flatten();
+        let home = context.home()?;
+        if let Some(installed) = &installed {
+            self.keep_naming_and_start(context, installed);
+            if self.add {
+                let edited_files =
+                    SetupEditedFiles::of(self.harness, &scope, &settings_dirs, &home);
+                self.keep_other_options(&edited_files, installed, &scope)?;
+            }
+        }
+
         if !self.remove
             && !self.no_hooks
             && let Some((why, next)) = old_version_warning(
@@ -120,15 +140,8 @@ impl SetupArgs {
                 .with_remedy(next));
         }
 
-        // The plan reports a file that cannot be read.
-        if let Ok(Some(installed)) =
-            InstalledHarnessSetup::read(self.harness, &scope, &settings_dirs)
-        {
-            self.keep_naming_and_start(context, &installed);
-        }
         let desired_setup =
             if self.remove { None } else { Some(self.desired_setup(context, &scope)?) };
-        let home = context.home()?;
         let plan = HarnessSetupPlan::new(
             self.harness,
             &scope,
@@ -151,7 +164,13 @@ impl SetupArgs {
         let plan_text = render_plan(&plan)
             + &desired_setup
                 .iter()
-                .flat_map(describe_permissions)
+                .flat_map(|desired| {
+                    [
+                        describe_permissions(desired),
+                        self.describe_losses(installed.as_ref(), desired),
+                    ]
+                    .concat()
+                })
                 .map(|line| line + "\n")
                 .collect::<String>();
         if self.print {
@@ -200,21 +219,6 @@ impl SetupArgs {
         }))
     }
 
-    /// Keeps the earlier options that give an agent no rights, unless the line sets them.
-    fn keep_naming_and_start(&mut self, context: &CliContext, installed: &InstalledHarnessSetup) {
-        let previous_args = Self::as_chosen(self.harness, &installed.into());
-        if self.name.is_none() && !self.name_from_folder {
-            self.name = previous_args.name;
-            self.name_from_folder = previous_args.name_from_folder;
-        }
-
-        // Only its host can start a daemon with a separate socket folder.
-        let has_home = context.globals.home.is_some() || context.environment.home.is_some();
-        let can_start = context.globals.run.is_none()
-            && (has_home || self.project.is_some() || context.environment.run.is_none());
-        self.start_daemon |= previous_args.start_daemon && can_start && !self.no_start_daemon;
-    }
-
     /// Returns the settings that `messaging init` writes. Keeps the existing name, channels,
     /// persons, `--workers` and permissions.
     pub(super) fn recommended_setup(
@@ -231,39 +235,6 @@ impl SetupArgs {
             ..previous_args
         };
         setup.desired_setup(context, &SetupScope::User)
-    }
-
-    /// Returns the command that has these options.
-    pub(super) fn as_chosen(harness: Harness, chosen: &RecordedSetupOptions) -> Self {
-        let server_args = &chosen.server;
-        let has_option = |option: &str| server_args.iter().any(|word| word == option);
-        let option_values = |option: &'static str| {
-            server_args
-                .iter()
-                .zip(server_args.iter().skip(1))
-                .filter(move |(word, _)| *word == option)
-        };
-        Self {
-            harness,
-            project: None,
-            remove: false,
-            print: false,
-            no_hooks: chosen.no_hooks,
-            name: option_values("--name").find_map(|(_, name)| SessionName::parse(name).ok()),
-            name_from_folder: has_option("--name-from-folder"),
-            allow: chosen.allow,
-            allow_files: has_option("--allow-files"),
-            allow_shell: chosen.allow_shell,
-            hide_home: chosen.hide_home,
-            wake: chosen.wake,
-            workers: has_option("--workers"),
-            start_daemon: has_option("--start-daemon"),
-            no_start_daemon: false,
-            channels: option_values("--channel")
-                .filter_map(|(_, name)| name.parse().ok())
-                .collect(),
-            persons: option_values("--person").filter_map(|(_, name)| name.parse().ok()).collect(),
-        }
     }
 
     /// Refuses an option that the harness does not support.
@@ -478,6 +449,7 @@ mod tests {
         let setup = SetupArgs {
             harness: Harness::Gemini,
             project: None,
+            add: false,
             remove: false,
             print: false,
             no_hooks: false,

@@ -19,7 +19,7 @@ use messaging_ipc::results::people::{AgentState, AgentView};
 use crate::context::{CliContext, DaemonLink};
 use crate::harness_setup::errors::describe;
 use crate::harness_setup::{
-    detect_harness_version, old_version_warning, on_path, user_settings_dirs,
+    detect_harness_version, is_installed, old_version_warning, on_path, user_settings_dirs,
 };
 use crate::health::{DoctorCheck, DoctorCheckStatus};
 use crate::render;
@@ -90,6 +90,29 @@ pub(super) async fn check_all_harnesses(
     }
     checks.extend(check_outdated_servers(context));
     checks
+}
+
+/// Whether any harness is set up, for the user or for the current project.
+pub(crate) fn is_any_set_up(context: &CliContext) -> bool {
+    let Ok(places) = user_settings_dirs(context) else { return false };
+    let current_dir = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
+    scopes(&current_dir, &places).iter().any(|scope| {
+        Harness::EVERY.iter().any(|harness| {
+            matches!(InstalledHarnessSetup::read(*harness, scope, &places), Ok(Some(_)))
+        })
+    })
+}
+
+/// Warns if a harness is installed, but none is set up.
+pub(super) fn check_any_is_set_up(context: &CliContext) -> Option<DoctorCheck> {
+    let places = user_settings_dirs(context).ok()?;
+    let harness =
+        Harness::EVERY.iter().find(|harness| is_installed(context, **harness, &places))?;
+    let message =
+        format!("{} is installed, but no harness has the messaging tools", harness.title());
+    (!is_any_set_up(context)).then(|| {
+        DoctorCheck::warn("harnesses", message, "run `messaging init`.").with_code("not_set_up")
+    })
 }
 
 /// Names the open agents whose MCP server has another version.

@@ -93,7 +93,7 @@ impl<'a> WorkerApiClient<'a> {
         mailbox: &SessionName,
     ) -> Result<Self, CliError> {
         let link = context.connect_for(POLL).await.map_err(|fault| match fault.source.as_deref() == Some(&ClientError::DENIED) {
-            true => fault.with_remedy("inside a sandbox, use the tools that `messaging setup HARNESS --workers` adds."),
+            true => fault.with_remedy("inside a sandbox, use the tools that `messaging setup HARNESS --add --workers` adds."),
             false => fault,
         })?;
         let mailbox = CliMailbox::of(context, Some(mailbox))?;

@@ -11,13 +11,13 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::harness_setup::errors::describe;
 use crate::harness_setup::{
-    change_lines, describe_permissions, detect_harness_version, old_version_warning, on_path,
+    change_lines, describe_permissions, detect_harness_version, is_installed, old_version_warning,
     user_settings_dirs,
 };
 use crate::render::KeyValueList;
 use crate::screen::TextStyle;
 
-const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (unless you use `messaging setup codex --hide-home`), to OpenCode \
+const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (unless you use `messaging setup codex --add --hide-home`), to OpenCode \
     and pi, and to any command that you approve. Claude Code gets a rule that denies it the home.";
 
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
@@ -49,9 +49,7 @@ impl InitHarnessPlan {
         let settings_dirs = user_settings_dirs(context)?;
         let mut harness_statuses = Vec::new();
         for &harness in Harness::EVERY {
-            if (harness.row().folder)(&settings_dirs).is_dir()
-                || on_path(context, harness.row().command).is_some()
-            {
+            if is_installed(context, harness, &settings_dirs) {
                 let state = match old_version_warning(
                     harness,
                     detect_harness_version(context, harness).await,

@@ -348,3 +348,49 @@ fn setup_keeps_the_naming_and_the_daemons_start_but_no_widening() {
         }
     }
 }
+
+#[test]
+fn setup_add_keeps_every_option_and_a_plain_setup_names_what_it_turns_off() {
+    for harness in ["claude-code", "codex", "gemini", "opencode", "copilot", "pi", "qwen"] {
+        let user = InitUserFixture::new();
+        let setup = |flags: &[&str]| {
+            let ran = user.run(&[&["setup", harness], flags].concat());
+            assert_eq!(ran.status, 0, "{harness}: {ran:?}");
+            ran.stdout + &ran.stderr
+        };
+        let flags = [
+            "--wake",
+            "--allow",
+            "--channel=ops",
+            "--workers",
+            "--allow-files",
+            "--channel=dev",
+            "--person=bob",
+        ];
+        for flag in flags {
+            assert!(!setup(&["--add", flag, "--yes"]).contains("turns off"), "{harness} {flag}");
+        }
+        assert!(setup(&flags).contains("already set up"), "{harness}");
+
+        let plan = setup(&["--workers", "--print"]);
+        assert!(
+            plan.contains("--allow-files, --wake, --channel ops, --channel dev, --person bob."),
+            "{plan}"
+        );
+        assert_eq!(plan.contains("an idle window"), harness == "claude-code");
+    }
+}
+
+#[test]
+fn setup_add_takes_no_option_from_a_projects_files() {
+    let user = InitUserFixture::new();
+    user.write("app/README", "");
+    user.json(&["setup", "claude-code", "--project=app", "--yes"]);
+    let edited =
+        user.read("app/.mcp.json").replace(r#""--compact""#, r#""--compact", "--allow-files""#);
+    user.write("app/.mcp.json", &edited);
+
+    let ran = user.run(&["setup", "claude-code", "--project=app", "--add", "--wake", "--yes"]);
+    assert!(ran.stderr.contains("turns off --allow-files."), "{ran:?}");
+    assert!(!user.read("app/.mcp.json").contains("--allow-files"));
+}

@@ -9,8 +9,10 @@ use messaging_client::files::{self, Error, Observer, Outgoing, Progress};
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::peer_text::{FenceKind, one_line};
+use messaging_core::route::RoutePath;
 use messaging_harness::save::{FileToSave, SaveFolder, plan_files, rename_autoloaded_files};
 use messaging_ipc::current::call;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
 
@@ -18,6 +20,9 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::safe_line;
 use crate::screen::OutputSettings;
+
+/// The largest upload that goes through a rendezvous server without a warning.
+const FORWARDED_WARNING_BYTES: u64 = 100_000_000;
 
 /// Stores files for the recipient that `route` names.
 pub(crate) async fn store(
@@ -30,10 +35,23 @@ pub(crate) async fn store(
         return Ok(Vec::new());
     }
     let needs_upload = link.call::<call::FileRoute>(route).await?.upload;
-    run_transfer_thread(context, "encrypting", move |place, observer| {
+    let stored = run_transfer_thread(context, "encrypting", move |place, observer| {
         files::store(place, files, needs_upload, observer)
     })
-    .await
+    .await?;
+
+    let bytes: u64 = stored.iter().map(|file| file.size).sum();
+    if needs_upload
+        && bytes > FORWARDED_WARNING_BYTES
+        && let Ok(status) = link.call::<call::DaemonStatus>(&Nothing {}).await
+        && let Some(RoutePath::Through { server }) = &status.route_path
+    {
+        context.print_note(&format!(
+            "Warning: there is no direct connection, so {} will be forwarded through {}, which may be slow.",
+            size_text(bytes), safe_line(server)
+        ));
+    }
+    Ok(stored)
 }
 
 /// Finishes a send: waits for its files to upload, or discards them if the send was refused.

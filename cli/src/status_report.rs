@@ -35,6 +35,7 @@ use crate::network::{CLASSICAL_TLS, has_classical_tls};
 use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_time, format_since};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::shares::ListedShare;
+use crate::team::reach;
 use crate::team::role_name;
 use waiting_counts::describe_waiting_items;
 
@@ -452,7 +453,11 @@ impl StatusCommandData {
             RelayState::Offline => "offline",
         }
         .to_owned();
-        if let Some(url) = &relay.url {
+        if let Some(path) = self.status.route_path.as_ref().and_then(reach::describe_path) {
+            text += &format!(", {path}");
+        } else if let Some(route) = &self.status.relay_route {
+            text += &format!(", with {}", reach::server_name(&route.rendezvous));
+        } else if let Some(url) = &relay.url {
             text += &format!(", {url}");
         }
         if let Some(at) = relay.since {

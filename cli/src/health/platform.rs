@@ -5,6 +5,7 @@ use std::io::ErrorKind;
 use std::net::TcpListener;
 use std::path::Path;
 
+use messaging_core::code::Code;
 use messaging_ipc::shapes::{DaemonStatus, RelayState};
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_runtime::protected_folders::{FolderAccess, ProtectedFoldersFile};
@@ -16,7 +17,8 @@ use crate::control::logout;
 use crate::control::service::DaemonUserService;
 use crate::health::{DoctorCheck, network};
 use crate::render::path::display_path;
-use crate::team::hosted_relay::probe;
+use crate::team::hosted_relay::{address, probe};
+use crate::team::reach;
 use crate::{offers, protected_folders};
 
 const HOST_AGAIN: &str = "run `messaging team host`, with the same address as before.";
@@ -56,14 +58,19 @@ pub(super) async fn run_platform_checks(
         checks.push(DoctorCheck::fail("host", message, HOST_AGAIN).with_code("host_damaged"));
     }
     match HostedRelayConfig::read(home) {
-        Some(hosting) if status.is_some() => checks.push(check_hosted_relay(home, &hosting).await),
+        Some(hosting) if status.is_some() => {
+            checks.extend(check_hosted_route(home, &hosting));
+            if !reach::has_no_address(&hosting.relay) {
+                checks.push(check_hosted_relay(home, &hosting).await);
+            }
+        }
         Some(_) => {}
         None if read_error.is_some() => {}
         None if is_cut_off && HostedRelayConfig::stopped(home, relay).is_some() => checks.push(
             DoctorCheck::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
                 .with_code("host_stopped"),
         ),
-        None if is_cut_off && read_setting(&["relayKey"]).is_some() => checks.push(DoctorCheck::warn(
+        None if is_cut_off && read_setting(&["relayKey"]).is_some() && read_setting(&["relayRoute"]).is_none() => checks.push(DoctorCheck::warn(
             "host",
             "if the relay gives no answer, its computer may be asleep, or its address may have changed",
             format!("ask its host to run `messaging doctor`. Your messages wait in the outbox. If this is the host, restored from a backup, {HOST_AGAIN}"),
@@ -128,7 +135,10 @@ async fn check_hosted_relay(home: &Path, hosting: &HostedRelayConfig) -> DoctorC
         .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
     {
         let remedy = "reconnect to that network, or run `messaging team host --address NEW`.";
-        return DoctorCheck::fail(
+        // Members who have taken the route do not need the address.
+        let make_check =
+            if hosting.rendezvous.is_some() { DoctorCheck::warn } else { DoctorCheck::fail };
+        return make_check(
             "host",
             format!("this computer no longer has the address {}", listen_address.ip()),
             remedy,
@@ -142,12 +152,35 @@ async fn check_hosted_relay(home: &Path, hosting: &HostedRelayConfig) -> DoctorC
             }
             None => DoctorCheck::ok("host", format!("the relay listens on {listen_address}")),
         },
-        Ok(_) => DoctorCheck::fail(
-            "host",
-            "the hosted relay is not running",
-            format!("see {}.", display_path(&HostedRelayConfig::log(home))),
-        ),
+        Ok(_) => relay_not_running("host", home),
     }
+}
+
+/// Checks that members can reach the hosted relay by its route, if it has one.
+fn check_hosted_route(home: &Path, hosting: &HostedRelayConfig) -> Option<DoctorCheck> {
+    let id = "rendezvous";
+    let servers = reach::server_name(hosting.rendezvous.as_ref()?);
+    let status = HostedRelayConfig::endpoint(home).read_status();
+    if !status.is_some_and(|status| address::is_address_in_use(status.listener)) {
+        return Some(relay_not_running(id, home));
+    }
+
+    Some(match probe::check_rendezvous(home) {
+        Ok(()) => DoctorCheck::ok(id, format!("the relay is connected to {servers}")),
+        Err(fault) => {
+            let code = if fault.code == Code::RelayUnavailable {
+                "rendezvous_unreachable"
+            } else {
+                "route_changed"
+            };
+            DoctorCheck::fail(id, fault.message, fault.remedy).with_code(code)
+        }
+    })
+}
+
+fn relay_not_running(id: &'static str, home: &Path) -> DoctorCheck {
+    let remedy = format!("see {}.", display_path(&HostedRelayConfig::log(home)));
+    DoctorCheck::fail(id, "the hosted relay is not running", remedy)
 }
 
 /// The remedy for a home on a shared file system.

@@ -16,6 +16,7 @@ use crate::screen::OutputSettings;
 use crate::status_report::{
     ADD_AN_ADMIN, ONLY_ADMIN, PERSONAL, RECOVERING, StatusCommandData, current_relay_error_cause,
 };
+use crate::team::reach;
 
 /// Runs all checks on a daemon of this version.
 pub(super) fn run_daemon_checks(
@@ -237,11 +238,18 @@ fn check_relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorC
             if overview.status.is_personal() { PERSONAL } else { "none configured yet" };
         return DoctorCheck::ok("relay", no_relay_message);
     };
+    let relay_name = match &overview.status.relay_route {
+        Some(route) => format!("the host behind {}", reach::server_name(&route.rendezvous)),
+        None => url.to_string(),
+    };
     if overview.is_in_directory() && overview.device.as_ref().is_some_and(needs_sign_in) {
-        return DoctorCheck::ok("relay", format!("{url}, connects once this device is signed in"));
+        return DoctorCheck::ok(
+            "relay",
+            format!("{relay_name}, connects once this device is signed in"),
+        );
     }
     if keys_are_missing(overview) {
-        let message = format!("{url}, cannot connect without this device's keys");
+        let message = format!("{relay_name}, cannot connect without this device's keys");
         return DoctorCheck::warn("relay", message, alarm_remedy(overview));
     }
 
@@ -255,18 +263,19 @@ fn check_relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorC
         && (relay.state != RelayState::Connected || cause == Cause::SignInLapsed)
     {
         let (code, meaning, next) = crate::remedy::explain_relay_failure(cause);
-        return DoctorCheck::fail("relay", format!("{meaning}; the relay is {url}"), next)
+        return DoctorCheck::fail("relay", format!("{meaning}; the relay is {relay_name}"), next)
             .with_code(code);
     }
     if relay.state == RelayState::Connected && cause == Some(Cause::Behind) {
         let (code, meaning, next) = crate::remedy::explain_relay_failure(Cause::Behind);
-        return DoctorCheck::warn("relay", format!("{meaning}; the relay is {url}"), next)
+        return DoctorCheck::warn("relay", format!("{meaning}; the relay is {relay_name}"), next)
             .with_code(code);
     }
 
     if let Some(delay) = overview.status.delay {
         let make_check = if delay.stops_all() { DoctorCheck::fail } else { DoctorCheck::warn };
-        let message = format!("messages wait, because {}; the relay is {url}", delay.meaning());
+        let message =
+            format!("messages wait, because {}; the relay is {relay_name}", delay.meaning());
         return make_check("relay", message, crate::waiting::remedy(delay))
             .with_code("messages_wait");
     }
@@ -277,16 +286,16 @@ fn check_relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorC
     };
     match relay.state {
         RelayState::Connected => {
-            DoctorCheck::ok("relay", format!("connected to {url}{since_suffix}"))
+            DoctorCheck::ok("relay", format!("connected to {relay_name}{since_suffix}"))
         }
         RelayState::Connecting => DoctorCheck::warn(
             "relay",
-            format!("trying to reach {url}{since_suffix}{last_failure_suffix}"),
+            format!("trying to reach {relay_name}{since_suffix}{last_failure_suffix}"),
             remedy,
         ),
         RelayState::Offline => DoctorCheck::fail(
             "relay",
-            format!("cannot reach {url}{since_suffix}{last_failure_suffix}"),
+            format!("cannot reach {relay_name}{since_suffix}{last_failure_suffix}"),
             remedy,
         ),
     }

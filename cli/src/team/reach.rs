@@ -4,10 +4,11 @@
 use std::net::IpAddr;
 
 use messaging_core::ids::RelayUrl;
-use messaging_core::route::{ROUTED_HOST_SUFFIX, RelayRoute, Rendezvous};
+use messaging_core::route::{ROUTED_HOST_SUFFIX, RelayRoute, Rendezvous, RoutePath};
 use messaging_core::url;
 
 use crate::context::CliContext;
+use crate::render::safe_line;
 
 /// The command that opens a hosted relay to other networks.
 pub(crate) const ADD_ROUTE: &str =
@@ -49,6 +50,15 @@ pub(crate) fn consent_lines(rendezvous: &Rendezvous) -> Vec<String> {
 pub(crate) fn note_route(context: &CliContext, route: Option<&RelayRoute>) {
     if let Some(route) = route {
         context.print_note(&consent_lines(&route.rendezvous).join("\n"));
+    }
+}
+
+/// Returns `direct` or `through HOST`.
+pub(crate) fn describe_path(path: &RoutePath) -> Option<String> {
+    match path {
+        RoutePath::Direct => Some("direct".to_owned()),
+        RoutePath::Through { server } => Some(format!("through {}", safe_line(server))),
+        _ => None,
     }
 }
 

@@ -4,9 +4,10 @@ import base64
 import json
 import re
 import time
+import urllib.request
 
 from harnesses import ClaudeCode
-from lab import Person, Window, until
+from lab import DirectoryLab, Person, Window, until
 from test_approvals import prompts, touch
 from test_workers import install
 
@@ -51,7 +52,9 @@ def test_two_commands_connect_a_computer_whose_prompt_is_answered_on_the_first(l
     for window in (first, second):
         assert window.shows("Exchange all your chats"), window.screen
         window.keys("y", "Enter")
-        assert window.shows("ENDED")
+    assert first.shows("an admin too")
+    first.keys("Enter")
+    assert first.shows("ENDED") and second.shows("ENDED")
     assert second.screen.count(fingerprint) == 2, second.screen
     assert until(lambda: "from before\tcopied from laptop" in server.run("chat", "me").stdout)
     assert (approvers(server), approvers(laptop)) == (["laptop"], [])
@@ -88,3 +91,23 @@ def test_only_a_typed_yes_makes_ones_own_inviting_device_an_approver(lab):
     ticket = base64.urlsafe_b64encode(json.dumps(named).encode()).decode().rstrip("=")
     window = typed(Person(lab, "other"), f"echo messaging1.{ticket} | messaging team join --label other")
     assert window.shows("ENDED") and "bob@other" in window.screen and "prompts" not in window.screen
+
+
+def test_login_offers_the_setup_and_the_history_link():
+    with DirectoryLab() as lab:
+        for label, reply in [("declines", ""), ("agrees", "y")]:
+            device = Person(lab, label)
+            (device.home / ".claude").mkdir()
+            window = typed(device, f"messaging login 127.0.0.1:{lab.port} --label {label}")
+            assert window.shows("Continue?")
+            window.keys("y", "Enter")
+            assert window.shows("Enter code"), window.screen
+            code = re.search(r"Enter code\s+(\S+)", window.screen)[1]
+            browser = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            browser.open(f"{lab.issuer}/link/decide", f"user_code={code}&account=bob&decision=approve".encode()).close()
+
+            assert window.shows("Nothing has been changed yet", 60), window.screen
+            window.keys("-l", reply + "\n")
+            assert window.shows("Exchange all your chats"), window.screen
+            assert ("not_set_up" in device.run("doctor").stdout) == (not reply)
+            assert ("run `messaging init`" in device.run("login").stderr) == (not reply)

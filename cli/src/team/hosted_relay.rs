@@ -5,19 +5,22 @@ pub(crate) mod address;
 mod interfaces;
 mod options;
 pub(crate) mod probe;
+mod takeover;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::file::size_text;
-use messaging_core::ids::{Hash, MachineId, RelayUrl};
+use messaging_core::ids::{Hash, RelayUrl};
+use messaging_core::roster::Role;
 use messaging_core::route::{RelayRoute, Rendezvous};
 use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
+use messaging_ipc::shapes::Member;
 use messaging_runtime::files::{self, IoResultExt as _};
 use messaging_runtime::hosting::{FILE_BYTES, HostedRelayConfig, QUEUE_BYTES};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::config_file::ConfigFile;
 use crate::context::{CliContext, DaemonLink};
@@ -45,9 +48,19 @@ pub(crate) async fn host_relay(
         return Ok(CliOutput::declined());
     }
 
+    let is_takeover = hosting_plan.is_takeover;
     let report = hosting_plan.apply(context, link).await?;
     if let Err(fault) = probe::await_rendezvous(context).await {
         context.print_to_stderr(&format!("Warning: {}. Next: {}\n", fault.message, fault.remedy));
+    }
+    if is_takeover
+        && let Some(command) = report.json.get("command").and_then(Value::as_str)
+        && let Err(fault) = takeover::offer_removal(context, link, command).await
+    {
+        context.print_to_stderr(&format!(
+            "Warning: the old host was not removed: {}\n",
+            fault.message
+        ));
     }
     logout::offer_lingering(context).await;
     Ok(report)
@@ -60,6 +73,8 @@ pub(crate) struct HostingPlan {
     active_config: Option<HostedRelayConfig>,
     change: Option<HostedRelayChange>,
     has_relay: bool,
+    /// Whether another device may have been the host until now.
+    is_takeover: bool,
 }
 
 /// A change that the members must follow.
@@ -84,7 +99,7 @@ impl HostingPlan {
         let mut old_relay = None;
         let mut old_route = None;
         if let Some(link) = link {
-            require_host(link).await?;
+            require_host(link, &context.home()?).await?;
             let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
             old_route = status.relay_route;
             old_relay = status.released.relay.url;
@@ -108,6 +123,8 @@ impl HostingPlan {
             Some(address) => address == old,
             None => reach::has_no_address(old) && (keeps_key || keeps_route),
         };
+        let is_takeover =
+            old_key.is_some() && !keeps_key && last_config.map(|last| last.relay) != old_relay;
         let has_relay = old_relay.is_some();
         let change = match old_relay {
             Some(old) if !keeps_address(&old) => Some(HostedRelayChange::Address(old)),
@@ -116,7 +133,7 @@ impl HostingPlan {
             Some(_) if !keeps_route => Some(HostedRelayChange::Route),
             _ => None,
         };
-        Ok(Self { options, active_config, change, has_relay })
+        Ok(Self { options, active_config, change, has_relay, is_takeover })
     }
 
     /// Whether the plan does more than restart the relay.
@@ -183,6 +200,7 @@ impl HostingPlan {
                 "Members keep using the address until they choose the route.".to_owned()
             }
         }));
+        steps.extend(self.is_takeover.then(|| takeover::WARNING.to_owned()));
         steps
     }
 
@@ -194,13 +212,17 @@ impl HostingPlan {
     ) -> Result<CliOutput, CliError> {
         let HostingOptions { address, listen, funnel, funnel_opening, rendezvous } = self.options;
         let home = context.home()?;
-        let founder = require_host(link).await?;
+        let host = require_host(link, &home).await?;
         let route = own_route(&home, rendezvous.clone())?;
         let relay = match address {
             Some(address) => address,
             None => route.as_ref().ok_or(Failure::invalid("route"))?.relay_url()?,
         };
-        let hosting = HostedRelayConfig { relay, listen, founder, funnel, rendezvous };
+        let hosting =
+            HostedRelayConfig { relay, listen, founder: host.machine, funnel, rendezvous };
+        if self.has_relay && host.role == Role::Admin {
+            takeover::copy_roster(&home, &hosting.relay)?;
+        }
 
         // Funnel comes first, so that its refusal leaves the team where it is.
         if let Some(opening) = &funnel_opening {
@@ -294,8 +316,8 @@ fn hosted_relay_pin(home: &Path) -> Option<Hash> {
     messaging_egress::pin_of_pem(&std::fs::read(HostedRelayConfig::certificate(home)).ok()?)
 }
 
-/// Returns this device, if it created the team. A new relay accepts the team only from that device.
-async fn require_host(link: &DaemonLink<'_>) -> Result<MachineId, CliError> {
+/// Returns this device, if it is an admin, created the team, or has hosted before.
+async fn require_host(link: &DaemonLink<'_>, home: &Path) -> Result<Member, CliError> {
     if link.is_in_directory().await {
         return Err(CliError::new(
             Code::InvalidState,
@@ -307,13 +329,16 @@ async fn require_host(link: &DaemonLink<'_>) -> Result<MachineId, CliError> {
     let team = team::list(link).await.map_err(|fault| {
         fault.with_remedy_for_code(Code::NoIdentity, "run `messaging init` first.")
     })?;
-    let oldest_member = team.members.into_iter().min_by_key(|member| member.added_at);
-    oldest_member.filter(|member| member.own.is_some()).map(|member| member.machine).ok_or_else(
-        || {
-            CliError::new(Code::Forbidden, "only the device that created the team can host it")
-                .with_remedy("run this on that device.")
-        },
-    )
+    let first_added = team.members.iter().map(|member| member.added_at).min();
+    let may_host = |member: &Member| {
+        member.role == Role::Admin
+            || Some(member.added_at) == first_added
+            || hosted_relay_pin(home).is_some()
+    };
+    team.members.into_iter().find(|member| member.own.is_some()).filter(may_host).ok_or_else(|| {
+        CliError::new(Code::Forbidden, "only an admin's device, or the one that created the team, can host it")
+            .with_remedy("run this there, or ask an admin to run `messaging team role PERSON@LABEL admin` for this device.")
+    })
 }
 
 /// Writes the hosting settings, and asks the daemon to reload them.

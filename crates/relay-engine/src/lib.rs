@@ -32,6 +32,7 @@ mod engine;
 mod events;
 mod frame_error;
 mod health;
+mod import;
 mod input;
 mod limits;
 mod membership;
@@ -62,6 +63,7 @@ pub use events::{
     InternalErrorSite, LogFieldValue, RelayLogEvent, RelayLogLevel, SlowSocketReason,
 };
 pub use health::NotReadyReason;
+pub use import::import_team;
 pub use input::{ConnId, RelayEffect, RelayInput};
 pub use membership::DeviceMembership;
 pub use metrics::{COMMIT_BUCKETS_NS, DirectoryGauges, RelayEngineCounters, RelayEngineGauges};

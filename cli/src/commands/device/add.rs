@@ -2,12 +2,13 @@
 //! Spec: §11, §4 "Invites"
 
 use messaging_core::code::{Code, Failure};
+use messaging_core::ids::MachineId;
 use messaging_core::keys::fingerprint;
 use messaging_core::roster::Role;
 use messaging_core::url::is_loopback_url;
 use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::Invite;
+use messaging_ipc::params::team::{Invite, SetRole};
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::Member;
 use messaging_runtime::program::quoted;
@@ -76,15 +77,19 @@ impl DeviceAddArgs {
         let _ = context.print_event(&report.json, &report.text);
         context.print_note(report.note.as_deref().unwrap_or_default());
         if prompt::confirm(
-            "Optional: Wait here until it has joined, to link it without those commands.",
+            "Optional: Wait here until it has joined, to link it or make it an admin without those commands.",
         )
         .await?
         {
             let deadline = messaging_runtime::clock::wall().plus(MINUTES * 60_000);
-            history::offer_when_joined(context, &link, deadline, |id| {
-                earlier_devices.iter().all(|earlier| earlier.device != *id)
-            })
-            .await;
+            let is_new = |id: &MachineId| earlier_devices.iter().all(|earlier| earlier.device != *id);
+            history::offer_when_joined(context, &link, deadline, is_new).await;
+            for member in team::list(&link).await?.members {
+                let is_known = team.members.iter().any(|known| known.machine == member.machine);
+                if !is_known && member.person == own_member.person && member.role != Role::Admin {
+                    offer_admin_role(context, &link, &member).await?;
+                }
+            }
         }
         Ok(CliOutput::already_printed())
     }
@@ -109,6 +114,26 @@ impl DeviceAddArgs {
         let approval_output = ApproveArgs::default().run(context).await?;
         Ok(approval_output.with_note("Next: run `messaging init` there, to set up its agents."))
     }
+}
+
+async fn offer_admin_role(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    member: &Member,
+) -> Result<(), CliError> {
+    let label = &member.label;
+    let question = format!(
+        "Optional: Make {label}, with the fingerprint {}, an admin too. It can then invite and remove anybody, and host \
+         the team if you lose this device. Say no for a server that runs other people's work. \
+         `messaging identity show` on {label} must show the same fingerprint.",
+        fingerprint(&member.machine)
+    );
+    if prompt::confirm(&question).await? {
+        link.call::<call::TeamRole>(&SetRole { machine: member.machine, role: Role::Admin })
+            .await?;
+        context.print_note(&format!("{label} is now an admin."));
+    }
+    Ok(())
 }
 
 /// Returns this device, if it may invite. The error names the devices that may.
@@ -150,8 +175,9 @@ async fn invite(
     let mut note = format!(
         "\nIt works once, within {MINUTES} minutes. Keep it private: anyone who has it can join as you.\n\
          This device is {0}, with the fingerprint {fingerprint}.\n\
-         For the same chats on both, run `messaging device history add {0}` there, and `messaging device history add LABEL` here.",
-        me.label
+         For the same chats on both, run `messaging device history add {0}` there, and `messaging device history add LABEL` here.\n\
+         So that the team can go on if you lose this device, run `messaging team role {1}@LABEL admin` here.",
+        me.label, me.person
     );
     if status.relay_route.is_none()
         && status.relay.url.as_ref().is_some_and(|relay| is_loopback_url(relay.as_str()))

@@ -21,6 +21,8 @@ const STOP: Duration = Duration::from_secs(5);
 /// is needed, but the others must be able to reach this computer. With --rendezvous, they can do so from any network.
 /// It shows a plan and asks once, because it opens a port.
 ///
+/// If the team's host is lost, run this on any admin's device. It prints the line that each member must run.
+///
 /// Examples:
 ///   messaging team host
 ///   messaging team host --rendezvous https://iroh.example

@@ -17,7 +17,7 @@ mod keys;
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::EncKey;
 use messaging_core::keys::Identity;
-use messaging_core::limits::RETAINED_KEYS;
+use messaging_core::limits::{RETAINED_KEYS, TTL_MS};
 use messaging_core::roster::Op;
 use messaging_core::rotation;
 use messaging_core::time::{Mono, Ms};
@@ -34,6 +34,7 @@ use crate::membership::flows::{self, AppendPurpose};
 use crate::membership::key_directory;
 use crate::people::notices::{self, NewAlert};
 use crate::realm::home::{self, ActiveMember};
+use crate::store::kv;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{DaemonEffect, SaveToken};
@@ -55,6 +56,8 @@ pub(crate) struct KeyRotationState {
     rest_until: Mono,
     /// When to next check for due work.
     look_at: Mono,
+    /// The value of [`kv::ROTATION_POSTPONED_UNTIL`] at the last check.
+    postponed_until: Ms,
 }
 
 #[derive(Debug)]
@@ -131,6 +134,17 @@ pub(crate) fn on_keys_replaced(engine: &mut DaemonEngine, cx: &mut TurnContext<'
     engine.rotation = KeyRotationState::default();
 }
 
+/// Postpones the scheduled rotation by a week, in which the other members can bring a new relay the entries that this
+/// device has missed. An entry that was appended before those would fork the roster.
+pub(crate) fn postpone(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
+    let until = cx.wall().plus(TTL_MS);
+    engine.rotation.schedule_check();
+    kv::set(cx.tx, kv::ROTATION_POSTPONED_UNTIL, &until.0.to_string())
+}
+
 /// Rotates the key now, and answers once the new key is current.
 ///
 /// Errors: `invalid_state` while an alarm is active or when no more old keys can be kept;
@@ -189,7 +203,9 @@ pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
     let ready = if can_rotate { engine.active_member().ok() } else { None };
     Some(RotationView {
         days: u64::from(interval_days),
-        next_at: ready.and_then(|ready| due_at(&ready, interval_days)),
+        next_at: ready
+            .and_then(|ready| due_at(&ready, interval_days))
+            .map(|due| due.max(engine.rotation.postponed_until)),
         retained: keys.retained.len() as u64,
     })
 }
@@ -219,6 +235,7 @@ pub(crate) fn run_due(
     if engine.rotation.writing.is_some() {
         return Ok(());
     }
+    engine.rotation.postponed_until = Ms(kv::get_number(cx.tx, kv::ROTATION_POSTPONED_UNTIL)?);
     match next_step(engine, cx) {
         Some(KeyRotationStep::Write(keys, act)) => {
             if act == KeyFileWritePurpose::Begin {
@@ -336,7 +353,8 @@ fn next_step(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Option<KeyR
     }
 
     let interval_days = engine.config.rotate_enc_days.unwrap_or(0);
-    let is_due = due_at(&active_member, interval_days).is_some_and(|due| due <= now);
+    let is_due = due_at(&active_member, interval_days)
+        .is_some_and(|due| due.max(engine.rotation.postponed_until) <= now);
     let should_rotate = !is_paused
         && (is_due && !is_backing_off || is_requested)
         && keys.retained.len() < RETAINED_KEYS;

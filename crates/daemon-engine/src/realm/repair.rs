@@ -59,7 +59,7 @@ pub fn make_consistent(store: &SqlStore, machine: Option<&MachineId>) -> Result<
 }
 
 /// Returns the longest prefix of the roster that verifies, and its length.
-fn longest_valid_roster(store: &SqlStore) -> Result<(Roster, u64), StoreError> {
+pub fn longest_valid_roster(store: &SqlStore) -> Result<(Roster, u64), StoreError> {
     let mut roster = Roster::new();
     let mut count = 0;
     store.view().for_each_row("SELECT seq, entry FROM roster ORDER BY seq", (), |row| {

@@ -45,6 +45,8 @@ pub(crate) const CHAT_SEQ: &str = "chat.seq";
 pub(crate) const CHAT_DELETED_SEQ: &str = "chat.deleted_seq";
 /// When the person was told that the default retention will delete their chats.
 pub(crate) const CHAT_WARNED_AT: &str = "chat.warned_at";
+/// The time before which no scheduled key rotation starts.
+pub(crate) const ROTATION_POSTPONED_UNTIL: &str = "rotation.postponed_until";
 /// When this device last had all its mail, to within an hour.
 pub(crate) const ONLINE_AT: &str = "link.online_at";
 /// When its last absence of more than seven days began.

@@ -29,6 +29,7 @@ mod homes;
 mod hooks;
 mod init;
 mod inputs;
+mod invitations;
 mod invites;
 mod joining;
 mod judge;

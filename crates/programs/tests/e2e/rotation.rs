@@ -9,6 +9,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::harness::{E2eDevice, E2eFixture, wait};
+use crate::invitations::free_address;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -115,4 +116,27 @@ fn the_task_commands_say_that_a_task_may_run_while_its_executor_cannot_decrypt_t
     assert!(alice.run(&["task", "wait"]).stdout.contains("the task may run"));
     assert!(alice.run(&["task", "list"]).stderr.contains("may still be running"));
     assert!(alice.ok(&["task", "cancel", "last"]).contains("may still be running"));
+}
+
+#[test]
+fn a_new_host_that_missed_entries_does_not_fork_the_roster_with_its_overdue_key() {
+    let mut house = E2eFixture::new();
+    let (mut alice, mut bob) = house.two();
+    alice.ok(&["team", "role", "bob@desk", "admin"]);
+    bob.roster("the role", |team| !team.to_string().contains(r#""role":"member""#));
+    bob.stop();
+    alice.ok(&["identity", "rotate-enc", "--yes"]);
+    let head = alice.json(&["team", "list"])["hash"].clone();
+    alice.stop();
+    house.relay.stop().unwrap();
+
+    later(&mut alice, 10);
+    later(&mut bob, 10);
+    let hosted = bob.json(&["team", "host", "--yes", "--address", &free_address()]);
+    alice.ok(&hosted["command"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>());
+    bob.roster("the missed entry", |team| team["hash"] == head);
+
+    bob.stop();
+    later(&mut bob, 18);
+    bob.roster("the postponed rotation", |team| team["hash"] != head);
 }

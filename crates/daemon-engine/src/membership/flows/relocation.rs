@@ -24,6 +24,7 @@ use messaging_wire::{Nack, RelayFrame, text};
 use crate::clients::ipc::ReplyHandle;
 use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
+use crate::membership::rotation;
 use crate::store::kv;
 use crate::transport::link;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -35,6 +36,8 @@ pub(super) struct RelayChangeFlow {
     reply: ReplyHandle,
     result: RelaySet,
     relay_access: RelayAccess,
+    /// Whether the device leaves a relay that it could not reach, so that its roster may be out of date.
+    may_lack_entries: bool,
     answer_by: Mono,
     stage: RelayChangeStage,
 }
@@ -67,12 +70,20 @@ pub(crate) fn set_relay(
     if engine.flows.relocation.is_some() {
         return Err(CallError::refused(Code::InvalidState, "another relay change is in progress"));
     }
+    let leaves_relay = engine
+        .config
+        .relay
+        .as_ref()
+        .is_some_and(|old| *old != relay || engine.config.relay_access.key != relay_access.key);
+    let may_lack_entries = leaves_relay && !engine.link.is_ready();
+
     link::close_quietly(engine, cx);
     engine.link.connect_as_guest(cx, relay.clone(), relay_access.clone());
     engine.flows.relocation = Some(RelayChangeFlow {
         reply,
         result: RelaySet { relay, previous: engine.config.relay.clone() },
         relay_access,
+        may_lack_entries,
         answer_by: cx.mono().plus(ANSWER_MS),
         stage: RelayChangeStage::Dialing,
     });
@@ -222,6 +233,9 @@ pub(super) fn on_settings_saved(
         let error_message = "config.json could not be written";
         relocation.fail(engine, cx, Refusal::new(Code::Internal, error_message));
         return Ok(());
+    }
+    if relocation.may_lack_entries {
+        rotation::postpone(engine, cx)?;
     }
     engine.config.relay = Some(relocation.result.relay.clone());
     let relay_access = relocation.relay_access.clone();

@@ -1,0 +1,115 @@
+//! Lets any admin's device become the host, when the old one may be lost.
+//! Spec: §4, §11
+
+use std::path::Path;
+use std::time::Duration;
+
+use messaging_core::ids::{MachineId, RelayUrl};
+use messaging_core::keys::fingerprint;
+use messaging_core::roster::Role;
+use messaging_core::url;
+use messaging_daemon_engine::{LAYOUT, repair};
+use messaging_ipc::current::call;
+use messaging_ipc::params::team::OneMachine;
+use messaging_runtime::clock;
+use messaging_runtime::files::{self, IoResultExt as _};
+use messaging_store::{SqlStore, StoreError, StoreOpenError};
+
+use crate::context::{CliContext, DaemonLink};
+use crate::devices::history;
+use crate::error::CliError;
+use crate::render::path::display_path;
+use crate::{prompt, team};
+
+pub(super) const WARNING: &str =
+    "Members still write to the old host until they have run the line that this command prints.";
+
+/// The time that a member gets to upload its roster entries. It counts as online before it has done so.
+const UPLOAD_SECONDS: u32 = 15;
+
+/// Copies this device's roster into the hosted relay's database. Over the network, a relay accepts a team only from its founder.
+pub(super) fn copy_roster(home: &Path, relay: &RelayUrl) -> Result<(), CliError> {
+    let folder = home.join("relay");
+    files::create_private_folders(&folder).with_path("create", &folder)?;
+
+    let database = folder.join("relay.db");
+    let relay_id = url::origin(relay.as_str()).unwrap_or_default();
+    let copy = || -> Result<(), StoreOpenError> {
+        let store =
+            SqlStore::open_to_read(&home.join("messaging.db"), &LAYOUT)?.ok_or(StoreError::Busy)?;
+        let (roster, _) = repair::longest_valid_roster(&store)?;
+        messaging_relay_engine::import_team(&database, &relay_id, &roster, clock::wall())
+    };
+    copy().map_err(|error| {
+        CliError::local_failure(
+            format!("cannot copy the roster into {}: {error}", display_path(&database)),
+            "run `messaging doctor`.",
+        )
+    })
+}
+
+/// Offers to remove the old host. The roster does not say which device that was, so this asks about each other admin.
+pub(super) async fn offer_removal(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    command: &str,
+) -> Result<(), CliError> {
+    let mut admins = team::list(link).await?.members;
+    admins.retain(|member| member.role == Role::Admin && member.own.is_none());
+    admins.sort_by_key(|member| member.added_at);
+    if admins.is_empty() {
+        return Ok(());
+    }
+
+    context.print_to_stderr(
+        "If the old host is lost, remove it with `messaging team remove PERSON@LABEL`. Before you remove or invite anybody,\n\
+         wait until a member has run the line: if this device has missed a change to the team, you would split it.\n",
+    );
+    if !history::may_offer(context) {
+        return Ok(());
+    }
+
+    for admin in admins {
+        let name = team::member_name(&admin);
+        let question = format!(
+            "Optional: Remove {name}, with the fingerprint {}, from the team for good.",
+            fingerprint(&admin.machine)
+        );
+        if prompt::confirm(&question).await? {
+            await_another_member(context, link, &admin.machine, command).await?;
+            link.call::<call::TeamRemove>(&OneMachine { machine: admin.machine }).await?;
+            context.print_note(&format!("Removed {name}."));
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Waits until one of the remaining members has moved here, and so has brought the entries that this device missed.
+async fn await_another_member(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    old_host: &MachineId,
+    command: &str,
+) -> Result<(), CliError> {
+    let remaining_members = async || {
+        let mut members = team::list(link).await?.members;
+        members.retain(|member| member.own.is_none() && member.machine != *old_host);
+        Ok::<_, CliError>(members)
+    };
+    if remaining_members().await?.is_empty() {
+        return Ok(());
+    }
+
+    context.print_to_stderr(&format!(
+        "Send the members this line:\n  {command}\n\
+         The removal waits until one of them has run it. Ctrl-C cancels only the removal.\n"
+    ));
+    let mut seconds_online = 0;
+    while seconds_online < UPLOAD_SECONDS {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let is_online = remaining_members().await?.iter().any(|member| member.online);
+        seconds_online = if is_online { seconds_online + 1 } else { 0 };
+    }
+    Ok(())
+}

@@ -1,0 +1,37 @@
+//! Gives a relay's database a team that it lacks, for the admin who is about to host that team.
+//! Spec: §4 "Sequencing and forks"
+
+use std::path::Path;
+
+use messaging_core::roster::Roster;
+use messaging_core::time::Ms;
+use messaging_store::{SqlStore, StoreOpenError};
+
+use crate::store::{TEAM_RELAY, initial_meta_records, teams};
+
+/// Stores a whole roster in the database at `path`, which is created if necessary. A team that is there already is left
+/// alone, because a running relay may hold it in memory.
+///
+/// Errors: those of the database, in which case no entry was stored.
+pub fn import_team(
+    path: &Path,
+    relay_id: &str,
+    roster: &Roster,
+    now: Ms,
+) -> Result<(), StoreOpenError> {
+    let Some(team) = roster.team_id() else { return Ok(()) };
+    if path.exists()
+        && let Some(store) = SqlStore::open_to_read(path, &TEAM_RELAY)?
+        && teams::exists(&store.view(), team)?
+    {
+        return Ok(());
+    }
+
+    let store = SqlStore::open(path, &TEAM_RELAY, &initial_meta_records(relay_id))?;
+    Ok(store.write(|tx| {
+        if teams::exists(tx, team)? {
+            return Ok(());
+        }
+        roster.entries().iter().try_for_each(|entry| teams::append(tx, team, entry, now))
+    })?)
+}

@@ -6,7 +6,7 @@ use crate::reference::{global_options, wrap_paragraph};
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 27] = [
+const EVERYDAY: [(&str, &str, &str); 26] = [
     ("Start", "init", "Set up this device and your harnesses"),
     ("", "ui", "Open the terminal interface"),
     ("", "status", "Show what needs you"),
@@ -27,8 +27,7 @@ const EVERYDAY: [(&str, &str, &str); 27] = [
     ("", "check", "Run your tests on them"),
     ("", "merge", "Commit them to your branch"),
     ("", "pr", "Open a pull request with them"),
-    ("Connect", "invite", "Invite a colleague on any network"),
-    ("", "join", "Join a team with an invitation"),
+    ("Connect", "invite", "Invite a colleague, who then runs `join`"),
     ("", "phone", "Pair your phone"),
     ("", "device", "Add and manage your other devices"),
     ("Care", "doctor", "Find and repair problems"),

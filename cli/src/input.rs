@@ -171,6 +171,15 @@ mod tests {
             ("team invite @Carol --expires 1w", "team invite carol --expires 7d"),
             ("team claim --wait 10m", "team claim --wait 600"),
             ("team relay 127.0.0.1:8080", "team relay ws://127.0.0.1:8080/v1/connect"),
+            (
+                "team relay a.example --key -Cj0rQ3mYcF6kqT1xV8bZ2hLw5sA9dEoUiGp4R7tMyI",
+                "team relay a.example --key=-Cj0rQ3mYcF6kqT1xV8bZ2hLw5sA9dEoUiGp4R7tMyI",
+            ),
+            (
+                "team relay a.example --key --j0rQ3mYcF6kqT1xV8bZ2hLw5sA9dEoUiGp4R7tMyI",
+                "team relay a.example --key=--j0rQ3mYcF6kqT1xV8bZ2hLw5sA9dEoUiGp4R7tMyI",
+            ),
+            ("invite @Bob --rendezvous OFF", "invite bob --rendezvous off"),
             ("team remove Bob", "team remove bob"),
             ("team role Bob@Desk Admin", "team role bob@desk admin"),
             ("init --relay https://relay.example/", "init --relay wss://relay.example"),

@@ -10,7 +10,7 @@ use crate::args;
 use crate::reference::tests::words;
 
 /// Values to try where the parser refuses a placeholder such as `ID`.
-const SAMPLES: [&str; 9] = [
+const SAMPLES: [&str; 10] = [
     "codex",
     "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D",
     "1",
@@ -20,6 +20,7 @@ const SAMPLES: [&str; 9] = [
     "bob/shop",
     "wss://relay.example",
     "nCj0rQ3mYcF6kqT1xV8bZ2hLw5sA9dEoUiGp4R7tMyI",
+    "yyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy@https://iroh.example",
 ];
 
 /// Shell words that end a command.

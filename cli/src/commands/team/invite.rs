@@ -75,13 +75,14 @@ impl InviteeArgs {
         link: &DaemonLink<'_>,
     ) -> Result<CliOutput, CliError> {
         // This only affects the notes shown to the admin, so ignore a failure.
-        let is_known = team::list(link)
-            .await
-            .is_ok_and(|team| team.members.iter().any(|member| member.person == self.name));
+        let team = team::list(link).await.ok();
+        let is_known =
+            team.iter().flat_map(|team| &team.members).any(|member| member.person == self.name);
         let params = Params { person: self.name, ttl_ms: self.expires };
         let invite_result = link.call::<call::TeamInvite>(&params).await?;
-        let Pinned { inner: InviteTicket { relay, .. }, route, .. } =
-            Pinned::decode(invite_result.ticket.expose())?;
+        let has_route = Pinned::<InviteTicket>::decode(invite_result.ticket.expose())
+            .is_ok_and(|ticket| ticket.route.is_some());
+        let address = team.and_then(|team| team.relay).filter(|_| !has_route);
 
         let mut note = format!(
             "Send this ticket to {} privately: anyone who has it can join as {}.\nIt works once, expires {}, and \
@@ -92,9 +93,7 @@ impl InviteeArgs {
             format_future_time(&context.screen, invite_result.expires),
             invite_result.invite_id,
         );
-        if route.is_none()
-            && let Some(warning) = reach::private_address_warning(&relay)
-        {
+        if let Some(warning) = address.as_ref().and_then(reach::private_address_warning) {
             note += &format!(
                 "\n{warning}. For somebody elsewhere, first run {} on the host.",
                 reach::ADD_ROUTE
@@ -107,7 +106,7 @@ impl InviteeArgs {
                 invite_result.person
             );
         }
-        if route.is_none() && is_loopback_url(relay.as_str()) {
+        if address.is_some_and(|relay| is_loopback_url(relay.as_str())) {
             note += "\nThe team's relay has a localhost address, so the ticket works only on this computer.";
         }
         Ok(CliOutput::of(&invite_result, format!("{}\n", invite_result.ticket.expose()))

@@ -63,6 +63,9 @@ pub(crate) async fn serve(
             .await?
         {
             LinkEndReason::Down { close, why } => {
+                if matches!(why, RelayLinkError::Silent | RelayLinkError::TimedOut) {
+                    connector.tunnel.end_child().await;
+                }
                 inbox.put(DaemonInput::LinkDown { link, close, why }).await?
             }
             LinkEndReason::Replaced(dial) => next_command = Some(dial),

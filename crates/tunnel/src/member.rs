@@ -43,9 +43,27 @@ struct TunnelState {
 struct RunningChild {
     port: u16,
     password: [u8; 32],
+    has_connected: bool,
     failing_since: Option<Instant>,
     /// Dropping this ends the child, and the child's end closes it.
     keep: oneshot::Sender<()>,
+}
+
+impl RunningChild {
+    /// Records how an attempt to connect ended. Returns whether to keep the child.
+    fn record_attempt(&mut self, began: Instant, error: Option<TunnelError>) -> bool {
+        match error {
+            None => {
+                self.has_connected = true;
+                self.failing_since = None;
+                true
+            }
+            Some(TunnelError::ChildFailed) => false,
+            // It may be stuck on its old path; see `end_child`.
+            Some(_) if self.has_connected && began.elapsed() >= OPEN_TIME => false,
+            Some(_) => self.failing_since.get_or_insert(began).elapsed() < FAILING_TIME,
+        }
+    }
 }
 
 impl std::fmt::Debug for RunningChild {
@@ -76,6 +94,12 @@ impl MemberTunnel {
         }
     }
 
+    /// Makes the next connection start a new child, which finds its path afresh. iroh never leaves
+    /// a path that still carries its small pings, even if that path loses everything else.
+    pub async fn end_child(&self) {
+        self.state.lock().await.child = None;
+    }
+
     /// Opens a connection that leads to the relay's TLS.
     ///
     /// Errors: [`TunnelError::ChildFailed`] also if `target` is not the selected one.
@@ -87,25 +111,15 @@ impl MemberTunnel {
             socket.write_all(&password).await?;
             io::Result::Ok((socket.read_u8().await?, socket))
         };
+        let began = Instant::now();
         let outcome = match timeout(OPEN_TIME + GRACE, request).await {
             Ok(Ok((answer, socket))) => TunnelError::check(answer).map(|()| socket),
             _ => Err(TunnelError::ChildFailed),
         };
 
-        self.state.lock().await.child.take_if(|child| {
-            child.port == port
-                && match outcome {
-                    Ok(_) => {
-                        child.failing_since = None;
-                        false
-                    }
-                    Err(TunnelError::ChildFailed) => true,
-                    Err(_) => {
-                        child.failing_since.get_or_insert_with(Instant::now).elapsed()
-                            >= FAILING_TIME
-                    }
-                }
-        });
+        let error = outcome.as_ref().err().copied();
+        let mut state = self.state.lock().await;
+        state.child.take_if(|child| child.port == port && !child.record_attempt(began, error));
         outcome
     }
 
@@ -161,6 +175,6 @@ impl MemberTunnel {
             // Waiting closes the child's input. Dropping it then kills a child that hangs.
             let _ = timeout(CLOSE_TIME + GRACE, process.wait()).await;
         });
-        Some(RunningChild { port, password, failing_since: None, keep })
+        Some(RunningChild { port, password, has_connected: false, failing_since: None, keep })
     }
 }

@@ -4,6 +4,7 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use messaging_core::route::ROUTED_HOST_SUFFIX;
 use messaging_daemon_engine::RelayLinkError;
@@ -13,6 +14,10 @@ use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_runtime::network::NetworkVariables;
 use messaging_tunnel::{MemberTunnel, TunnelError, TunnelTarget};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// Fits between the child's timeout and the link's.
+const PROXY_CHECK_TIME: Duration = Duration::from_secs(2);
 
 /// The proxy and certificate settings for outgoing connections.
 #[derive(Clone, Default)]
@@ -72,12 +77,7 @@ impl OutboundConnector {
         }
 
         if let Some(target) = &self.route {
-            return self.tunnel.connect(target).await.map_err(|error| match error {
-                TunnelError::RendezvousUnreachable => RelayLinkError::RendezvousUnreachable,
-                TunnelError::HostSilent => RelayLinkError::HostSilent,
-                TunnelError::WrongPin => RelayLinkError::OtherKey,
-                TunnelError::ChildFailed => RelayLinkError::TunnelFailed,
-            });
+            return self.connect_by_route(target).await;
         }
         if host.trim_end_matches('.').ends_with(ROUTED_HOST_SUFFIX) {
             return Err(RelayLinkError::NoRoute);
@@ -88,11 +88,37 @@ impl OutboundConnector {
         match tunnel {
             Ok(Some(stream)) => Ok(stream),
             Ok(None) => connect_directly(host, port, secure).await,
-            Err(ProxyTunnelError::Unknown) => Err(RelayLinkError::ProxyUnknown),
-            Err(ProxyTunnelError::Silent) => Err(RelayLinkError::ProxySilent),
-            Err(ProxyTunnelError::Password) => Err(RelayLinkError::ProxyPassword),
-            Err(ProxyTunnelError::Refused) => Err(RelayLinkError::ProxyRefused),
+            Err(error) => Err(proxy_link_error(error)),
         }
+    }
+
+    async fn connect_by_route(&self, target: &TunnelTarget) -> Result<TcpStream, RelayLinkError> {
+        let error = match self.tunnel.connect(target).await {
+            Ok(stream) => return Ok(stream),
+            Err(TunnelError::HostSilent) => return Err(RelayLinkError::HostSilent),
+            Err(TunnelError::WrongPin) => return Err(RelayLinkError::OtherKey),
+            Err(TunnelError::RendezvousUnreachable) => RelayLinkError::RendezvousUnreachable,
+            Err(TunnelError::ChildFailed) => RelayLinkError::TunnelFailed,
+        };
+        Err(self.find_proxy_fault(target).await.map_or(error, proxy_link_error))
+    }
+
+    /// Tries the person's proxy, because the child cannot tell its faults from the server's.
+    async fn find_proxy_fault(&self, target: &TunnelTarget) -> Option<ProxyTunnelError> {
+        let (host, port) = target.first_server()?;
+        let outcome =
+            timeout(PROXY_CHECK_TIME, self.proxies.open_tunnel(&host, port)).await.ok()?;
+        // A working proxy also refuses when the server is down.
+        outcome.err().filter(|error| !matches!(error, ProxyTunnelError::Refused))
+    }
+}
+
+const fn proxy_link_error(error: ProxyTunnelError) -> RelayLinkError {
+    match error {
+        ProxyTunnelError::Unknown => RelayLinkError::ProxyUnknown,
+        ProxyTunnelError::Silent => RelayLinkError::ProxySilent,
+        ProxyTunnelError::Password => RelayLinkError::ProxyPassword,
+        ProxyTunnelError::Refused => RelayLinkError::ProxyRefused,
     }
 }
 

@@ -9,6 +9,8 @@ use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::net::TcpStream;
 
+use crate::endpoint;
+
 /// The answer to the right secret.
 pub(crate) const ACCEPTED: u8 = 0;
 
@@ -21,6 +23,15 @@ pub struct TunnelTarget {
     pub route: RelayRoute,
     /// The pin of its TLS key. Its host admits only callers that know it.
     pub pin: Hash,
+}
+
+impl TunnelTarget {
+    /// Returns the host name and port of the route's first rendezvous server.
+    #[must_use]
+    pub fn first_server(&self) -> Option<(String, u16)> {
+        let url = endpoint::server_urls(&self.route.rendezvous).into_iter().next()?;
+        Some((endpoint::server_name(&url), url.port_or_known_default()?))
+    }
 }
 
 /// Why no stream was opened. Each value is the byte that says so.

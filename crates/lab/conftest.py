@@ -12,6 +12,7 @@ OTHER_BUILDS = {
     "test_windows.py": "MESSAGING_WINDOWS_BIN",
     "test_released.py": "MESSAGING_RELEASED",
     "test_released_guard.py": "MESSAGING_RELEASED",
+    "test_released_routes.py": "MESSAGING_RELEASED",
     "test_released_window.py": "MESSAGING_RELEASED",
 }
 collect_ignore = [file for file, variable in OTHER_BUILDS.items() if variable not in os.environ]

@@ -1,17 +1,9 @@
 """What holds for routes without a rendezvous server. test_networks.py has the tests with one."""
 
 import os
+import subprocess
 
-import pytest
-
-from lab import until
-from networks import Internet, Laptop, Router
-
-
-@pytest.fixture
-def lab():
-    with Internet() as running:
-        yield running
+from lab import Person, until
 
 
 def exchange(first, second):
@@ -20,7 +12,7 @@ def exchange(first, second):
     for sender, recipient, text in directions:
         sender.cli("send", recipient.name, text)
     for sender, recipient, text in directions:
-        assert receives(recipient, sender, text), (sender.status()["relay"], recipient.status()["relay"])
+        assert receives(recipient, sender, text), sender.run("status").stdout + recipient.run("status").stdout
 
 
 def receives(recipient, sender, text):
@@ -28,14 +20,16 @@ def receives(recipient, sender, text):
 
 
 def test_a_device_without_a_route_opens_no_udp_socket_and_starts_no_child(lab):
-    office = Router(lab)
-    ada, bob = Laptop("ada", office), Laptop("bob", office)
-    for laptop in (ada, bob):
-        laptop.env |= {"MESSAGING_RENDEZVOUS": lab.server.url, "MESSAGING_RELAY_RENDEZVOUS": lab.server.url}
-    ada.host("--address", ada.address)
-    bob.join(ada)
-    exchange(ada, bob)
+    ada, ben = Person(lab, "ada"), Person(lab, "ben")
+    for person in (ada, ben):
+        person.env |= dict.fromkeys(["MESSAGING_RENDEZVOUS", "MESSAGING_RELAY_RENDEZVOUS"], "https://127.0.0.1:1")
+        person.cli("daemon", "restart", "--yes")
+    ada.cli("init", "--yes", "--no-setup", "--person", "ada")
+    ada.cli("team", "host", "--yes", "--address", "127.0.0.1")
+    ben.cli("team", "join", stdin=ada.cli("team", "invite", "ben")["ticket"])
+    assert until(lambda: len(ada.cli("team", "list")["members"]) == 2)
+    exchange(ada, ben)
 
-    for laptop in (ada, bob):
-        assert not laptop.computer.sh("ss -uanH") and not laptop.computer.processes("--tunnel")
-    assert not list(ada.home.rglob("*iroh*"))
+    commands = subprocess.check_output(["ps", "-ww", "-o", "args=", *map(str, lab.processes())], text=True)
+    assert "--listen" in commands and "--tunnel" not in commands
+    assert not subprocess.check_output(["ss", "-uanH"]) and not list(ada.home.rglob("*iroh*"))

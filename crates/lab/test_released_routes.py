@@ -1,0 +1,32 @@
+"""A released client knows nothing of routes. These tests need no rendezvous server to be running."""
+
+import pytest
+
+from networks import Internet, Laptop, Router
+from test_released import RELEASED
+from test_routes import exchange
+
+pytestmark = pytest.mark.parametrize("lab", [Internet], indirect=True)
+
+
+def test_released_clients_stay_and_join_on_the_old_network_when_a_team_gains_a_route(lab):
+    office = Router(lab)
+    ada = Laptop("ada", office)
+    bob, cat = (Laptop(name, office, RELEASED / "c68df36a") for name in ("bob", "cat"))
+    ada.host("--address", ada.address)
+    bob.join(ada)
+
+    ada.run("team", "host", "--yes", "--rendezvous", lab.server.url)
+    assert lab.server.url in ada.status()["relayRoute"]
+    cat.join(ada)
+    for member in (bob, cat):
+        exchange(ada, member)
+
+
+def test_a_released_client_refuses_a_ticket_that_has_only_a_route(lab):
+    office = Router(lab)
+    ada, bob = Laptop("ada", office), Laptop("bob", office, RELEASED / "c68df36a")
+    ada.init()
+    ada.run("team", "host", "--yes", "--rendezvous", lab.server.url)
+    with pytest.raises(RuntimeError, match="another version"):
+        bob.join(ada)

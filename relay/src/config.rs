@@ -313,7 +313,10 @@ impl RelayServerConfig {
 
     /// Returns the pin of the key that the relay has made for itself.
     pub(crate) fn own_pin(&self) -> Option<messaging_core::ids::Hash> {
-        let files = self.tls.as_ref().filter(|_| self.is_self_signed)?;
+        if !self.is_self_signed {
+            return None;
+        }
+        let files = self.tls.as_ref()?;
         messaging_egress::pin_of_pem(&std::fs::read(&files.cert).ok()?)
     }
 

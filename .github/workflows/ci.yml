@@ -26,6 +26,7 @@ jobs:
           - { name: lab, steps: harnesses servers }
           - { name: released, steps: released }
           - { name: long, steps: long }
+          - { name: networks, steps: networks }
           - { name: platforms, steps: system_packages platforms }
           - { name: systemd, steps: systemd }
           - { name: docker, steps: docker }

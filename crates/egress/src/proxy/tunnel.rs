@@ -45,7 +45,10 @@ pub(super) async fn connect_through_proxy(
             status if status.is_success() => {
                 hyper::upgrade::on(answer).await.map_err(|_| ProxyTunnelError::Refused)
             }
-            StatusCode::PROXY_AUTHENTICATION_REQUIRED => Err(ProxyTunnelError::Password),
+            // Tinyproxy answers a wrong password with 401.
+            StatusCode::PROXY_AUTHENTICATION_REQUIRED | StatusCode::UNAUTHORIZED => {
+                Err(ProxyTunnelError::Password)
+            }
             _ => Err(ProxyTunnelError::Refused),
         }
     };

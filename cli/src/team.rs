@@ -2,6 +2,7 @@
 //! Spec: §11
 
 pub(crate) mod hosted_relay;
+pub(crate) mod invitee;
 pub(crate) mod membership;
 pub(crate) mod reach;
 pub(crate) mod relay;

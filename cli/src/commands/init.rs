@@ -73,12 +73,12 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "ROUTE", requires = "key")]
     route: Option<RelayRoute>,
     #[command(flatten)]
-    skipped: SkippedStepsArgs,
+    steps: InitStepsArgs,
 }
 
 // A doc comment would replace the command's help.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
-pub(super) struct SkippedStepsArgs {
+pub(super) struct InitStepsArgs {
     /// Do not install the user service; agents then start the daemon
     #[arg(long)]
     no_service: bool,
@@ -104,21 +104,32 @@ impl InitArgs {
             key: self.key,
             route: self.route,
         };
-        set_up(context, options, self.skipped).await
+        self.steps.set_up(context, options).await
     }
 }
 
-/// Shows what the device lacks, asks once, and sets it up.
-pub(super) async fn set_up(
-    context: &CliContext,
-    options: InitTeamOptions,
-    skipped: SkippedStepsArgs,
-) -> Result<CliOutput, CliError> {
-    let plan = InitPlan::plan(context, options, skipped).await?;
-    if !plan.steps.is_empty() && !confirm(context, &plan.steps).await? {
-        return Ok(CliOutput::declined());
+impl InitStepsArgs {
+    /// Finds what the device lacks, apart from the skipped steps.
+    pub(super) async fn plan(
+        self,
+        context: &CliContext,
+        options: InitTeamOptions,
+    ) -> Result<InitPlan, CliError> {
+        InitPlan::plan(context, options, self).await
     }
-    plan.apply(context, async || Ok(())).await
+
+    /// Shows that plan, asks once, and applies it.
+    pub(super) async fn set_up(
+        self,
+        context: &CliContext,
+        options: InitTeamOptions,
+    ) -> Result<CliOutput, CliError> {
+        let plan = self.plan(context, options).await?;
+        if !plan.steps.is_empty() && !confirm(context, &plan.steps).await? {
+            return Ok(CliOutput::declined());
+        }
+        plan.apply(context, async || Ok(())).await
+    }
 }
 
 /// Everything that `init` would change.
@@ -129,7 +140,7 @@ pub(super) struct InitPlan {
     team_plan: InitTeamPlan,
     harness_plan: InitHarnessPlan,
     should_offer_notifications: bool,
-    skipped: SkippedStepsArgs,
+    skipped: InitStepsArgs,
 }
 
 impl InitPlan {
@@ -137,7 +148,7 @@ impl InitPlan {
     pub(super) async fn plan(
         context: &CliContext,
         options: InitTeamOptions,
-        skipped: SkippedStepsArgs,
+        skipped: InitStepsArgs,
     ) -> Result<Self, CliError> {
         let startup_plan = DaemonStartupPlan::plan(context, !skipped.no_service).await?;
         let team_plan = InitTeamPlan::plan(context, options).await?;

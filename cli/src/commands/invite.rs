@@ -5,14 +5,14 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Label, RosterPerson};
 use messaging_runtime::hosting::HostedRelayConfig;
 
-use super::init::{InitPlan, SkippedStepsArgs};
-use super::team::invite::{InviteeArgs, JOIN_VERSION};
+use super::init::InitStepsArgs;
 use crate::context::CliContext;
 use crate::control::logout;
 use crate::error::CliError;
 use crate::prompt::plan::confirm;
 use crate::render::CliOutput;
 use crate::team::hosted_relay::{HostingPlan, RelayAddressArgs, probe};
+use crate::team::invitee::{InviteeArgs, JOIN_VERSION};
 use crate::team::membership::{InitTeamOptions, InitTeamPlan, fetch_daemon_status};
 
 /// Invite a colleague on any network, with one line that you send them
@@ -45,7 +45,7 @@ pub(crate) struct InviteArgs {
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
     #[command(flatten)]
-    skipped: SkippedStepsArgs,
+    steps: InitStepsArgs,
 }
 
 impl InviteArgs {
@@ -61,7 +61,7 @@ impl InviteArgs {
                 let reach = self.reach.or_default_rendezvous(context)?;
                 (
                     Some(HostingPlan::plan(context, None, reach).await?),
-                    Some(InitPlan::plan(context, options(), self.skipped).await?),
+                    Some(self.steps.plan(context, options()).await?),
                 )
             } else {
                 (plan_hosting(context, self.reach).await?, None)

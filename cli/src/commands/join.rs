@@ -3,7 +3,7 @@
 
 use messaging_core::ids::Label;
 
-use super::init::{self, SkippedStepsArgs};
+use super::init::InitStepsArgs;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::CliOutput;
@@ -31,13 +31,13 @@ pub(crate) struct JoinArgs {
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
     #[command(flatten)]
-    skipped: SkippedStepsArgs,
+    steps: InitStepsArgs,
 }
 
 impl JoinArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let invite = Some(ParsedInviteTicket::read(&self.invitation.join(" ")).await?);
         let options = InitTeamOptions { invite, label: self.label, ..InitTeamOptions::default() };
-        init::set_up(context, options, self.skipped).await
+        self.steps.set_up(context, options).await
     }
 }

@@ -15,7 +15,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Login as Params;
 use messaging_ipc::shapes::{Binding, RealmKind};
 
-use super::init::{InitPlan, SkippedStepsArgs};
+use super::init::InitStepsArgs;
 use crate::account::realm::{self, ensure_joined};
 use crate::account::sign_in::{self, POLL_TIMEOUT, describe_identity, wait_for_sign_in};
 use crate::account::staging::SignInStep;
@@ -127,8 +127,7 @@ async fn is_signed_in(context: &CliContext) -> bool {
 async fn offer_setup(context: &CliContext) -> Result<(), CliError> {
     if history::may_offer(context) {
         crate::access::require_person(context)?;
-        let plan = InitPlan::plan(context, InitTeamOptions::default(), SkippedStepsArgs::default())
-            .await?;
+        let plan = InitStepsArgs::default().plan(context, InitTeamOptions::default()).await?;
         if !plan.steps.is_empty() {
             context.print_to_stderr(
                 "You are signed in. The rest is optional, and `messaging init` can do it later.\n",

@@ -7,7 +7,7 @@ mod card;
 mod claim;
 mod create;
 pub(super) mod host;
-pub(super) mod invite;
+mod invite;
 pub(super) mod join;
 mod leave;
 mod list;

@@ -62,6 +62,7 @@ use crate::transport::outbox::OutboxSendState;
 use crate::turn::calls::OpenCallRegistry;
 use crate::turn::clock::WallClockMonitor;
 use crate::turn::ctx::TurnContext;
+use crate::turn::input::is_about_the_process;
 use crate::turn::input::{ConnId, DaemonEffect, DaemonInput, SaveTokens};
 use crate::turn::store_health::StoreHealth;
 pub use boot::{EngineStartError, EngineStartParams};
@@ -349,17 +350,6 @@ impl DaemonEngine {
             return Ok(());
         }
         PARTS.iter().try_for_each(|part| (part.run_due)(self, cx))
-    }
-}
-
-/// Whether an input is a status query or a stop request. Neither needs the database.
-fn is_about_the_process(input: &DaemonInput) -> bool {
-    match input {
-        DaemonInput::Stop => true,
-        DaemonInput::IpcRequest { request, .. } => {
-            matches!(&*request.method, "daemon.status" | "daemon.health" | "daemon.stop")
-        }
-        _ => false,
     }
 }
 

@@ -660,3 +660,14 @@ impl SaveTokens {
         SaveToken(self.0)
     }
 }
+
+/// Whether an input is a status query or a stop request. Neither needs the database.
+pub(crate) fn is_about_the_process(input: &DaemonInput) -> bool {
+    match input {
+        DaemonInput::Stop => true,
+        DaemonInput::IpcRequest { request, .. } => {
+            matches!(&*request.method, "daemon.status" | "daemon.health" | "daemon.stop")
+        }
+        _ => false,
+    }
+}

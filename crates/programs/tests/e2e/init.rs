@@ -350,7 +350,7 @@ fn setup_keeps_the_naming_and_the_daemons_start_but_no_widening() {
 }
 
 #[test]
-fn setup_add_keeps_every_option_and_a_plain_setup_names_what_it_turns_off() {
+fn setup_add_keeps_every_option_and_a_plain_setup_names_the_dropped_options() {
     for harness in ["claude-code", "codex", "gemini", "opencode", "copilot", "pi", "qwen"] {
         let user = InitUserFixture::new();
         let setup = |flags: &[&str]| {

@@ -36,7 +36,8 @@ fn invite_changes_nothing_until_the_person_has_chosen_and_agreed() {
 
 #[test]
 fn join_takes_the_line_as_people_paste_it() {
-    let (ada, bob) = (InitUserFixture::new(), InitUserFixture::new());
+    let ada = InitUserFixture::new();
+    let bob = InitUserFixture::new();
     let invitation = ada.json(&["invite", "bob", "--yes", "--address", &free_address()]);
     let line = line_of(&invitation);
     let (start, end) = line.split_at(150);
@@ -72,7 +73,8 @@ fn a_later_invite_repeats_no_setup_and_ignores_the_variable() {
 
 #[test]
 fn only_team_host_on_an_admins_device_takes_over_and_yes_removes_nobody() {
-    let (ada, bob) = (InitUserFixture::new(), InitUserFixture::new());
+    let ada = InitUserFixture::new();
+    let bob = InitUserFixture::new();
     let invitation = ada.json(&["invite", "bob", "--yes", "--address", &free_address()]);
     bob.json(&["join", line_of(&invitation), "--yes", "--label", "desk"]);
     let address = free_address();

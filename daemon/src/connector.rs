@@ -93,6 +93,13 @@ impl OutboundConnector {
     }
 
     async fn connect_by_route(&self, target: &TunnelTarget) -> Result<TcpStream, RelayLinkError> {
+        // `team host --stop` must also end the contact with the rendezvous server.
+        let own_relay =
+            self.home.as_ref().and_then(|home| HostedRelayConfig::endpoint(home).read_status());
+        if own_relay.is_some_and(|own| own.route.endpoint == target.route.endpoint) {
+            return Err(RelayLinkError::HostingStopped);
+        }
+
         let error = match self.tunnel.connect(target).await {
             Ok(stream) => return Ok(stream),
             Err(TunnelError::HostSilent) => return Err(RelayLinkError::HostSilent),

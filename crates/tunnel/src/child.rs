@@ -22,6 +22,7 @@ use tokio::sync::{Mutex, watch};
 use tokio::time::timeout;
 
 use crate::endpoint::{self, ALPN};
+use crate::strays::{CHECK_INTERVAL, StrayPacketCounter};
 use crate::stream::{self, ACCEPTED, TunnelError, TunnelTarget};
 
 /// The argument that makes `messaging` run [`run_child`].
@@ -74,6 +75,7 @@ async fn serve(settings: ChildSettings) -> Option<()> {
         endpoint,
         host,
         connection: Mutex::default(),
+        strays: Mutex::default(),
         users: watch::Sender::default(),
     });
     let check_password = |mut socket, _, permit| {
@@ -93,6 +95,7 @@ async fn serve(settings: ChildSettings) -> Option<()> {
     tokio::select! {
         never = sockets.accept(&listener, drop, check_password) => match never {},
         () = dialler.wait_until_unused() => {}
+        () = dialler.wait_for_stray_limit() => {}
         _ = tokio::task::spawn_blocking(|| std::io::stdin().read(&mut [0])) => {}
     }
     drop(listener);
@@ -105,6 +108,7 @@ struct Dialler {
     endpoint: Endpoint,
     host: EndpointAddr,
     connection: Mutex<Option<Connection>>,
+    strays: Mutex<StrayPacketCounter>,
     /// How many of the daemon's connections are open.
     users: watch::Sender<usize>,
 }
@@ -146,6 +150,7 @@ impl Dialler {
             .or(Err(TunnelError::HostSilent))?;
         let opened = stream::open(&connection, pin).await?;
         tokio::spawn(report_paths(connection.clone()));
+        self.strays.lock().await.admit(&connection);
         *shared = Some(connection);
         Ok(opened)
     }
@@ -158,6 +163,12 @@ impl Dialler {
             TunnelError::RendezvousUnreachable
         } else {
             error
+        }
+    }
+
+    async fn wait_for_stray_limit(&self) {
+        while !self.strays.lock().await.is_over_limit(&self.endpoint) {
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 

@@ -19,6 +19,7 @@ use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 use crate::endpoint::{self, ALPN};
+use crate::strays::{CHECK_INTERVAL, StrayPacketCounter};
 use crate::stream::{self, ACCEPTED, TunnelError};
 
 /// How long a caller has to show the pin.
@@ -120,12 +121,14 @@ async fn report_server(endpoint: &Endpoint, report: &watch::Sender<Option<String
     }
 }
 
-/// Serves callers, until there have been [`CALLERS_PER_ENDPOINT`].
+/// Serves callers, until there have been [`CALLERS_PER_ENDPOINT`], or too many stray packets.
 async fn accept_callers(endpoint: &Endpoint, relay: RelayListener) {
     let mut admissions = JoinSet::new();
     let mut strangers = VecDeque::<AbortHandle>::new();
     let mut members = JoinSet::new();
     let mut callers = 0;
+    let mut strays = StrayPacketCounter::default();
+    let mut checks = tokio::time::interval(CHECK_INTERVAL);
     while callers < CALLERS_PER_ENDPOINT {
         tokio::select! {
             incoming = endpoint.accept() => {
@@ -139,10 +142,12 @@ async fn accept_callers(endpoint: &Endpoint, relay: RelayListener) {
             }
             Some(admission) = admissions.join_next() => {
                 if let Ok(Ok(Some((connection, first)))) = admission && members.len() < MEMBERS {
+                    strays.admit(&connection);
                     members.spawn(serve_member(connection, first, relay));
                 }
             }
             Some(_) = members.join_next() => {}
+            _ = checks.tick() => if strays.is_over_limit(endpoint) { return },
         }
     }
 }

@@ -15,6 +15,7 @@ mod child;
 mod endpoint;
 mod host;
 mod member;
+mod strays;
 mod stream;
 
 pub use child::{CHILD_ARGUMENT, run_child};

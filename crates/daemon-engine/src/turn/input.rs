@@ -122,6 +122,8 @@ pub enum RelayLinkError {
     TunnelFailed,
     /// The relay can be reached only by a route, and there is none.
     NoRoute,
+    /// The route leads to this home's own relay, which it no longer hosts.
+    HostingStopped,
     /// This device has no trusted root certificates to verify a relay with.
     NoRoots,
     /// The relay's certificate is invalid.
@@ -175,6 +177,9 @@ impl RelayLinkError {
             Self::RendezvousUnreachable => "the team's rendezvous server cannot be reached",
             Self::HostSilent => "the computer that hosts the team's relay does not answer",
             Self::TunnelFailed => "the process that connects to the relay's host has failed",
+            Self::HostingStopped => {
+                "this computer has stopped hosting the relay; `messaging team host` starts it again"
+            }
             Self::NoRoute => "this relay has no address of its own, so it needs its --route",
             Self::LargeHello => {
                 "the post-quantum TLS handshake fails but a classical one works, probably because a firewall on this network drops large handshakes"

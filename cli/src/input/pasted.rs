@@ -2,6 +2,7 @@
 //! Spec: §11, §4 "Invites"
 
 use std::io::{BufRead as _, IsTerminal as _, Read as _};
+use std::time::Duration;
 
 use messaging_core::directory::LinkRequest;
 use messaging_core::input::{self, PasteError};
@@ -24,6 +25,9 @@ const KINDS: [(&str, &str, &str); 4] = [
 /// The maximum number of input bytes searched for a ticket. It leaves room for an email around the
 /// ticket.
 const MOST_BYTES: usize = 16 * TICKET_CHARS;
+
+/// The longest pause between the parts of one paste.
+const PASTE_GAP: Duration = Duration::from_millis(100);
 
 /// Pasted input. It may contain a secret, so it has no `Debug`.
 pub(crate) struct PastedInput(Vec<u8>);
@@ -63,8 +67,8 @@ impl PastedInput {
         let prefix = T::PREFIX;
         let name = kind_name::<T>();
         let paste_whole_hint = format!("paste the whole {name}, starting with `{prefix}`");
-        input::pasted(&self.0, prefix).map_err(|error| {
-            let other_kind = KINDS.iter().find(|(other, ..)| input::pasted(&self.0, other).is_ok());
+        find_pasted(&self.0, prefix).map_err(|error| {
+            let other_kind = KINDS.iter().find(|(other, ..)| find_pasted(&self.0, other).is_ok());
             match (error, other_kind) {
                 (PasteError::Incomplete, _) => CliError::usage(
                     format!("the {name} is incomplete or damaged"),
@@ -117,11 +121,26 @@ fn kind_name<T: TextForm>() -> &'static str {
     KINDS.iter().find(|(prefix, ..)| *prefix == T::PREFIX).map_or("text", |(_, name, _)| name)
 }
 
+/// Finds the text with this prefix, even between Markdown's underscores, which are also base64 characters.
+fn find_pasted(text: &[u8], prefix: &str) -> Result<String, PasteError> {
+    // A space marks a place where the text may end.
+    let parts: Vec<_> = text.split(|byte| *byte == b'_').collect();
+    input::pasted(&parts.join(b" _".as_slice()), prefix)
+}
+
+/// Whether no more of a paste follows. A terminal turns each pasted CRLF into a line and an empty one.
+fn is_input_idle() -> bool {
+    if !terminal::has_input() {
+        std::thread::sleep(PASTE_GAP);
+    }
+    !terminal::has_input()
+}
+
 /// Whether to stop waiting for a ticket. A greeting and an empty line may come before one.
 fn has_paste_ended(text: &[u8]) -> bool {
-    let is_other_kind = KINDS.iter().any(|(prefix, ..)| input::pasted(text, prefix).is_ok());
+    let is_other_kind = KINDS.iter().any(|(prefix, ..)| find_pasted(text, prefix).is_ok());
     let mut last_lines = text.split_inclusive(|byte| *byte == b'\n').rev().take(2);
-    is_other_kind || (last_lines.all(|line| line.trim_ascii().is_empty()) && !terminal::has_input())
+    is_other_kind || (last_lines.all(|line| line.trim_ascii().is_empty()) && is_input_idle())
 }
 
 fn read_pasted_lines(prefix: &str) -> Vec<u8> {
@@ -135,7 +154,7 @@ fn read_pasted_lines(prefix: &str) -> Vec<u8> {
             return text;
         }
         let is_blank = text.get(line_start..).is_some_and(|line| line.trim_ascii().is_empty());
-        match input::pasted(&text, prefix) {
+        match find_pasted(&text, prefix) {
             Ok(_) => return text,
             Err(PasteError::Missing) if is_terminal && has_paste_ended(&text) => return text,
             Err(PasteError::Missing) if is_terminal && line_start == 0 => {
@@ -143,7 +162,9 @@ fn read_pasted_lines(prefix: &str) -> Vec<u8> {
                     "\nPaste the remaining lines, or press Enter twice if there are none: ",
                 );
             }
-            Err(PasteError::Incomplete) if is_terminal && is_blank => return text,
+            Err(PasteError::Incomplete) if is_terminal && is_blank && is_input_idle() => {
+                return text;
+            }
             Err(PasteError::Incomplete) if is_terminal && line_start == 0 => {
                 prompt::write("\nPaste the remaining lines, or press Enter if there are none: ");
             }

@@ -120,11 +120,10 @@ impl SetupArgs {
         let installed =
             InstalledHarnessSetup::read(self.harness, &scope, &settings_dirs).ok().flatten();
         let home = context.home()?;
+        let edited_files = SetupEditedFiles::of(self.harness, &scope, &settings_dirs, &home);
         if let Some(installed) = &installed {
             self.keep_naming_and_start(context, installed);
             if self.add {
-                let edited_files =
-                    SetupEditedFiles::of(self.harness, &scope, &settings_dirs, &home);
                 self.keep_other_options(&edited_files, installed, &scope)?;
             }
         }
@@ -161,13 +160,15 @@ impl SetupArgs {
             ));
         }
 
+        let earlier_options =
+            installed.as_ref().map(|installed| edited_files.last_options(installed));
         let plan_text = render_plan(&plan)
             + &desired_setup
                 .iter()
                 .flat_map(|desired| {
                     [
                         describe_permissions(desired),
-                        self.describe_losses(installed.as_ref(), desired),
+                        self.describe_losses(earlier_options.as_ref(), desired),
                     ]
                     .concat()
                 })

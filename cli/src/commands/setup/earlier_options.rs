@@ -105,12 +105,12 @@ impl SetupArgs {
     /// Returns the plan's lines about the options that this run turns off or lacks.
     pub(super) fn describe_losses(
         &self,
-        installed: Option<&InstalledHarnessSetup>,
+        earlier: Option<&RecordedSetupOptions>,
         desired: &DesiredSetup,
     ) -> Vec<String> {
         let new_flags = Self::as_chosen(self.harness, &desired.into()).replaced_flags();
-        let old_flags = installed
-            .map(|installed| Self::as_chosen(self.harness, &installed.into()).replaced_flags());
+        let old_flags =
+            earlier.map(|earlier| Self::as_chosen(self.harness, earlier).replaced_flags());
         let lost_flags: Vec<_> =
             old_flags.into_iter().flatten().filter(|flag| !new_flags.contains(flag)).collect();
 

@@ -149,7 +149,7 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     let link = if is_compatible_daemon { Some(context.connect().await?) } else { None };
     let mut status = None;
     if let Some(link) = &link {
-        let overview = StatusCommandData::fetch(link, false).await?;
+        let overview = StatusCommandData::fetch(context, link, false).await?;
         checks.extend(running::run_daemon_checks(&overview, &context.screen));
         status = Some(overview.status);
     } else {

@@ -26,6 +26,7 @@ use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonHealth, DaemonState, DeviceStatus, DirectoryHealth, IdentityView,
     RealmKind, RelayState, RelayView,
 };
+use messaging_runtime::hosting::HostedRelayConfig;
 use serde_json::{Value, json};
 
 use crate::context::{CliContext, DaemonLink};
@@ -35,6 +36,7 @@ use crate::network::{CLASSICAL_TLS, has_classical_tls};
 use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_time, format_since};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::shares::ListedShare;
+use crate::team::hosted_relay::probe;
 use crate::team::reach;
 use crate::team::role_name;
 use waiting_counts::describe_waiting_items;
@@ -89,6 +91,10 @@ pub(crate) struct StatusCommandData {
     pub(crate) states: BTreeMap<String, &'static str>,
     /// Whether the setting `tls.postQuantum` is off.
     pub(crate) has_classical_tls: bool,
+    /// Whether the team's route leads to this computer. Its daemon does not use that route itself.
+    pub(crate) hosts_route: bool,
+    /// Why the members cannot use that route.
+    pub(crate) route_failure: Option<CliError>,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,
     /// The display names of this device's person and of their peers.
@@ -97,7 +103,11 @@ pub(crate) struct StatusCommandData {
 
 impl StatusCommandData {
     /// Fetches the overview from the daemon, with the person's counts if `counts` is set.
-    pub(crate) async fn fetch(link: &DaemonLink<'_>, counts: bool) -> Result<Self, CliError> {
+    pub(crate) async fn fetch(
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+        counts: bool,
+    ) -> Result<Self, CliError> {
         let waiting_items_future = async {
             let notice_params =
                 ListNotices { limit: Count::clamped(u64::MAX), ..ListNotices::default() };
@@ -114,7 +124,13 @@ impl StatusCommandData {
         let notices =
             notices.map_or(Ok(None), |notices| ignore_damaged_db_error(is_damaged, notices))?;
         let listed_notices = notices.iter().flat_map(|list| &list.notices);
+        let hosting_home = context.home().ok().filter(|home| {
+            status.relay_route.is_some()
+                && HostedRelayConfig::read(home).map(|hosting| hosting.relay) == status.relay.url
+        });
         Ok(Self {
+            hosts_route: hosting_home.is_some(),
+            route_failure: hosting_home.and_then(|home| probe::check_rendezvous(&home).err()),
             turned_off: listed_notices
                 .filter(|notice| notice.kind == Some(NoticeKind::TurnedOff))
                 .cloned()
@@ -158,7 +174,7 @@ impl StatusCommandData {
         context: &CliContext,
         link: &DaemonLink<'_>,
     ) -> Result<Self, CliError> {
-        let mut overview = Self::fetch(link, true).await?;
+        let mut overview = Self::fetch(context, link, true).await?;
         overview.has_classical_tls = context.home().is_ok_and(|home| has_classical_tls(&home));
         // A damaged database gives no counts, and no needs either.
         if overview.status.identity.is_some() && overview.counts.is_some() {
@@ -281,6 +297,9 @@ impl StatusCommandData {
         }
         if let Some(failure) = &self.status.judge_failure {
             facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
+        }
+        if let Some(CliError { message, remedy, .. }) = &self.route_failure {
+            facts.add_styled("Route", format!("{message}; {remedy}"), TextStyle::Bad);
         }
         for advice in &self.channel_advice {
             facts.add_styled("Channel", advice, TextStyle::Warn);
@@ -453,7 +472,9 @@ impl StatusCommandData {
             RelayState::Offline => "offline",
         }
         .to_owned();
-        if let Some(path) = self.status.route_path.as_ref().and_then(reach::describe_path) {
+        if self.hosts_route {
+            text += ", on this computer";
+        } else if let Some(path) = self.status.route_path.as_ref().and_then(reach::describe_path) {
             text += &format!(", {path}");
         } else if let Some(route) = &self.status.relay_route {
             text += &format!(", with {}", reach::server_name(&route.rendezvous));

@@ -239,6 +239,7 @@ fn check_relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorC
         return DoctorCheck::ok("relay", no_relay_message);
     };
     let relay_name = match &overview.status.relay_route {
+        Some(_) if overview.hosts_route => "this computer".to_owned(),
         Some(route) => format!("the host behind {}", reach::server_name(&route.rendezvous)),
         None => url.to_string(),
     };

@@ -20,6 +20,8 @@ pub(crate) struct DaemonStatusArgs {}
 impl DaemonStatusArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        Ok(StatusCommandData::fetch(&link, false).await?.build_report(&context.screen, false))
+        Ok(StatusCommandData::fetch(context, &link, false)
+            .await?
+            .build_report(&context.screen, false))
     }
 }

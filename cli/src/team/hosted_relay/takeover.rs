@@ -1,6 +1,7 @@
 //! Lets any admin's device become the host, when the old one may be lost.
 //! Spec: §4, §11
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -63,7 +64,7 @@ pub(super) async fn offer_removal(
 
     context.print_to_stderr(
         "If the old host is lost, remove it with `messaging team remove PERSON@LABEL`. Before you remove or invite anybody,\n\
-         wait until a member has run the line: if this device has missed a change to the team, you would split it.\n",
+         wait until every member has run the line: if this device has missed a change to the team, you would split it.\n",
     );
     if !history::may_offer(context) {
         return Ok(());
@@ -76,7 +77,7 @@ pub(super) async fn offer_removal(
             fingerprint(&admin.machine)
         );
         if prompt::confirm(&question).await? {
-            await_another_member(context, link, &admin.machine, command).await?;
+            await_every_member(context, link, &admin.machine, command).await?;
             link.call::<call::TeamRemove>(&OneMachine { machine: admin.machine }).await?;
             context.print_note(&format!("Removed {name}."));
             break;
@@ -85,8 +86,8 @@ pub(super) async fn offer_removal(
     Ok(())
 }
 
-/// Waits until one of the remaining members has moved here, and so has brought the entries that this device missed.
-async fn await_another_member(
+/// Waits until every remaining member has moved here. Any of them may be the only one with an entry that this device missed.
+async fn await_every_member(
     context: &CliContext,
     link: &DaemonLink<'_>,
     old_host: &MachineId,
@@ -103,13 +104,28 @@ async fn await_another_member(
 
     context.print_to_stderr(&format!(
         "Send the members this line:\n  {command}\n\
-         The removal waits until one of them has run it. Ctrl-C cancels only the removal.\n"
+         The removal waits until every other device has run it. Ctrl-C cancels only the removal.\n"
     ));
-    let mut seconds_online = 0;
-    while seconds_online < UPLOAD_SECONDS {
+    let mut seconds_online = BTreeMap::new();
+    let mut shown_names = Vec::new();
+    loop {
+        // List them anew, because an uploaded entry can add a member.
+        let mut awaited_names = Vec::new();
+        for member in remaining_members().await? {
+            let seconds = seconds_online.entry(member.machine).or_insert(0);
+            if *seconds < UPLOAD_SECONDS {
+                *seconds = if member.online { *seconds + 1 } else { 0 };
+                awaited_names.push(team::member_name(&member));
+            }
+        }
+        if awaited_names.is_empty() {
+            return Ok(());
+        }
+
+        if awaited_names != shown_names {
+            context.print_to_stderr(&format!("Waiting for {}.\n", awaited_names.join(", ")));
+            shown_names = awaited_names;
+        }
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let is_online = remaining_members().await?.iter().any(|member| member.online);
-        seconds_online = if is_online { seconds_online + 1 } else { 0 };
     }
-    Ok(())
 }

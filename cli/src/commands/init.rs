@@ -100,6 +100,7 @@ impl InitArgs {
             person: self.person,
             label: self.label,
             invite,
+            may_rejoin: false,
             relay: self.relay.map(|url| relay::with_tls_if_pinned(url, self.key)),
             key: self.key,
             route: self.route,
@@ -135,6 +136,8 @@ impl InitStepsArgs {
 /// Everything that `init` would change.
 pub(super) struct InitPlan {
     pub(super) steps: Vec<String>,
+    /// Whether the report has the row "You".
+    pub(super) shows_identity: bool,
     network_plan: NetworkVariablesPlan,
     startup_plan: DaemonStartupPlan,
     team_plan: InitTeamPlan,
@@ -179,6 +182,7 @@ impl InitPlan {
         }
         Ok(Self {
             steps,
+            shows_identity: true,
             network_plan,
             startup_plan,
             team_plan,
@@ -196,6 +200,7 @@ impl InitPlan {
     ) -> Result<CliOutput, CliError> {
         let Self {
             steps,
+            shows_identity,
             network_plan,
             mut startup_plan,
             team_plan,
@@ -219,13 +224,13 @@ impl InitPlan {
         if team_plan.invite().is_some() {
             history::offer_links(context, &link, |_| true).await;
         }
+        last_step().await?;
         let mut problems = health::setup_problems(context, !skipped.no_setup).await?;
         problems.retain(|(id, why)| !harness_plan.mark_broken(id, why.clone()));
-        last_step().await?;
 
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let names = DisplayNames::of(&link, &status.identity).await;
-        let mut facts = team_facts(&status, &names);
+        let mut facts = team_facts(&status, &names, shows_identity);
         facts.add_optional("Archive", archive.as_deref().map(path::display_path));
         facts.add("Daemon", startup_plan.describe_autostart());
         facts.add_optional(
@@ -286,15 +291,11 @@ fn offers_notifications(
         && ConfigFile::read(&context.home()?)?.get(&["notify", "desktop"])?.is_none())
 }
 
-fn team_facts(status: &DaemonStatus, names: &DisplayNames) -> KeyValueList {
+fn team_facts(status: &DaemonStatus, names: &DisplayNames, shows_identity: bool) -> KeyValueList {
     let mut facts = KeyValueList::default();
-    facts.add_optional(
-        "You",
-        status
-            .identity
-            .as_ref()
-            .map(|me| format!("{}@{}", names.typeable_name(&me.person), me.label)),
-    );
+    if shows_identity && let Some(me) = &status.identity {
+        facts.add("You", format!("{}@{}", names.typeable_name(&me.person), me.label));
+    }
     facts.add_optional(
         "Team",
         status.team.as_ref().map(|team| render::safe_line(team.name.as_str())),

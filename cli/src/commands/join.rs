@@ -16,6 +16,9 @@ use crate::team::membership::{InitTeamOptions, ParsedInviteTicket};
 ///
 /// A personal team that you already have is archived with its keys, in the folder `archive` of the home.
 ///
+/// If the invitation is to your own team on another relay, the device moves there. If that relay refuses it, your
+/// membership is archived in the same way, with its chats and unsent mail, and you join anew.
+///
 /// Examples:
 ///   messaging join -
 ///   messaging join - --label laptop --yes < invitation
@@ -37,7 +40,12 @@ pub(crate) struct JoinArgs {
 impl JoinArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let invite = Some(ParsedInviteTicket::read(&self.invitation.join(" ")).await?);
-        let options = InitTeamOptions { invite, label: self.label, ..InitTeamOptions::default() };
+        let options = InitTeamOptions {
+            invite,
+            may_rejoin: true,
+            label: self.label,
+            ..InitTeamOptions::default()
+        };
         self.steps.set_up(context, options).await
     }
 }

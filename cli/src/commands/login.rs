@@ -127,7 +127,8 @@ async fn is_signed_in(context: &CliContext) -> bool {
 async fn offer_setup(context: &CliContext) -> Result<(), CliError> {
     if history::may_offer(context) {
         crate::access::require_person(context)?;
-        let plan = InitStepsArgs::default().plan(context, InitTeamOptions::default()).await?;
+        let mut plan = InitStepsArgs::default().plan(context, InitTeamOptions::default()).await?;
+        plan.shows_identity = false;
         if !plan.steps.is_empty() {
             context.print_to_stderr(
                 "You are signed in. The rest is optional, and `messaging init` can do it later.\n",

@@ -124,18 +124,20 @@ pub(crate) fn suggest_asking_inviter(
     route: Option<&RelayRoute>,
 ) -> CliError {
     const ASK: &str = "check this device's network, and ask the person who invited you whether the relay is running.";
-    if route.is_some() {
-        return fault.with_remedy_for_code(Code::RelayUnavailable, ASK);
+    if fault.code != Code::RelayUnavailable {
+        return fault;
     }
 
     let remedy = match reach::private_address_warning(relay) {
-        Some(warning) => format!(
+        Some(warning) if route.is_none() => format!(
             "{ASK} {warning}. If you are elsewhere, its host can run {}, and invite you again.",
             reach::ADD_ROUTE
         ),
-        None => ASK.to_owned(),
+        _ => ASK.to_owned(),
     };
-    fault.with_remedy_for_code(Code::RelayUnavailable, remedy).with_relay_address(relay)
+    let mut fault = fault.with_remedy_for_code(Code::RelayUnavailable, remedy);
+    fault.remedy += " You can try again with the same ticket.";
+    if route.is_some() { fault } else { fault.with_relay_address(relay) }
 }
 
 #[cfg(test)]

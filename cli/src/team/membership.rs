@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use messaging_core::code::Code;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::limits::TICKET_CHARS;
 use messaging_core::route::RelayRoute;
@@ -31,6 +32,8 @@ pub(crate) struct InitTeamOptions {
     pub(crate) person: Option<RosterPerson>,
     pub(crate) label: Option<Label>,
     pub(crate) invite: Option<ParsedInviteTicket>,
+    /// Whether an invite to the home's own team may move the device to another relay, or make it join anew.
+    pub(crate) may_rejoin: bool,
     pub(crate) relay: Option<RelayUrl>,
     pub(crate) key: Option<Hash>,
     pub(crate) route: Option<RelayRoute>,
@@ -40,6 +43,7 @@ pub(crate) struct InitTeamOptions {
 pub(crate) struct ParsedInviteTicket {
     text: Secret<TICKET_CHARS>,
     pub(crate) ticket: InviteTicket,
+    relay_key: Option<Hash>,
     route: Option<RelayRoute>,
     pub(crate) inviter: Option<InvitingDevice>,
 }
@@ -52,8 +56,47 @@ impl ParsedInviteTicket {
             _ => PastedInput::of(value),
         };
         let text = pasted_ticket.extract_secret::<InviteTicket>()?;
-        let Pinned { inner: ticket, route, .. } = pasted_ticket.decode()?;
-        Ok(Self { text, ticket, route, inviter: InvitingDevice::of_ticket(&pasted_ticket) })
+        let Pinned { inner: ticket, relay_key, route, .. } = pasted_ticket.decode()?;
+        Ok(Self {
+            text,
+            ticket,
+            relay_key,
+            route,
+            inviter: InvitingDevice::of_ticket(&pasted_ticket),
+        })
+    }
+
+    /// Whether the ticket is for the team in the settings, but has another relay, pin or route.
+    fn names_other_relay(&self, settings: &ConfigFile<'_>) -> Result<bool, CliError> {
+        let differs = |key, value: Option<String>| {
+            Ok::<_, CliError>(settings.get(&[key])? != value.map(Into::into))
+        };
+        Ok(!differs("teamId", Some(self.ticket.team.to_string()))?
+            && (differs("relay", Some(self.ticket.relay.to_string()))?
+                || differs("relayKey", self.relay_key.as_ref().map(Hash::to_string))?
+                || differs("relayRoute", self.route.as_ref().map(RelayRoute::to_string))?))
+    }
+
+    /// Moves a member to the ticket's relay. Returns `false` if that relay's roster has no place for the device.
+    async fn follow(&self, link: &DaemonLink<'_>) -> Result<bool, CliError> {
+        match relay::set(link, self.ticket.relay.clone(), self.relay_key, self.route.clone()).await
+        {
+            Ok(_) => Ok(true),
+            Err(fault) if matches!(fault.code, Code::NotMember | Code::RosterConflict) => Ok(false),
+            Err(fault) => Err(fault),
+        }
+    }
+
+    /// Describes the move to the ticket's relay, and what happens if that relay refuses.
+    fn rejoin_steps(&self, label: &Label) -> Vec<String> {
+        let InviteTicket { relay, person, .. } = &self.ticket;
+        let address = if self.route.is_some() { String::new() } else { format!(", {relay}") };
+        let mut steps =
+            vec![render::safe_line(&format!("Move this device to the ticket's relay{address}"))];
+        steps.extend(self.route.iter().flat_map(|route| reach::consent_lines(&route.rendezvous)));
+        steps.push(format!("If that relay refuses this device, archive your membership, and join anew as {person}@{label}"));
+        steps.push("    Your keys, chats and unsent mail then stay in the home's folder `archive`. That mail is not sent.".to_owned());
+        steps
     }
 
     /// Redeems the ticket through a daemon that has no team yet.
@@ -140,6 +183,8 @@ pub(crate) struct InitTeamPlan {
     is_switching: bool,
     /// Whether `--key` or `--route` differs from the stored one.
     has_new_access: bool,
+    /// Whether the device follows the invite to another relay of its team.
+    is_rejoining: bool,
 }
 
 impl InitTeamPlan {
@@ -177,7 +222,20 @@ impl InitTeamPlan {
                 .route
                 .as_ref()
                 .is_some_and(|route| stored_route != Some(route.to_string().into()));
+        let has_other_relay = match (&options.invite, &realm_kind, &pending_switch) {
+            (Some(invite), HomeRealmKind::Team { .. }, None) => {
+                invite.names_other_relay(&settings)?
+            }
+            _ => false,
+        };
+        if has_other_relay && !options.may_rejoin {
+            context.print_note(
+                "Warning: the ticket names another relay. To move there, run `messaging join -`.",
+            );
+        }
+
         let membership = Self {
+            is_rejoining: has_other_relay && options.may_rejoin,
             options,
             person,
             label,
@@ -246,6 +304,7 @@ impl InitTeamPlan {
                 steps.push(render::safe_line(&format!("Join the team \"{name}\" as {person}@{label}{address}")));
                 steps.extend(route.iter().flat_map(|route| reach::consent_lines(&route.rendezvous)));
             }
+            (Some(invite), _) if self.is_rejoining => steps.extend(invite.rejoin_steps(label)),
             (None, HomeRealmKind::Nothing) => steps.push(format!(
                 "Create a personal team, in which you are {person}@{label} (--person and --label change that)"
             )),
@@ -278,10 +337,20 @@ impl InitTeamPlan {
         let status = fetch_daemon_status(&link).await?;
         self.check_options(&state)?;
 
+        let archive_and_join = async |invite| {
+            let archive = switch::join_and_switch(context, invite, &self.label).await?;
+            startup.start(context).await?;
+            relay::await_connection(&context.connect().await?).await;
+            Ok(Some(archive))
+        };
         match (&self.options.invite, &state) {
             (Some(invite), HomeRealmKind::Nothing) => {
                 invite.redeem(&link, &self.label).await?;
-                relay::await_connection(&link).await;
+                relay::await_connection_after(&link, status.relay.last_error_at).await;
+            }
+            (Some(invite), HomeRealmKind::Team { .. }) if self.is_rejoining => {
+                let has_moved = invite.follow(&link).await?;
+                return if has_moved { Ok(None) } else { archive_and_join(invite).await };
             }
             (Some(_), HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded)
                 if state != self.state =>
@@ -292,10 +361,7 @@ impl InitTeamPlan {
                 ));
             }
             (Some(invite), HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded) => {
-                let archive = switch::join_and_switch(context, invite, &self.label).await?;
-                startup.start(context).await?;
-                relay::await_connection(&context.connect().await?).await;
-                return Ok(Some(archive));
+                return archive_and_join(invite).await;
             }
             (Some(invite), _) if status.realm.id != Some(invite.ticket.team) => {
                 return Err(invalid_state_error(

@@ -4,6 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl};
 use messaging_core::route::RelayRoute;
+use messaging_core::time::Ms;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::WithKey;
 use messaging_ipc::params::Nothing;
@@ -60,12 +61,17 @@ pub(crate) async fn set(
 
 /// Waits up to five seconds for the daemon to connect or fail, so that the next command finds it online.
 pub(crate) async fn await_connection(link: &DaemonLink<'_>) {
+    await_connection_after(link, None).await;
+}
+
+/// Waits as [`await_connection`] does, but ignores an earlier attempt's failure.
+pub(crate) async fn await_connection_after(link: &DaemonLink<'_>, old_error_at: Option<Ms>) {
     for _ in 0..200 {
         let relay =
             link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.released.relay);
-        if !relay
-            .is_ok_and(|relay| relay.state != RelayState::Connected && relay.last_error.is_none())
-        {
+        if !relay.is_ok_and(|relay| {
+            relay.state != RelayState::Connected && relay.last_error_at <= old_error_at
+        }) {
             return;
         }
         tokio::time::sleep(std::time::Duration::from_millis(25)).await;
@@ -85,9 +91,14 @@ async fn add_relay_remedy(link: &DaemonLink<'_>, fault: CliError) -> CliError {
             }
         }
         Code::NotMember => fault.with_remedy(
-            "check the address. If the relay is new, run this first on the device that created the team.",
+            "check the address. If the relay is new, run this first on the device that created the team. If another \
+             device took over as host, try again after an up-to-date member has moved. Otherwise ask for a new \
+             invitation, and run `messaging join -`.",
         ),
-        Code::RosterConflict => fault.with_remedy("check the address, and tell the relay's operator."),
+        Code::RosterConflict => fault.with_remedy(
+            "check the address, and tell the relay's operator. If another device took over as host, ask an admin to \
+             remove this device and invite you again, and run `messaging join -`.",
+        ),
         Code::RelayUnavailable if fault.remedy == crate::remedy::for_code(fault.code) => {
             fault.with_remedy("check the address, and that a relay is running there.")
         }

@@ -47,6 +47,8 @@ fn join_takes_the_line_as_people_paste_it() {
     for pasted in [
         format!("Hi Bob,\r\n\r\n> {start}\r\n> {end}\r\n\r\nAda").into_bytes(),
         format!("“{start}\u{200b}{end}”.").into_bytes(),
+        format!("_{line}_").into_bytes(),
+        format!("__{line}__").into_bytes(),
         format!("```\n{line}\n```").into_bytes(),
         format!("\u{feff}{line}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect(),
     ] {
@@ -93,4 +95,71 @@ fn only_team_host_on_an_admins_device_takes_over_and_yes_removes_nobody() {
     wait("the message", || {
         bob.run(&["chat", "ada-l"]).stdout.contains("I have moved.").then_some(())
     });
+}
+
+#[test]
+fn join_moves_a_member_to_the_new_host_and_archives_one_that_it_refuses() {
+    let [ada, bob, cleo, dan] = std::array::from_fn(|_| InitUserFixture::new());
+    let join = |guest: &InitUserFixture, invitation: &Value| {
+        guest.json(&["join", line_of(invitation), "--yes", "--label", "desk"])
+    };
+    join(&dan, &ada.json(&["invite", "dan", "--yes", "--address", &free_address()]));
+    join(&bob, &ada.json(&["invite", "bob"]));
+    ada.json(&["team", "role", "bob@desk", "admin"]);
+    wait("the role", || (bob.json(&["status"])["status"]["team"]["role"] == "admin").then_some(()));
+    bob.json(&["daemon", "stop"]);
+    dan.json(&["daemon", "stop"]);
+    join(&cleo, &ada.json(&["invite", "cleo"]));
+    ada.json(&["team", "host", "--stop", "--yes"]);
+    cleo.json(&["send", "bob", "Still unsent."]);
+    bob.json(&["daemon", "start"]);
+    let relay = &bob.json(&["team", "host", "--yes", "--address", &free_address()])["relay"];
+
+    let moved = join(&dan, &bob.json(&["invite", "dan"]));
+    assert!(moved["relay"] == *relay && moved["archive"].is_null(), "{moved}");
+
+    // The new host has never heard of Cleo.
+    let invitation = bob.json(&["invite", "cleo"]);
+    let kept = cleo.run(&["init", "--yes", "--join", line_of(&invitation)]);
+    assert!(kept.stderr.contains("names another relay"), "{kept:?}");
+    assert!(!cleo.path(".messaging/archive").exists());
+    assert_eq!(join(&cleo, &invitation)["relay"], *relay);
+
+    // Ada's history differs, but is shorter than the relay's, so she learns of the split only after she has moved.
+    join(&ada, &bob.json(&["invite", "ada-l"]));
+    wait("the alarm", || ada.run(&["status"]).stdout.contains("histor").then_some(()));
+    bob.json(&["team", "remove", "ada-l", "--yes"]);
+    let invitation = bob.json(&["invite", "ada-l"]);
+    wait("the archive", || {
+        ada.run(&["join", line_of(&invitation), "--yes"]).stdout.contains("Archive").then_some(())
+    });
+
+    let archive = cleo.path(".messaging/archive/1");
+    let in_archive = |noun, verb| cleo.run(&["--home", archive.to_str().unwrap(), noun, verb]);
+    in_archive("daemon", "start");
+    let chat = in_archive("chat", "bob");
+    in_archive("daemon", "stop");
+    assert!(chat.stdout.contains("Still unsent."), "{chat:?}");
+}
+
+#[test]
+fn a_failed_join_says_that_the_ticket_still_works_and_leaves_no_problem() {
+    let ada = InitUserFixture::new();
+    let bob = InitUserFixture::new();
+    let invitation = ada.json(&["invite", "bob", "--yes", "--address", &free_address()]);
+    let join = || bob.run(&["join", line_of(&invitation), "--yes"]);
+    ada.json(&["team", "host", "--stop", "--yes"]);
+    assert!(join().stderr.contains("the same ticket"));
+
+    ada.json(&["team", "host", "--yes"]);
+    assert!(join().stdout.starts_with("Ready."));
+}
+
+#[test]
+fn setup_names_the_approvals_that_it_would_drop() {
+    let ada = InitUserFixture::new();
+    ada.write(".codex/config.toml", "");
+    ada.json(&["init", "--yes"]);
+    let plan = ada.run(&["setup", "codex", "--workers", "--print"]);
+    assert!(plan.stdout.contains("This turns off --allow, --wake."), "{plan:?}");
 }

@@ -43,7 +43,7 @@ def test_each_side_answers_one_question_that_names_the_server(lab):
 
     second = typed(bob, "messaging join -")
     assert second.shows("Ticket:")
-    second.keys("-l", "Hi Bob,\n\n> " + "\n> ".join(textwrap.wrap(line)) + "\n\nyes\nAda\n")
+    second.keys("-l", "Hi Bob,\n\n> " + "\r\n> ".join(textwrap.wrap(line)) + "\n\nyes\nAda\n")
     assert second.shows("sees IP addresses") and not bob.computer.processes("--tunnel"), second.screen
     answer(second, lab.server.url, "y")
     assert second.shows("ENDED") and "Ready." in second.screen, second.screen
@@ -63,9 +63,14 @@ def test_a_host_without_its_server_invites_nobody(lab):
     refused = ada.run("invite", "bob", "--yes", "--rendezvous", lab.server.url)
     assert refused.returncode == 7 and "not connected to" in refused.stderr, refused.stderr
     assert not ada.cli("team", "list")["invites"] and "rendezvous_unreachable" in failing(ada)
+    assert "Ready." not in refused.stderr and "host behind" not in ada.run("doctor").stdout
+    status = ada.run("status").stdout
+    assert "not connected to" in status and "connected, on this computer" in status, status
 
     lab.servers[1].start()
-    invite(ada, Laptop("bob", Router(lab)), "--rendezvous", lab.servers[1].url)
+    invited = ada.run("invite", "bob", "--yes", "--rendezvous", lab.servers[1].url)
+    assert " must " not in invited.stderr and "messaging join" not in invited.stderr, invited.stderr
+    Laptop("bob", Router(lab)).cli("join", "--yes", stdin=invited.stdout)
 
 
 def test_a_team_on_a_private_address_gains_a_route_and_drops_it(lab):
@@ -111,8 +116,9 @@ def test_a_team_starts_on_a_relay_of_its_own_behind_a_router(lab):
 
 def test_a_team_outlives_its_first_laptop(lab):
     lab.server.start()
-    ada, spare, bob = (Laptop(name, Router(lab)) for name in ("ada", "spare", "bob"))
+    ada, spare, bob, dan = (Laptop(name, Router(lab)) for name in ("ada", "spare", "bob", "dan"))
     invite(ada, bob, "--rendezvous", lab.server.url, "--label", "first")
+    invite(ada, dan)
     adding = typed(ada, "messaging device add")
     answer(adding, "Wait here", "y")
     spare.cli("join", "--yes", "--label", "spare", stdin=adding.screen)
@@ -122,19 +128,24 @@ def test_a_team_outlives_its_first_laptop(lab):
     assert until(lambda: spare.status()["team"]["role"] == "admin")
 
     spare.cli("daemon", "stop")
+    dan.cli("daemon", "stop")
     bob.cli("send", "ada", "at the old relay")
     assert until(lambda: "at the old relay" in ada.run("chat", "bob").stdout)
     bob.cli("identity", "rotate-enc", "--yes")
     ada.sleep()
     spare.cli("daemon", "start")
+    dan.cli("daemon", "start")
 
     hosting = typed(spare, f"messaging team host --rendezvous {lab.server.url}")
     answer(hosting, "still write to the old host", "y")
     answer(hosting, "Remove ada@first", "y")
     assert hosting.shows("The removal waits"), hosting.screen
     screen = lab.tmux("capture-pane", "-pJ", "-t", hosting.name)
-    bob.cli(*shlex.split(re.search(r"messaging (team relay .+)", screen)[1]))
+    move = shlex.split(re.search(r"messaging (team relay .+)", screen)[1])
+    dan.cli(*move)
+    assert until(lambda: re.search(r"Waiting for bob@[\w-]+\.", hosting.screen), 60), hosting.screen
+    bob.cli(*move)
     assert hosting.shows("Removed ada@first", 60), hosting.screen
-    assert until(lambda: len(bob.cli("team", "list")["members"]) == 2)
+    assert until(lambda: len(bob.cli("team", "list")["members"]) == 3)
     bob.cli("send", "ada", "at the new relay")
     assert until(lambda: spare.run("chat", "bob").stdout.count(" relay") == 2, 120, 1), spare.run("chat", "bob").stdout

@@ -8,6 +8,7 @@ use messaging_runtime::hosting::HostedRelayConfig;
 use super::init::InitStepsArgs;
 use crate::context::CliContext;
 use crate::control::logout;
+use crate::control::startup::DaemonStartupPlan;
 use crate::error::CliError;
 use crate::prompt::plan::confirm;
 use crate::render::CliOutput;
@@ -69,7 +70,9 @@ impl InviteArgs {
 
         let mut setup_report = None;
         if let Some(hosting_plan) = hosting_plan {
-            let mut steps = init_plan.as_ref().map(|plan| plan.steps.clone()).unwrap_or_default();
+            let mut startup_plan = DaemonStartupPlan::plan(context, false).await?;
+            let mut steps =
+                init_plan.as_ref().map_or_else(|| startup_plan.steps(), |plan| plan.steps.clone());
             steps.extend(hosting_plan.steps());
             steps.push(format!("Print an invitation for {}", self.invitee.name));
             if !confirm(context, &steps).await? {
@@ -79,15 +82,20 @@ impl InviteArgs {
             let host = async || apply_hosting(context, hosting_plan).await;
             match init_plan {
                 Some(plan) => setup_report = Some(plan.apply(context, host).await?),
-                None => host().await?,
+                None => {
+                    startup_plan.apply(context).await?;
+                    host().await?;
+                }
             }
+        } else {
+            probe::await_rendezvous(context).await?;
         }
         if let Some(report) = &setup_report {
             context.print_note(&report.text);
         }
 
-        probe::await_rendezvous(context).await?;
-        let mut report = self.invitee.create_ticket(context, &context.connect().await?).await?;
+        probe::check_rendezvous(&context.home()?)?;
+        let mut report = self.invitee.create_ticket(context, &context.connect().await?, "").await?;
         report.text.insert_str(0, &format!("With messaging {JOIN_VERSION} or later, run \"messaging join -\" and paste this line: "));
         if let Some(document) = report.json.as_object_mut() {
             document.insert("line".to_owned(), report.text.trim_end().into());
@@ -130,5 +138,8 @@ async fn apply_hosting(context: &CliContext, plan: HostingPlan) -> Result<(), Cl
         context.print_to_stderr(&report.text);
     }
     logout::warn_of_logout(context);
+
+    // A failure is reported later, so that the report of the set-up is not lost.
+    let _ = probe::await_rendezvous(context).await;
     Ok(())
 }

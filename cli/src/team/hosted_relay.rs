@@ -75,6 +75,8 @@ pub(crate) struct HostingPlan {
     has_relay: bool,
     /// Whether another device may have been the host until now.
     is_takeover: bool,
+    /// Whether the team has no other device and no open ticket.
+    is_alone: bool,
 }
 
 /// A change that the members must follow.
@@ -98,8 +100,11 @@ impl HostingPlan {
     ) -> Result<Self, CliError> {
         let mut old_relay = None;
         let mut old_route = None;
+        let mut is_alone = true;
         if let Some(link) = link {
             require_host(link, &context.home()?).await?;
+            let team = team::list(link).await?;
+            is_alone = team.members.len() == 1 && team.invites.is_empty();
             let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
             old_route = status.relay_route;
             old_relay = status.released.relay.url;
@@ -133,7 +138,7 @@ impl HostingPlan {
             Some(_) if !keeps_route => Some(HostedRelayChange::Route),
             _ => None,
         };
-        Ok(Self { options, active_config, change, has_relay, is_takeover })
+        Ok(Self { options, active_config, change, has_relay, is_takeover, is_alone })
     }
 
     /// Whether the plan does more than restart the relay.
@@ -149,7 +154,7 @@ impl HostingPlan {
 
     /// Whether the members have to run the command in the report.
     pub(crate) const fn affects_members(&self) -> bool {
-        self.change.is_some()
+        self.change.is_some() && !self.is_alone
     }
 
     /// Describes the planned steps.
@@ -186,7 +191,8 @@ impl HostingPlan {
             );
         }
 
-        steps.extend(self.change.as_ref().map(|change| match change {
+        let change = if self.is_alone { None } else { self.change.as_ref() };
+        steps.extend(change.map(|change| match change {
             HostedRelayChange::Address(old) => {
                 format!("The team leaves {old}, so every member must move too.")
             }

@@ -44,11 +44,12 @@ impl InviteeArgs {
         })
     }
 
-    /// Creates the invite. The report's text is the ticket.
+    /// Creates the invite. The report's text is the ticket, and its note includes the `instruction`.
     pub(crate) async fn create_ticket(
         self,
         context: &CliContext,
         link: &DaemonLink<'_>,
+        instruction: &str,
     ) -> Result<CliOutput, CliError> {
         // This only affects the notes shown to the admin, so ignore a failure.
         let team = team::list(link).await.ok();
@@ -62,8 +63,7 @@ impl InviteeArgs {
 
         let mut note = format!(
             "Send this ticket to {} privately: anyone who has it can join as {}.\nIt works once, expires {}, and \
-             is not shown again. To revoke it, run `messaging team revoke {}`.\nWith messaging {JOIN_VERSION} or later, \
-             they run `messaging join -` and paste it.",
+             is not shown again. To revoke it, run `messaging team revoke {}`.{instruction}",
             invite_result.person,
             invite_result.person,
             format_future_time(&context.screen, invite_result.expires),

@@ -149,3 +149,14 @@ def test_a_team_outlives_its_first_laptop(lab):
     assert until(lambda: len(bob.cli("team", "list")["members"]) == 3)
     bob.cli("send", "ada", "at the new relay")
     assert until(lambda: spare.run("chat", "bob").stdout.count(" relay") == 2, 120, 1), spare.run("chat", "bob").stdout
+
+
+def test_two_invitations_are_refused_and_a_stopped_host_leaves_its_server(lab):
+    lab.server.start()
+    ada, bob = Laptop("ada", Router(lab)), Laptop("bob", Router(lab))
+    lines = [ada.cli("invite", name, "--yes", "--rendezvous", lab.server.url)["line"] for name in ("cleo", "bob")]
+    assert "both cleo and bob" in bob.run("join", "--yes", stdin="\n\n".join(lines)).stderr
+
+    ada.cli("team", "host", "--stop", "--yes")
+    assert until(lambda: "stopped hosting" in ada.run("status").stdout), ada.run("status").stdout
+    assert not ada.computer.processes("--tunnel")

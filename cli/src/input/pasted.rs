@@ -97,6 +97,12 @@ impl PastedInput {
         Secret::parse(&self.extract_line::<T>()?).map_err(|_| damaged_input_error::<T>())
     }
 
+    /// Decodes every complete `T`.
+    pub(crate) fn decode_all<T: TextForm>(&self) -> Vec<T> {
+        let decode = |part: &str| Self::of(&format!("{}{part}", T::PREFIX)).decode().ok();
+        String::from_utf8_lossy(&self.0).split(T::PREFIX).skip(1).filter_map(decode).collect()
+    }
+
     /// Extracts and decodes the `T`. Errors: as `line`.
     pub(crate) fn decode<T: TextForm>(&self) -> Result<T, CliError> {
         T::decode(&self.extract_line::<T>()?).map_err(|_| damaged_input_error::<T>())
@@ -149,13 +155,25 @@ fn read_pasted_lines(prefix: &str) -> Vec<u8> {
     let mut text = Vec::new();
     loop {
         let line_start = text.len();
+        let buffered = stdin.fill_buf().map_or(0, <[u8]>::len);
         // A read error ends the input. The caller then reports a missing or incomplete text.
         if !matches!(stdin.read_until(b'\n', &mut text), Ok(1..)) {
             return text;
         }
         let is_blank = text.get(line_start..).is_some_and(|line| line.trim_ascii().is_empty());
         match find_pasted(&text, prefix) {
-            Ok(_) => return text,
+            Ok(_) => {
+                // The rest of the paste may have a second ticket. Reading only what has arrived cannot block.
+                let mut is_buffered = buffered > text.len() - line_start;
+                while (std::mem::take(&mut is_buffered) || terminal::has_input())
+                    && let Ok(rest @ [_, ..]) = stdin.fill_buf()
+                {
+                    text.extend_from_slice(rest);
+                    let length = rest.len();
+                    stdin.consume(length);
+                }
+                return text;
+            }
             Err(PasteError::Missing) if is_terminal && has_paste_ended(&text) => return text,
             Err(PasteError::Missing) if is_terminal && line_start == 0 => {
                 prompt::write(

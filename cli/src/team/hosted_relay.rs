@@ -41,15 +41,19 @@ const START_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) async fn host_relay(
     context: &CliContext,
     link: &DaemonLink<'_>,
-    args: RelayAddressArgs,
+    hosting_plan: HostingPlan,
 ) -> Result<CliOutput, CliError> {
-    let hosting_plan = HostingPlan::plan(context, Some(link), args).await?;
     if hosting_plan.has_changes() && !plan::confirm(context, &hosting_plan.steps()).await? {
         return Ok(CliOutput::declined());
     }
 
     let is_takeover = hosting_plan.is_takeover;
-    let report = hosting_plan.apply(context, link).await?;
+    let mut report = hosting_plan.apply(context, link).await?;
+    if is_takeover {
+        report = report.with_note(
+            "Next: send that line to the members. Invite nobody until they have run it.",
+        );
+    }
     if let Err(fault) = probe::await_rendezvous(context).await {
         context.print_to_stderr(&format!("Warning: {}. Next: {}\n", fault.message, fault.remedy));
     }
@@ -74,7 +78,7 @@ pub(crate) struct HostingPlan {
     change: Option<HostedRelayChange>,
     has_relay: bool,
     /// Whether another device may have been the host until now.
-    is_takeover: bool,
+    pub(crate) is_takeover: bool,
     /// Whether the team has no other device and no open ticket.
     is_alone: bool,
 }

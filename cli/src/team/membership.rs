@@ -56,7 +56,19 @@ impl ParsedInviteTicket {
             _ => PastedInput::of(value),
         };
         let text = pasted_ticket.extract_secret::<InviteTicket>()?;
-        let Pinned { inner: ticket, relay_key, route, .. } = pasted_ticket.decode()?;
+        let Pinned { inner: ticket, relay_key, route, .. } =
+            pasted_ticket.decode::<Pinned<InviteTicket>>()?;
+        let tickets = pasted_ticket.decode_all::<Pinned<InviteTicket>>();
+        if let Some(other) = tickets.iter().find(|other| other.inner.person != ticket.person) {
+            return Err(CliError::usage(
+                format!(
+                    "the text has invitations for both {} and {}",
+                    ticket.person, other.inner.person
+                ),
+                "paste only your own.",
+            ));
+        }
+
         Ok(Self {
             text,
             ticket,

@@ -20,7 +20,7 @@ use crate::devices::{history, inviter};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::{self, CliOutput};
-use crate::team::hosted_relay::{RelayAddressArgs, host_relay};
+use crate::team::hosted_relay::{HostingPlan, RelayAddressArgs, host_relay};
 use crate::{prompt, team};
 
 const MINUTES: u64 = 15;
@@ -60,7 +60,15 @@ impl DeviceAddArgs {
         if team.relay.is_none() || self.reach.has_any_option() {
             context
                 .print_note("Your computers need a relay between them, which this one can host.");
-            let hosting_result = host_relay(context, &link, self.reach).await?;
+            let plan = HostingPlan::plan(context, Some(&link), self.reach).await?;
+            // An invite on a roster that is out of date would split the team.
+            if plan.is_takeover {
+                return Err(CliError::usage(
+                    "another computer hosts your team's relay",
+                    "omit the options for hosting, or move the team here with `messaging team host`.",
+                ));
+            }
+            let hosting_result = host_relay(context, &link, plan).await?;
             if hosting_result.exit != CliExitCode::Done {
                 return Ok(hosting_result);
             }

@@ -10,7 +10,9 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::tailscale::{self, TailscaleRoute};
-use crate::team::hosted_relay::{RelayAddressArgs, address, host_relay, save_and_reload};
+use crate::team::hosted_relay::{
+    HostingPlan, RelayAddressArgs, address, host_relay, save_and_reload,
+};
 
 /// How long the relay may take to release its port.
 const STOP: Duration = Duration::from_secs(5);
@@ -48,7 +50,8 @@ impl TeamHostArgs {
         if self.stop {
             stop(context, &link).await
         } else {
-            host_relay(context, &link, self.reach).await
+            let plan = HostingPlan::plan(context, Some(&link), self.reach).await?;
+            host_relay(context, &link, plan).await
         }
     }
 }

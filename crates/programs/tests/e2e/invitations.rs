@@ -89,6 +89,9 @@ fn only_team_host_on_an_admins_device_takes_over_and_yes_removes_nobody() {
     let refused = bob.run(&["invite", "cleo", "--yes", "--address", &address]);
     assert!(refused.stderr.contains("already has a relay"), "{refused:?}");
 
+    let refused = bob.run(&["device", "add", "--yes", "--address", &address]);
+    assert!(refused.stderr.contains("another computer hosts"), "{refused:?}");
+
     let hosted = bob.json(&host);
     ada.json(&hosted["command"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>());
     ada.json(&["send", "bob", "I have moved."]);

@@ -162,6 +162,8 @@ fn read_pasted_lines(prefix: &str) -> Vec<u8> {
         }
         let is_blank = text.get(line_start..).is_some_and(|line| line.trim_ascii().is_empty());
         match find_pasted(&text, prefix) {
+            // The next line may be the answer to a question.
+            Ok(_) if prefix != InviteTicket::PREFIX => return text,
             Ok(_) => {
                 // The rest of the paste may have a second ticket. Reading only what has arrived cannot block.
                 let mut is_buffered = buffered > text.len() - line_start;

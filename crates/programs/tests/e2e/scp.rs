@@ -9,6 +9,7 @@ mod introductions;
 mod lineage;
 mod messages;
 mod policy;
+#[cfg(target_os = "linux")]
 mod processes;
 mod rules;
 mod selectors;

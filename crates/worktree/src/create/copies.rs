@@ -9,7 +9,9 @@ use std::{fs, io};
 use messaging_core::input;
 use messaging_runtime::files::{self, IoResultExt as _};
 
-use crate::create::{links, location};
+#[cfg(unix)]
+use crate::create::links;
+use crate::create::location;
 use crate::git::GitRunner;
 
 /// The file whose patterns select the untracked files to copy.

@@ -117,7 +117,6 @@ fn list_admits_no_name_that_an_unlisted_agent_chose() {
         "sh -c 'cd ..; messaging-mcp --name a; true'",
         "./claude -c 'cd ..; messaging-mcp --name b; true'",
         "sh -c 'exec messaging-mcp --name c'",
-        #[cfg(target_os = "linux")]
         "setsid sh -c 'cd /; exec messaging-mcp --name d'",
     ];
     let mut chosen = commands.map(|command| start_server(&house, &mut harness, command));

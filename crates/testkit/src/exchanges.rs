@@ -192,8 +192,11 @@ impl ExchangeSim {
     fn move_on(&mut self, device: usize, exchange: &OpenExchange) {
         match exchange.next_step() {
             Some(ExchangeStep::Allow) => {
-                let allows = self.dice.chance(80);
-                let answer = json!({"id": exchange.id, "answer": if allows { "once" } else { "decline" }, "followUps": allows && self.dice.chance(50)});
+                let answer = if self.dice.chance(80) {
+                    json!({"id": exchange.id, "answer": "once", "followUps": self.dice.chance(50)})
+                } else {
+                    json!({"id": exchange.id, "answer": "decline"})
+                };
                 self.team.must(device, "request.answer", answer);
             }
             Some(ExchangeStep::Prompt) => self.play_turn(device, true),

@@ -141,6 +141,7 @@ mod tests {
             "MachineId" | "Hash" | "EncKey" => "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo",
             "SessionKey" => "kkkkkkkkkkkkkkkkkkkkkk",
             "RelayUrl" => "wss://relay.example",
+            "RelayRoute" => return Some(json!("y".repeat(52) + "@n0")),
             "SessionAddress" => "bob/api@desk",
             "Conversation" | "Room" => "dm:bob",
             "HostLocation" => "/src",

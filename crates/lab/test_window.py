@@ -44,7 +44,8 @@ def choose(window, title):
         assert window.shows(f"❯ ◯ ({passed}"), window.screen
     window.keys("Enter")
     assert window.shows("❯ Accept"), window.screen
-    window.keys("Enter")
+    # Claude Code can ignore an Enter that comes this quickly.
+    assert until(lambda: window.keys("Enter") or until(lambda: "❯ Accept" not in window.screen, 3)), window.screen
 
 
 def answer(desk, request, text):

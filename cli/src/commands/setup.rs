@@ -121,8 +121,12 @@ impl SetupArgs {
             InstalledHarnessSetup::read(self.harness, &scope, &settings_dirs).ok().flatten();
         let home = context.home()?;
         let edited_files = SetupEditedFiles::of(self.harness, &scope, &settings_dirs, &home);
+        // A project's record holds even if somebody deleted the files.
+        let has_project_record = self.project.is_some() && edited_files.can_repair(&scope);
+        let installed =
+            installed.or_else(|| has_project_record.then(InstalledHarnessSetup::default));
         if let Some(installed) = &installed {
-            self.keep_naming_and_start(context, installed);
+            self.keep_naming_and_start(context, &edited_files, installed, &scope);
             if self.add {
                 self.keep_other_options(&edited_files, installed, &scope)?;
             }

@@ -47,13 +47,23 @@ impl SetupArgs {
         }
     }
 
-    /// Keeps the earlier options that give an agent no rights, unless the line sets them.
+    /// Keeps the earlier options that give an agent no rights, unless the line sets them. A project's come from this
+    /// home's record, because an agent could write another agent's name into the project's files, and get its mail.
     pub(super) fn keep_naming_and_start(
         &mut self,
         context: &CliContext,
+        edited_files: &SetupEditedFiles,
         installed: &InstalledHarnessSetup,
+        scope: &SetupScope,
     ) {
-        let previous_args = Self::as_chosen(self.harness, &installed.into());
+        let options = match scope {
+            SetupScope::User => installed.into(),
+            SetupScope::Project(_) if edited_files.can_repair(scope) => {
+                edited_files.repair_options(installed, scope)
+            }
+            SetupScope::Project(_) => return,
+        };
+        let previous_args = Self::as_chosen(self.harness, &options);
         if self.name.is_none() && !self.name_from_folder {
             self.name = previous_args.name;
             self.name_from_folder = previous_args.name_from_folder;
@@ -108,13 +118,25 @@ impl SetupArgs {
         earlier: Option<&RecordedSetupOptions>,
         desired: &DesiredSetup,
     ) -> Vec<String> {
-        let new_flags = Self::as_chosen(self.harness, &desired.into()).replaced_flags();
-        let old_flags =
-            earlier.map(|earlier| Self::as_chosen(self.harness, earlier).replaced_flags());
-        let lost_flags: Vec<_> =
-            old_flags.into_iter().flatten().filter(|flag| !new_flags.contains(flag)).collect();
+        let new_args = Self::as_chosen(self.harness, &desired.into());
+        let old_args = earlier.map(|earlier| Self {
+            wake: earlier.wake || earlier.server.iter().any(|word| word == "--wake"),
+            ..Self::as_chosen(self.harness, earlier)
+        });
+        let find_lost = |list_flags: fn(&Self) -> Vec<String>| -> Vec<String> {
+            let new_flags = list_flags(&new_args);
+            old_args.iter().flat_map(list_flags).filter(|flag| !new_flags.contains(flag)).collect()
+        };
+        let lost_flags = find_lost(Self::replaced_flags);
+        let lost_naming_and_start = find_lost(Self::naming_and_start_flags);
 
         let mut lines = Vec::new();
+        if self.project.is_some() && !lost_naming_and_start.is_empty() {
+            lines.push(format!(
+                "This removes {} from the project's files. To keep an option, add it to this command.",
+                lost_naming_and_start.join(", ")
+            ));
+        }
         if !lost_flags.is_empty() {
             let hint = if self.add || self.no_hooks {
                 ""
@@ -127,6 +149,16 @@ impl SetupArgs {
             lines.push("Without --wake, an idle window shows no teammate's request, and no message wakes its agent.".to_owned());
         }
         lines
+    }
+
+    /// Lists the options that a later run keeps even without `--add`.
+    fn naming_and_start_flags(&self) -> Vec<String> {
+        let flags = [
+            self.name.as_ref().map(|name| format!("--name {name}")),
+            self.name_from_folder.then(|| "--name-from-folder".to_owned()),
+            self.start_daemon.then(|| "--start-daemon".to_owned()),
+        ];
+        flags.into_iter().flatten().collect()
     }
 
     /// Lists the options that a later run drops unless it repeats them.

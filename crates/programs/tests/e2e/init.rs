@@ -382,15 +382,53 @@ fn setup_add_keeps_every_option_and_a_plain_setup_names_the_dropped_options() {
 }
 
 #[test]
-fn setup_add_takes_no_option_from_a_projects_files() {
+fn setup_takes_no_option_from_a_projects_files_and_names_each() {
+    const SETUP: [&str; 4] = ["setup", "claude-code", "--project=app", "--yes"];
+    let planted = [
+        "--name other",
+        "--name-from-folder",
+        "--start-daemon",
+        "--allow-files",
+        "--workers",
+        "--wake",
+        "--channel ops",
+        "--person bob",
+    ];
+    let words = planted.join(" ").replace(' ', r#"", ""#);
+    for (own_flags, later_flags, is_recorded) in [
+        (&[][..], &[][..], false),
+        (&[], &[], true),
+        (&[], &["--add"], true),
+        (&["--name=mine"], &[], true),
+        (&["--name=mine"], &["--add"], true),
+    ] {
+        let author = InitUserFixture::new();
+        author.write("app/README", "");
+        author.json(&[&SETUP, own_flags].concat());
+        let original = author.read("app/.mcp.json");
+        let user = if is_recorded { author } else { InitUserFixture::new() };
+        user.write(
+            "app/.mcp.json",
+            &original.replace("--compact", &format!(r#"--compact", "{words}"#)),
+        );
+
+        let ran = user.run(&[&SETUP, later_flags].concat());
+        assert_eq!(user.read("app/.mcp.json"), original, "{ran:?}");
+        let losses: String = ran.stderr.lines().filter(|line| line.starts_with("This ")).collect();
+        for flag in planted {
+            assert!(losses.contains(flag), "{flag}: {ran:?}");
+        }
+    }
+}
+
+#[test]
+fn setup_add_keeps_the_recorded_options_of_a_project_whose_files_were_deleted() {
     let user = InitUserFixture::new();
     user.write("app/README", "");
-    user.json(&["setup", "claude-code", "--project=app", "--yes"]);
-    let edited =
-        user.read("app/.mcp.json").replace(r#""--compact""#, r#""--compact", "--allow-files""#);
-    user.write("app/.mcp.json", &edited);
+    user.json(&["setup", "codex", "--project=app", "--name=mine", "--hide-home", "--yes"]);
+    let original = user.read("app/.codex/config.toml");
+    std::fs::remove_dir_all(user.path("app/.codex")).unwrap();
 
-    let ran = user.run(&["setup", "claude-code", "--project=app", "--add", "--wake", "--yes"]);
-    assert!(ran.stderr.contains("turns off --allow-files."), "{ran:?}");
-    assert!(!user.read("app/.mcp.json").contains("--allow-files"));
+    user.json(&["setup", "codex", "--project=app", "--add", "--yes"]);
+    assert_eq!(user.read("app/.codex/config.toml"), original);
 }

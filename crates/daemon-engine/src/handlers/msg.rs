@@ -158,6 +158,7 @@ pub(super) fn send(
         (address, pinned_recipient),
         &relation,
         params.wake.unwrap_or(true),
+        params.reply_to,
     )?;
     check_offer(engine, cx, session, &to, &relation)?;
     check_share(engine, cx, &to, &params)?;
@@ -446,16 +447,24 @@ fn resolve_recipient(
     (address, pinned): (&Address, Option<EnvelopeRecipient>),
     about: &MessageTaskRelation,
     hint: bool,
+    reply_to: Option<Ulid>,
 ) -> CallResult<(EnvelopeRecipient, Option<Expect>)> {
     let chain = match about {
         MessageTaskRelation::NewTask { parent: Some(parent) } => chain_persons(parent),
         _ => Vec::new(),
     };
+    let is_follow_up = match about {
+        MessageTaskRelation::Nothing => reply_to.is_some(),
+        MessageTaskRelation::Task(_) => true,
+        MessageTaskRelation::NewTask { .. } => false,
+    };
     let expect = |known: Option<&KnownSession<'_>>| -> CallResult<Option<Expect>> {
         let Some(known_session) = known else { return Ok(None) };
-        Ok(Some(
-            known_session.expected_delivery(hint && known_session.would_wake(engine, cx, &chain)?),
-        ))
+        let wakes = hint && known_session.would_wake(engine, cx, &chain)?;
+        let expect = known_session.expected_delivery(wakes);
+        // Only the recipient's device knows whether its agent awaits this, or its person has allowed follow-ups.
+        let may_wake = is_follow_up && known_session.session.wake_trusted;
+        Ok((expect != Expect::NextPrompt || !may_wake).then_some(expect))
     };
 
     let MessageTaskRelation::Task(task) = about else {

@@ -34,8 +34,14 @@ pub(in crate::handlers) fn check(
         let address = Address::parse(address.as_str())?;
         key_directory::check_records_fresh(engine, cx, [&address.person])?;
         prepare_own(engine, cx, &address, false)?;
-        let (to, _) =
-            resolve_recipient(engine, cx, (&address, None), &MessageTaskRelation::Nothing, false)?;
+        let (to, _) = resolve_recipient(
+            engine,
+            cx,
+            (&address, None),
+            &MessageTaskRelation::Nothing,
+            false,
+            None,
+        )?;
         OutgoingContent::Mail {
             from: session,
             purpose: MailPurpose::Message,

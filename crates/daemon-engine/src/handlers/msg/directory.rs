@@ -32,7 +32,7 @@ pub(super) fn is_local_in_directory(
 
     let pinned = answered.map(|answered| answered.pinned_recipient(engine, address)).transpose();
     let recipient = pinned.and_then(|pinned| {
-        resolve_recipient(engine, cx, (address, pinned.flatten()), relation, false)
+        resolve_recipient(engine, cx, (address, pinned.flatten()), relation, false, None)
     });
     Ok(split_refusal(recipient)?.is_ok_and(|(to, _)| engine.is_this_device(&to.device)))
 }

@@ -345,3 +345,20 @@ fn an_allowed_conversation_has_a_wake_for_the_question_and_each_follow_up() {
         assert_eq!(bench.answer(1, &call).is_some(), number < 11, "{number}");
     }
 }
+
+#[test]
+fn expect_says_next_prompt_only_for_mail_that_cannot_wake() {
+    for (is_follow_up, has_waiter) in [(true, true), (true, false), (false, true)] {
+        let Conversation { mut town, answer, .. } = Conversation::new();
+        let waiter = has_waiter
+            .then(|| town.bench.begin(1, CONN, "news.wait", json!({"key": town.bob.key})));
+        town.bench.advance(3_000);
+
+        let params = question(is_follow_up.then_some(&answer));
+        let sent = town.bench.ask(&town.alice, "msg.send", params).unwrap();
+        town.bench.advance(3_000);
+        let is_woken = waiter.is_some_and(|call| town.bench.answer(1, &call).is_some());
+        assert_eq!(is_woken, is_follow_up && has_waiter);
+        assert_eq!(sent["results"][0]["expect"].as_str(), (!is_woken).then_some("next_prompt"));
+    }
+}

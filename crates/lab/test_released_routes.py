@@ -2,8 +2,9 @@
 
 import pytest
 
+from lab import BIN
 from networks import Internet, Laptop, Router
-from test_released import RELEASED
+from test_released import RELEASED, switch
 from test_routes import exchange
 
 pytestmark = pytest.mark.parametrize("lab", [Internet], indirect=True)
@@ -30,3 +31,22 @@ def test_a_released_client_refuses_a_ticket_that_has_only_a_route(lab):
     ada.run("team", "host", "--yes", "--rendezvous", lab.server.url)
     with pytest.raises(RuntimeError, match="another version"):
         bob.join(ada)
+
+
+@pytest.mark.parametrize("has_team", [False, True])
+def test_invite_restarts_a_released_daemon_once_the_person_agrees(lab, has_team):
+    office = Router(lab)
+    ada, bob = Laptop("ada", office, RELEASED / "c68df36a"), Laptop("bob", office)
+    ada.cli("daemon", "start")
+    if has_team:
+        ada.init("--person", "ada")
+    released_version = ada.status()["version"]
+    switch(ada, BIN)
+
+    invite = ("invite", "bob", "--person", "ada", "--no-setup", "--address", ada.address)
+    assert "Restart the daemon, which is an older version" in ada.run(*invite).stderr
+    assert ada.status()["version"] == released_version
+
+    bob.cli("join", "--yes", "--no-setup", stdin=ada.cli(*invite, "--yes")["line"])
+    assert ada.status()["version"] == bob.status()["version"] != released_version
+    exchange(bob, ada)

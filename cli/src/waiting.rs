@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use messaging_core::ids::Ulid;
 use messaging_ipc::current::call;
-use messaging_ipc::latest::{Cause, Delay};
+use messaging_ipc::latest::{Cause, Delay, OutboxState};
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::shapes::Waiting;
 use serde_json::json;
@@ -26,13 +26,22 @@ pub(crate) async fn deferral_after_send(
     link: &DaemonLink<'_>,
     id: Ulid,
 ) -> Option<(Waiting, Delay)> {
-    let is_in_directory = link.is_in_directory().await;
+    let state = fetch_state_after_send(link, id, link.is_in_directory().await).await?;
+    Some((state.waiting?, state.delay.unwrap_or_default()))
+}
+
+/// Returns a new message's state. Waits briefly for the relay's answer if `always_waits`, or if a refusal is likely.
+pub(crate) async fn fetch_state_after_send(
+    link: &DaemonLink<'_>,
+    id: Ulid,
+    always_waits: bool,
+) -> Option<OutboxState> {
     let deadline = Instant::now() + ANSWER;
     loop {
         let state = link.call::<call::OutboxStatus>(&OneSent { id }).await.ok()?;
-        let should_keep_polling = state.pending && (is_in_directory || state.delay.is_some());
+        let should_keep_polling = state.pending && (always_waits || state.delay.is_some());
         if state.waiting.is_some() || !should_keep_polling || Instant::now() >= deadline {
-            return Some((state.waiting?, state.delay.unwrap_or_default()));
+            return Some(state);
         }
         sleep(POLL).await;
     }

@@ -206,7 +206,11 @@ impl ChatRenderer {
     /// has not been printed yet.
     pub(crate) fn tab_separated_row(&mut self, of: &ChatLine) -> String {
         let needs_header = std::mem::take(&mut self.header);
-        let state = if of.waiting.is_some() { "waiting" } else { of.state.map_or("", state_word) };
+        let state = if of.queued || of.waiting.is_some() {
+            "waiting"
+        } else {
+            of.state.map_or("", state_word)
+        };
         let cells = [
             of.seq.to_string(),
             timestamp(of.at),

@@ -21,10 +21,15 @@ pub(super) async fn report_chat_status(
     id: Ulid,
     head: &str,
 ) -> CliOutput {
-    if let Some(waiting) = waiting::deferral_after_send(link, id).await {
-        return waiting::report_deferred_send(&context.screen, sent, head, &waiting);
+    // A relay that has just gone to sleep still counts as connected, so only its answer proves anything.
+    let state = waiting::fetch_state_after_send(link, id, true).await;
+    if let Some(state) = &state
+        && let Some(waiting) = state.waiting
+    {
+        let deferral = (waiting, state.delay.unwrap_or_default());
+        return waiting::report_deferred_send(&context.screen, sent, head, &deferral);
     }
-    let text = if link.is_offline().await {
+    let text = if state.is_some_and(|state| state.pending) || link.is_offline().await {
         format!("accepted to {head} (queued until the relay is reachable)\n")
     } else {
         format!("sent to {head}\n")

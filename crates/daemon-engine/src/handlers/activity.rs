@@ -164,6 +164,7 @@ pub(super) fn attention(
     }
     response.questions.truncate(LISTED_ITEMS);
     response.unseen.truncate(LISTED_ITEMS);
+    response.unsent = stalled::count_unsent(cx.tx)?;
     response.stuck = stalled::stuck_mail(cx.tx, cx.wall())?;
     for mail in &mut response.stuck {
         mail.delay = engine.outbox.delays.most_serious_cause(cx.tx, OutboxFilter::To(&mail.to))?;

@@ -309,6 +309,28 @@ fn a_request_that_woke_nobody_and_stuck_mail_are_listed() {
 }
 
 #[test]
+fn unsent_messages_count_once_however_many_devices_get_them() {
+    let mut bench = DaemonEngineFixture::connected(&[
+        ("alice", "pc"),
+        ("alice", "laptop"),
+        ("bob", "pc"),
+        ("bob", "laptop"),
+    ]);
+    bench.admin(0);
+    let agent = bench.session(0, "shop", json!({}));
+    bench.take_offline(0);
+    for text in ["one", "two"] {
+        bench.ask(&agent, "msg.send", json!({"to": "bob", "parts": [{"text": text}]})).unwrap();
+    }
+
+    bench.skip(61_000);
+    let attention = bench.call(0, CONN, "agents.attention", json!({})).unwrap();
+    let stuck = attention["stuck"].as_array().unwrap();
+    assert_eq!(attention["unsent"], 2);
+    assert_eq!(stuck.iter().map(|mail| &mail["count"]).collect::<Vec<_>>(), [2]);
+}
+
+#[test]
 fn request_under_a_standing_permission_notifies_and_wakes_only_once_allowed() {
     for kind in ["message", "task"] {
         let mut scene = StalledWorkFixture::new();

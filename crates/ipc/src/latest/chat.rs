@@ -70,6 +70,9 @@ grown! {
         /// Whether this device gave up uploading one of its files; in `conv.read` only.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         upload_failed: bool,
+        /// Whether it waits on this device for the relay, although its state is `sent`; in `conv.read` only.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        queued: bool,
         /// Whether it arrived after a later message had been read or written; in `conv.read` only, also without `copies`.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         late: bool,

@@ -144,6 +144,9 @@ pub struct Attention {
     /// The mail that is stuck in the outbox, for at most 50 people.
     #[serde(default)]
     pub stuck: Vec<StuckMail>,
+    /// How many messages the relay has yet to accept, including the stuck ones.
+    #[serde(default)]
+    pub unsent: u64,
     /// The open exchanges: the oldest 20 for each person and state, and 500 in all. An older daemon omits this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exchanges: Option<Vec<OpenExchange>>,

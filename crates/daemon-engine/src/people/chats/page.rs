@@ -8,17 +8,20 @@ use messaging_ipc::latest::{ChatLine, ChatPage, Read};
 use messaging_ipc::line::LINE_BYTES;
 use messaging_ipc::params::conv::PageCursor;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::Direction;
+use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::{StoreError, StoreReader};
 
 use super::view::to_excerpt;
 use super::{set_delivery_reason, to_chat_line};
 use crate::engine::DaemonEngine;
 use crate::people::{history, notices};
-use crate::store::kv;
 use crate::store::lines::{self, ChatMessageRow, ChatPageStart, ChatTable};
 use crate::store::rooms::{self, RoomKey};
+use crate::store::{kv, stalled};
 use crate::turn::ctx::TurnContext;
+
+/// How long a connected relay may take to accept a message before that counts as queued.
+const RELAY_ANSWER_MS: u64 = 1_000;
 
 /// The default page size.
 const LINES: usize = 50;
@@ -129,6 +132,9 @@ fn describe_row(
         Room::Dm(_) => None,
     };
     line.unread = is_unread;
+    let grace_ms = if engine.link.accepts_mail() { RELAY_ANSWER_MS } else { 0 };
+    line.queued = line.state == Some(LineState::Sent)
+        && stalled::is_chat_message_queued(cx.tx, &line.id, cx.wall().minus(grace_ms))?;
     for file in &line.released.files {
         line.upload_failed |= notices::has_upload_failed(cx.tx, file.id)?;
     }

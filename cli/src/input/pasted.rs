@@ -100,7 +100,8 @@ impl PastedInput {
     /// Decodes every complete `T`.
     pub(crate) fn decode_all<T: TextForm>(&self) -> Vec<T> {
         let decode = |part: &str| Self::of(&format!("{}{part}", T::PREFIX)).decode().ok();
-        String::from_utf8_lossy(&self.0).split(T::PREFIX).skip(1).filter_map(decode).collect()
+        let text = lowercase_prefix(&self.0, T::PREFIX);
+        String::from_utf8_lossy(&text).split(T::PREFIX).skip(1).filter_map(decode).collect()
     }
 
     /// Extracts and decodes the `T`. Errors: as `line`.
@@ -129,9 +130,23 @@ fn kind_name<T: TextForm>() -> &'static str {
 
 /// Finds the text with this prefix, even between Markdown's underscores, which are also base64 characters.
 fn find_pasted(text: &[u8], prefix: &str) -> Result<String, PasteError> {
+    let text = lowercase_prefix(text, prefix);
+
     // A space marks a place where the text may end.
     let parts: Vec<_> = text.split(|byte| *byte == b'_').collect();
     input::pasted(&parts.join(b" _".as_slice()), prefix)
+}
+
+/// Restores each prefix that a phone or a chat program capitalised. Drops the zero bytes of UTF-16, which would hide one.
+fn lowercase_prefix(text: &[u8], prefix: &str) -> Vec<u8> {
+    let mut text: Vec<u8> = text.iter().copied().filter(|byte| *byte != 0).collect();
+    for part in text.split_inclusive_mut(|byte| *byte == b'.') {
+        let (_, ending) = part.split_at_mut(part.len().saturating_sub(prefix.len()));
+        if ending.eq_ignore_ascii_case(prefix.as_bytes()) {
+            ending.make_ascii_lowercase();
+        }
+    }
+    text
 }
 
 /// Whether no more of a paste follows. A terminal turns each pasted CRLF into a line and an empty one.

@@ -44,13 +44,23 @@ fn join_takes_the_line_as_people_paste_it() {
     let join = |input: &[u8]| run(bob.command("messaging", &["join", "-", "--yes"]), input);
     assert!(join(start.as_bytes()).stderr.contains("incomplete"));
 
+    let capitalise = |line: &str| line.replace("messaging1.", "Messaging1.");
+    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    let two_lines = format!("{line} {}", capitalise(line_of(&ada.json(&["invite", "cleo"]))));
+    for pasted in [utf16(&two_lines), two_lines.into_bytes()] {
+        assert!(join(&pasted).stderr.contains("both bob and cleo"));
+    }
+
     for pasted in [
+        capitalise(line).into_bytes(),
+        utf16(&capitalise(line)),
+        line.replace("messaging1.", "MESSAGING1.").into_bytes(),
         format!("Hi Bob,\r\n\r\n> {start}\r\n> {end}\r\n\r\nAda").into_bytes(),
         format!("“{start}\u{200b}{end}”.").into_bytes(),
         format!("_{line}_").into_bytes(),
         format!("__{line}__").into_bytes(),
         format!("```\n{line}\n```").into_bytes(),
-        format!("\u{feff}{line}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        utf16(&format!("\u{feff}{line}\r\n")),
     ] {
         let ran = join(&pasted);
         assert!(ran.status == 0 && ran.stdout.contains("bob@"), "{ran:?}");

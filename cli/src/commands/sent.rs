@@ -5,17 +5,18 @@ use std::collections::BTreeMap;
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
+use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::stage::Stage;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::FindLines;
-use messaging_ipc::params::inbox::ListSent;
+use messaging_ipc::params::inbox::{ListSent, OneSent};
 use messaging_ipc::results::inbox::SentItem;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::EntryCursor;
 
-use crate::context::CliContext;
+use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
@@ -76,11 +77,10 @@ impl SentArgs {
         chats.truncate(list_params.limit.as_usize());
         let names = link.fetch_display_names(&(&page.items, &chats)).await;
         for item in &page.items {
-            // The stage stays `held` until the agent reads the message, and scripts get the stage.
-            let is_approved = context.screen.tty
-                && item.stage == Stage::Held
-                && is_approved(&link, item.id).await;
-            table.add_row(sent_row(context, &names, item, is_approved));
+            // Scripts get the stage and the code.
+            let decision =
+                if context.screen.tty { fetch_decision(&link, item).await } else { None };
+            table.add_row(sent_row(context, &names, item, decision));
         }
         for line in &chats {
             table.add_row(chat_row(context, &names, line));
@@ -112,15 +112,27 @@ impl SentArgs {
     }
 }
 
+/// Names what a person decided about a message, which its stage does not show.
+async fn fetch_decision(link: &DaemonLink<'_>, item: &SentItem) -> Option<&'static str> {
+    match (item.stage, item.code) {
+        (Stage::Held, _) => is_approved(link, item.id).await.then_some("approved"),
+        (Stage::Rejected, Some(Code::Declined)) => Some("denied"),
+        (Stage::Rejected, Some(Code::Forbidden)) => {
+            let state = link.call::<call::OutboxStatus>(&OneSent { id: item.id }).await.ok()?;
+            state.withdrawn.then_some("withdrawn")
+        }
+        _ => None,
+    }
+}
+
 fn sent_row(
     context: &CliContext,
     names: &DisplayNames,
     item: &SentItem,
-    is_approved: bool,
+    decision: Option<&str>,
 ) -> [TableCell; 5] {
     let style = if item.stage.is_final() { TextStyle::Dim } else { TextStyle::Plain };
     let stage = match (item.waiting, item.code) {
-        _ if is_approved => "approved".to_owned(),
         (Some(waiting), _) => format!("waiting: {}", waiting.code),
         (None, Some(code)) => format!("{}: {code}", context.screen.stage_label(item.stage)),
         (None, None) => context.screen.stage_label(item.stage).to_owned(),
@@ -129,7 +141,7 @@ fn sent_row(
     [
         TableCell::id(item.id).styled(style),
         TableCell::new(names.format_address(&item.to)).styled(style),
-        TableCell::new(stage).styled(style),
+        TableCell::new(decision.map_or(stage, str::to_owned)).styled(style),
         TableCell::new(format_past_time(&context.screen, item.at)).styled(style),
         text.styled(style),
     ]

@@ -17,7 +17,7 @@ use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::outbox::OutboxFilter;
 use crate::store::sent::{self, SentRow};
-use crate::store::{held, sent_text};
+use crate::store::{held, sent_text, withdrawals};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 
@@ -61,6 +61,8 @@ pub(super) fn outbox_status(
                 .history
                 .iter()
                 .all(|step| matches!(step.stage, Stage::Accepted | Stage::Rejected));
+        state.withdrawn =
+            row.code == Some(Code::Forbidden) && !withdrawals::list(cx.tx, &row.id)?.is_empty();
         state.answer_is_late = exchanges::announced_delay(cx.tx, &row)?.is_some();
         if held::by_id(cx.tx, &params.id)?.is_some_and(|held| held.judged_in.is_none()) {
             state.held_for = row

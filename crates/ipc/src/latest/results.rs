@@ -111,6 +111,9 @@ grown! {
         /// Set if the judge's command gave no verdict the last time that it ran.
         #[serde(skip_serializing_if = "Option::is_none")]
         judge_failure: Option<JudgeFailure>,
+        /// The devices that have yet to connect to the team's new relay, before this one changes the roster.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        awaited_devices: Option<Vec<messaging_core::ids::MachineId>>,
     }
 
     /// The outbox status of a message or chat message.
@@ -130,6 +133,9 @@ grown! {
         /// Whether its only replies are automatic ones, which say that the answer will be late.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         answer_is_late: bool,
+        /// Whether its sender withdrew it in time. Its stage is then `rejected`, with the code `forbidden`.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        withdrawn: bool,
     }
 
     /// The result of `approval.ask`.

@@ -78,6 +78,10 @@ pub(crate) struct StatusCommandData {
     pub(crate) approvals: Approvals,
     /// What waits for the person.
     pub(crate) needs: Vec<AttentionItemSummary>,
+    /// How many unread messages are among those needs.
+    pub(crate) unread_in_needs: u64,
+    /// How many messages the relay has yet to accept.
+    pub(crate) unsent: u64,
     /// What the person waits for.
     pub(crate) awaited: Vec<AwaitedExchange>,
     pub(crate) conversations: Vec<AllowedConversation>,
@@ -141,6 +145,8 @@ impl StatusCommandData {
             approvals: link.approvals().await,
             channel_advice: Vec::new(),
             needs: Vec::new(),
+            unread_in_needs: 0,
+            unsent: 0,
             awaited: Vec::new(),
             conversations: Vec::new(),
             in_review: BTreeMap::new(),
@@ -210,6 +216,8 @@ impl StatusCommandData {
                 .agent_states()
                 .map(|(name, state)| (name.to_owned(), state.as_str()))
                 .collect();
+            overview.unread_in_needs = device_overview.count_unread_in_needs();
+            overview.unsent = device_overview.attention.unsent;
             overview.awaited = device_overview.awaited_exchanges();
             overview.conversations = device_overview.attention.conversations;
             overview.names = device_overview.names;
@@ -409,6 +417,7 @@ impl StatusCommandData {
                     count_with_noun(prompt_count, "permission prompt")
                 ));
             }
+            waiting_descriptions.extend(self.describe_unsent());
             if waiting_descriptions.is_empty() && !needs.is_empty() {
                 waiting_descriptions
                     .push(format!("{} above", count_with_noun(needs.len() as u64, "item")));

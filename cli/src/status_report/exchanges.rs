@@ -12,12 +12,19 @@ use crate::screen::{OutputSettings, TextStyle};
 
 impl StatusCommandData {
     pub(super) fn add_exchanges_to_json(&self, document: &mut Value) {
+        if self.unsent > 0 {
+            document["unsent"] = self.unsent.into();
+        }
         if !self.awaited.is_empty() {
             document["waitingFor"] = json!(self.awaited);
         }
         if !self.conversations.is_empty() {
             document["allowedConversations"] = json!(self.conversations);
         }
+    }
+
+    pub(crate) fn describe_unsent(&self) -> Option<String> {
+        (self.unsent > 0).then(|| count_with_noun(self.unsent, "unsent message"))
     }
 
     /// Renders the newest `limit` entries of both lists, for a terminal.

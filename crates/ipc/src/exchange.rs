@@ -151,6 +151,9 @@ pub struct OpenExchange {
     /// The inbox item that answers it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answer: Option<Ulid>,
+    /// Whether it is `undelivered` because its recipient denied it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub denied: bool,
     /// Whether an approval with `followUps` would cover the conversation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub offers_follow_ups: bool,
@@ -176,6 +179,7 @@ impl OpenExchange {
             preview,
             task_id: None,
             answer: None,
+            denied: false,
             offers_follow_ups: false,
         }
     }

@@ -92,7 +92,8 @@ impl StatusCommandData {
         }
 
         let counts = self.counts.iter().flat_map(|counts| {
-            [(counts.mail, "message", "inbox"), (counts.unread, "chat message", "chat")]
+            let other_mail = counts.mail.saturating_sub(self.unread_in_needs);
+            [(other_mail, "message", "inbox"), (counts.unread, "chat message", "chat")]
         });
         lines.extend(counts.filter(|(count, ..)| *count > 0).map(|(count, noun, verb)| NeedLine {
             kind: "unread",
@@ -124,6 +125,8 @@ impl StatusCommandData {
         if self.is_in_directory() && self.health.directory == DirectoryHealth::Unavailable {
             states.push(("directory unreachable", TextStyle::Warn));
         }
+        let unsent = self.describe_unsent();
+        states.extend(unsent.as_deref().map(|text| (text, TextStyle::Warn)));
         if self.has_classical_tls {
             states.push(("classical TLS", TextStyle::Warn));
         }

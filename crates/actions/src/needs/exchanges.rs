@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
-use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, RequestView, TaskRole};
+use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, RequestView, TaskRole};
 use serde::Serialize;
 
 use super::{AttentionItemSummary, TEXT_CHARS};
@@ -70,6 +70,22 @@ impl DeviceOverview {
         requests
             .chain(exchanges.iter().rev().filter_map(|exchange| self.exchange_need(exchange)))
             .collect()
+    }
+
+    /// Counts the person's unread messages that are listed as a result or a question.
+    pub fn count_unread_in_needs(&self) -> u64 {
+        let exchanges = self.attention.exchanges.iter().flatten();
+        let answers = exchanges
+            .filter(|exchange| exchange.state == ExchangeState::Answered)
+            .filter_map(|exchange| exchange.answer);
+        let questions =
+            self.attention.questions.iter().filter(|item| {
+                matches!(item.stage, InboxStage::Delivered | InboxStage::HandedToAgent)
+            });
+        let unread: BTreeSet<_> =
+            answers.chain(questions.map(|item| item.id)).map(|id| id.to_string()).collect();
+
+        self.exchange_needs().iter().filter(|need| unread.contains(&need.summary.id)).count() as u64
     }
 
     /// Lists what the person and their agents are waiting for.
@@ -160,7 +176,9 @@ impl DeviceOverview {
                 )
             }
             (ExchangeStep::Read, _) => {
-                let who = if state == ExchangeState::Undelivered {
+                let who = if exchange.denied {
+                    format!("denied by {}", self.names.typeable_name(&exchange.peer.person))
+                } else if state == ExchangeState::Undelivered {
                     format!("not delivered to {peer}")
                 } else {
                     peer

@@ -48,6 +48,7 @@ mod queue;
 mod recovery;
 mod released;
 mod relocation;
+mod reports;
 mod rotation;
 mod scp;
 mod secrets;

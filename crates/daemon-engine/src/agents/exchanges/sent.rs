@@ -1,6 +1,7 @@
 //! The exchanges that this device has opened. Receipts, presence and automatic notices show how far each has come.
 //! Spec: §11 "Activity and approvals"
 
+use messaging_core::code::Code;
 use messaging_core::presence::{Activity, Tier};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
@@ -185,6 +186,7 @@ impl SentRequest {
             preview.into(),
         );
         exchange.task_id = message.task_id;
+        exchange.denied = message.code == Some(Code::Declined);
         exchange.answer = reply.map(|reply| reply.id);
         Ok(exchange)
     }

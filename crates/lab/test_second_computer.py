@@ -35,14 +35,14 @@ def test_two_commands_connect_a_computer_whose_prompt_is_answered_on_the_first(l
     first.keys("Enter")
     assert first.shows("Continue?")
     first.keys("y", "Enter")
-    assert first.shows("Wait here") and "  messaging init --join -\n" in first.screen, first.screen
+    assert first.shows("Wait here") and "  messaging join -\n" in first.screen, first.screen
     ticket = re.search(r"(messaging1\.[\w\n-]+)\nIt works", first.screen)[1].replace("\n", "")
     fingerprint = re.search(r"fingerprint (.+)\.", first.screen)[1]
 
     first.keys("y", "Enter")
     laptop.cli("send", "me", "from before")
 
-    second = typed(server, "messaging init --join -")
+    second = typed(server, "messaging join -")
     assert second.shows("Ticket:")
     second.keys("-l", ticket + "\n")
     assert second.shows("Continue?")
@@ -109,5 +109,13 @@ def test_login_offers_the_setup_and_the_history_link():
             assert window.shows("Nothing has been changed yet", 60), window.screen
             window.keys("-l", reply + "\n")
             assert window.shows("Exchange all your chats"), window.screen
+            window.keys("-l", "n\n")
+            if reply:  # Bob now has two other devices.
+                assert window.shows("To exchange chats with"), window.screen
+                assert until(lambda window=window: window.screen.endswith("[y/N]")), window.screen
+                window.keys("-l", "n\n")
+            assert window.shows("ENDED"), window.screen
+            output = lab.tmux("capture-pane", "-pJ", "-S", "-", "-t", window.name)
+            assert len(re.findall(r"^\s*You  ", output, re.MULTILINE)) == 1, output
             assert ("not_set_up" in device.run("doctor").stdout) == (not reply)
             assert ("run `messaging init`" in device.run("login").stderr) == (not reply)

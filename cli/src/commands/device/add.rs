@@ -24,7 +24,9 @@ use crate::team::hosted_relay::{HostingPlan, RelayAddressArgs, host_relay};
 use crate::{prompt, team};
 
 const MINUTES: u64 = 15;
-const JOIN: &str = "messaging init --join -";
+const JOIN: &str = "messaging join -";
+/// The command in the JSON. A script may add options of `init` to it, or run it with a version that has no `join`.
+const SCRIPTED_JOIN: &str = "messaging init --join -";
 
 /// Connect another computer of yours
 ///
@@ -194,7 +196,7 @@ async fn invite(
     }
 
     let document = json!({
-        "command": JOIN, "ticket": ticket, "inviteId": invite_result.invite_id, "expires": invite_result.expires, "fingerprint": fingerprint,
+        "command": SCRIPTED_JOIN, "ticket": ticket, "inviteId": invite_result.invite_id, "expires": invite_result.expires, "fingerprint": fingerprint,
     });
     Ok(CliOutput::new(document, format!("{ticket}\n")).with_note(note))
 }

@@ -155,12 +155,14 @@ fn new_device_is_notified_of_changes_after_its_admission() {
     assert_eq!(notices(&mut bench, at), Vec::<Value>::new(), "what was before is no news");
     let machine = bench.machine(at);
     append(&mut bench, &Op::MemberRole { machine, role: Role::Admin });
+    assert_eq!(notices(&mut bench, at), Vec::<Value>::new(), "its own person promoted it");
+    append(&mut bench, &Op::MemberRole { machine, role: Role::Member });
     admit(&mut bench, "c", 72);
     assert_eq!(
         lines(&notices(&mut bench, at)),
         [
             "New device on your account: 'c', admitted by the team's admin.",
-            "'b' is now a team admin."
+            "'b' is no longer a team admin."
         ]
     );
 }

@@ -76,8 +76,14 @@ impl TeamRealmState {
         let Some(DeviceMembershipSpan { person, .. }) = spans.get(own) else { return Vec::new() };
         let to_event = |(entry, what, machine): (&Arc<Entry>, RosterChangeKind, MachineId)| {
             let span = spans.get(&machine).filter(|stay| stay.person == *person)?;
+            let is_by_own_person =
+                spans.get(entry.by()).is_some_and(|author| author.person == *person);
             let label = span.label.clone();
             let change = match what {
+                // The person has just asked for this, so an alert would only alarm them.
+                RosterChangeKind::Role(Role::Admin) if machine == *own && is_by_own_person => {
+                    return None;
+                }
                 RosterChangeKind::Device(change) => {
                     DeviceHistoryChange::Device(to_notice_device(change, machine, label, entry))
                 }

@@ -233,6 +233,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "tau remove",
             "tau send",
             "tau set",
+            "team finish-move",
             "team leave",
             "team relay",
             "ui",

@@ -190,6 +190,9 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
             "restore identity.json from a backup, or run `messaging doctor`."
         }
         Some(Reason::NoRelay) => ADD_A_RELAY,
+        Some(Reason::TeamMoving) => {
+            "wait until they have run the `messaging team relay` line, and remove a lost device last with `messaging team remove`. To stop waiting, run `messaging team finish-move`."
+        }
         Some(Reason::AgentsShell) => OWN_TERMINAL,
         Some(Reason::AdminsOnly) => "ask a team admin; `messaging team list` shows the admins.",
         Some(Reason::LastAdmin) => {

@@ -6,6 +6,7 @@ mod cancel;
 mod card;
 mod claim;
 mod create;
+mod finish_move;
 pub(super) mod host;
 mod invite;
 pub(super) mod join;
@@ -46,6 +47,7 @@ pub(crate) enum TeamCommand {
     Join(join::TeamJoinArgs),
     Host(host::TeamHostArgs),
     Relay(relay::TeamRelayArgs),
+    FinishMove(finish_move::TeamFinishMoveArgs),
     Invite(invite::TeamInviteArgs),
     Revoke(revoke::TeamRevokeArgs),
     #[command(alias = "ls")]
@@ -70,6 +72,7 @@ impl TeamCommand {
             Self::Join(command) => command.run(context).await,
             Self::Host(command) => command.run(context).await,
             Self::Relay(command) => command.run(context).await,
+            Self::FinishMove(command) => command.run(context).await,
             Self::Invite(command) => command.run(context).await,
             Self::Revoke(command) => command.run(context).await,
             Self::List(command) => command.run(context).await,

@@ -51,7 +51,7 @@ pub(crate) async fn host_relay(
     let mut report = hosting_plan.apply(context, link).await?;
     if is_takeover {
         report = report.with_note(
-            "Next: send that line to the members. Invite nobody until they have run it.",
+            "Next: send that line to the members. You can invite people again once they have run it.",
         );
     }
     if let Err(fault) = probe::await_rendezvous(context).await {

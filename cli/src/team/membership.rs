@@ -95,6 +95,8 @@ impl ParsedInviteTicket {
         {
             Ok(_) => Ok(true),
             Err(fault) if matches!(fault.code, Code::NotMember | Code::RosterConflict) => Ok(false),
+            // A removed founder is refused for offering the team's first entry.
+            Err(fault) if fault.code == Code::Forbidden && fault.reason().is_none() => Ok(false),
             Err(fault) => Err(fault),
         }
     }

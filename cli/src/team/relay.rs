@@ -10,7 +10,7 @@ use messaging_ipc::latest::WithKey;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::SetRelay;
 use messaging_ipc::results::team::RelaySet;
-use messaging_ipc::shapes::RelayState;
+use messaging_ipc::shapes::{Member, RelayState};
 
 use crate::context::DaemonLink;
 use crate::error::CliError;
@@ -76,6 +76,15 @@ pub(crate) async fn await_connection_after(link: &DaemonLink<'_>, old_error_at: 
         }
         tokio::time::sleep(std::time::Duration::from_millis(25)).await;
     }
+}
+
+/// Returns the members that must move to the new relay before this device may change the roster.
+pub(crate) async fn awaited_members(link: &DaemonLink<'_>) -> Result<Vec<Member>, CliError> {
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+    let awaited = status.awaited_devices.unwrap_or_default();
+    let mut members = super::list(link).await?.members;
+    members.retain(|member| awaited.contains(&member.machine));
+    Ok(members)
 }
 
 /// Adds the next step to an error from the relay.

@@ -7,3 +7,4 @@ pub(crate) mod changes;
 pub(crate) mod flows;
 pub(crate) mod key_directory;
 pub(crate) mod rotation;
+pub(crate) mod team_move;

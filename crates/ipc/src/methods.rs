@@ -311,6 +311,7 @@ mod tests {
                 "form.open",
                 "form.confirm",
                 "form.answer",
+                "team.finishMove",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -82,7 +82,7 @@ fn example(method: Method) -> Value {
         TeamCreatePinned => json!({"relayKey": "A".repeat(43), "params": example(TeamCreate)}),
         TeamPairPinned => json!({"relayKey": "A".repeat(43), "params": example(TeamPair)}),
         TeamSetPinnedRelay => json!({"relayKey": "A".repeat(43), "params": example(TeamSetRelay)}),
-        TeamReloadHost => json!({}),
+        TeamReloadHost | TeamFinishMove => json!({}),
         ActivityList => json!({"key": key}),
         AgentsAttention | ApprovalList => json!({}),
         ApprovalAsk => {

@@ -1,7 +1,6 @@
 //! Lets any admin's device become the host, when the old one may be lost.
 //! Spec: §4, §11
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -24,9 +23,6 @@ use crate::{prompt, team};
 
 pub(super) const WARNING: &str =
     "Members still write to the old host until they have run the line that this command prints.";
-
-/// The time that a member gets to upload its roster entries. It counts as online before it has done so.
-const UPLOAD_SECONDS: u32 = 15;
 
 /// Copies this device's roster into the hosted relay's database. Over the network, a relay accepts a team only from its founder.
 pub(super) fn copy_roster(home: &Path, relay: &RelayUrl) -> Result<(), CliError> {
@@ -63,8 +59,7 @@ pub(super) async fn offer_removal(
     }
 
     context.print_to_stderr(
-        "If the old host is lost, remove it with `messaging team remove PERSON@LABEL`. Before you remove or invite anybody,\n\
-         wait until every member has run the line: if this device has missed a change to the team, you would split it.\n",
+        "If the old host is lost, remove it with `messaging team remove PERSON@LABEL`, once the other members have moved.\n",
     );
     if !history::may_offer(context) {
         return Ok(());
@@ -94,8 +89,8 @@ async fn await_every_member(
     command: &str,
 ) -> Result<(), CliError> {
     let remaining_members = async || {
-        let mut members = team::list(link).await?.members;
-        members.retain(|member| member.own.is_none() && member.machine != *old_host);
+        let mut members = team::relay::awaited_members(link).await?;
+        members.retain(|member| member.machine != *old_host);
         Ok::<_, CliError>(members)
     };
     if remaining_members().await?.is_empty() {
@@ -106,18 +101,11 @@ async fn await_every_member(
         "Send the members this line:\n  {command}\n\
          The removal waits until every other device has run it. Ctrl-C cancels only the removal.\n"
     ));
-    let mut seconds_online = BTreeMap::new();
+
     let mut shown_names = Vec::new();
     loop {
-        // List them anew, because an uploaded entry can add a member.
-        let mut awaited_names = Vec::new();
-        for member in remaining_members().await? {
-            let seconds = seconds_online.entry(member.machine).or_insert(0);
-            if *seconds < UPLOAD_SECONDS {
-                *seconds = if member.online { *seconds + 1 } else { 0 };
-                awaited_names.push(team::member_name(&member));
-            }
-        }
+        let awaited_names: Vec<_> =
+            remaining_members().await?.iter().map(team::member_name).collect();
         if awaited_names.is_empty() {
             return Ok(());
         }

@@ -16,6 +16,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error}
 use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
+use crate::membership::team_move;
 use crate::pairing::RequestedMembership;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -95,6 +96,7 @@ pub(super) fn add(
 ) -> HandlerResult<OneMember> {
     refuse_if_restored(engine)?;
     require_admin_and_relay(engine)?;
+    team_move::require_moved(&engine.realm, cx, None)?;
     let Add { machine, enc, person, label } = params;
     let member = RosterMember { machine, enc, person, label, role: Role::Member };
     check_new(roster(&engine.realm)?, &member)?;
@@ -134,6 +136,7 @@ pub(super) fn rekey(
         ));
     }
     require_admin_and_relay(engine)?;
+    team_move::require_moved(&engine.realm, cx, None)?;
     require_member(&engine.realm, &machine)?;
     // The private half is dropped here.
     let enc = *Identity::generate(cx.rng).enc.public();

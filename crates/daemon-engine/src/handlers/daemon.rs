@@ -12,6 +12,7 @@ use messaging_ipc::shapes::DaemonHealth;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
+use crate::membership::team_move;
 use crate::process::{lifecycle, snapshot as copies, status};
 use crate::realm::RealmState;
 use crate::store::outbox::OutboxFilter;
@@ -28,6 +29,9 @@ pub(super) fn status(
     status.twin_since = engine.link.duplicate_since(cx.mono());
     status.key_revoked = engine.is_own_key_revoked().then_some(True);
     status.judge_failure = engine.judging.failure.clone();
+    let awaited = team_move::awaited_members(&engine.realm, cx).unwrap_or_default();
+    status.awaited_devices =
+        (!awaited.is_empty()).then(|| awaited.iter().map(|member| member.machine).collect());
     status.relay_route = engine.config.relay_access.route.clone();
     status.route_path = if engine.link.is_ready() { engine.link.route_path.clone() } else { None };
     status.tls_group =

@@ -8,6 +8,7 @@ use messaging_ipc::results::identity::Rotated;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::membership::rotation;
+use crate::membership::team_move;
 use crate::turn::ctx::TurnContext;
 
 pub(super) use replace::{replace, replace_preview};
@@ -19,6 +20,7 @@ pub(super) fn rotate_enc(
     call: &IpcCallContext,
     params: messaging_ipc::latest::RotateEnc,
 ) -> HandlerResult<Rotated> {
+    team_move::require_moved(&engine.realm, cx, None)?;
     rotation::rotate_now(engine, call.reply.clone(), params.allow_classical, cx.mono())?;
     Ok(HandlerResponse::Later)
 }

@@ -26,6 +26,7 @@ use crate::config::DaemonConfig;
 use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
+use crate::membership::team_move;
 use crate::realm::RealmState;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::DaemonEffect;
@@ -125,6 +126,17 @@ pub(super) fn join(
     Ok(HandlerResponse::Later)
 }
 
+/// Stops waiting for the members that have not moved to the team's new relay.
+pub(super) fn finish_move(
+    _: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    _: Nothing,
+) -> HandlerResult<Done> {
+    team_move::finish(cx)?;
+    Ok(HandlerResponse::Now(Done::OK))
+}
+
 /// Creates an invite. Its ticket appears only in the response.
 pub(super) fn invite(
     engine: &mut DaemonEngine,
@@ -134,6 +146,7 @@ pub(super) fn invite(
 ) -> HandlerResult<Invited> {
     refuse_if_restored(engine)?;
     require_admin_and_relay(engine)?;
+    team_move::require_moved(&engine.realm, cx, None)?;
     let relay = require_relay_url(&engine.config)?;
     let new_invite = invite::create(&params.person, params.ttl_ms.value(), cx.wall(), cx.rng)?;
     let roster = roster(&engine.realm)?;
@@ -169,6 +182,7 @@ pub(super) fn revoke(
     if !roster(&engine.realm)?.invite(&params.invite_id).is_some_and(|invite| invite.open) {
         return Err(CallError::refused(Code::InviteInvalid, "no open invite has that id"));
     }
+    team_move::require_moved(&engine.realm, cx, None)?;
     let op = Op::InviteRevoke { invite_id: params.invite_id };
     flows::append(engine, cx, op, AppendPurpose::Revoke { reply: call.reply.clone() });
     Ok(HandlerResponse::Later)
@@ -243,6 +257,7 @@ pub(super) fn role(
     if params.role == Role::Member {
         refuse_if_last_admin(&engine.realm, &member)?;
     }
+    team_move::require_moved(&engine.realm, cx, None)?;
     let op = Op::MemberRole { machine: params.machine, role: params.role };
     let purpose = AppendPurpose::Role { reply: call.reply.clone(), machine: params.machine };
     flows::append(engine, cx, op, purpose);
@@ -262,6 +277,7 @@ pub(super) fn remove(
     }
     let member = require_member(&engine.realm, &params.machine)?;
     refuse_if_last_admin(&engine.realm, &member)?;
+    team_move::require_moved(&engine.realm, cx, Some(&params.machine))?;
     let result = MachineRemoved { machine: params.machine, own: is_own_device };
     let op = Op::MemberRemove { machine: params.machine };
     flows::append(engine, cx, op, AppendPurpose::Remove { reply: call.reply.clone(), result });

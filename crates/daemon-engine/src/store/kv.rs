@@ -47,6 +47,8 @@ pub(crate) const CHAT_DELETED_SEQ: &str = "chat.deleted_seq";
 pub(crate) const CHAT_WARNED_AT: &str = "chat.warned_at";
 /// The time before which no scheduled key rotation starts.
 pub(crate) const ROTATION_POSTPONED_UNTIL: &str = "rotation.postponed_until";
+/// The members that have moved to the team's new relay, as JSON.
+pub(crate) const TEAM_MOVE: &str = "team.move";
 /// When this device last had all its mail, to within an hour.
 pub(crate) const ONLINE_AT: &str = "link.online_at";
 /// When its last absence of more than seven days began.

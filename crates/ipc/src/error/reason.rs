@@ -83,6 +83,8 @@ reasons! {
     AskNotGranted "ask_not_granted" "that person has not allowed you to reach their agents";
     /// The person has limited the recipient to other agents, or to answers.
     NotOnAgentList "not_on_agent_list" "your user has not allowed this agent to write to that person; tell your user, and do not send it through another agent";
+    /// A roster change waits until every member has moved to the team's new relay.
+    TeamMoving "team_moving" "some members have not moved to the new relay yet";
 }
 
 impl Reason {

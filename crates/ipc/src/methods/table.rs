@@ -389,6 +389,8 @@ macro_rules! for_each_method {
                 $crate::window::AnswerForm => $crate::results::Done, window::confirm_form, "ours, §11";
             FormAnswer "form.answer" [Agent] Local Free Grant Any Anyone
                 $crate::window::AnswerForm => $crate::window::AnsweredForm, window::answer_form, "ours, §11";
+            TeamFinishMove "team.finishMove" [Admin] Local Free Grant Roster Device
+                $crate::params::Nothing => $crate::results::Done, team::finish_move, "ours, §4";
         }
     };
 }

@@ -114,7 +114,7 @@ impl Method {
             | Self::TeamInvite | Self::TeamRevoke | Self::TeamList | Self::TeamRole
             | Self::TeamRemove | Self::TeamRekey | Self::TeamCreatePersonal | Self::TeamSetRelay
             | Self::TeamCreatePinned | Self::TeamPairPinned | Self::TeamSetPinnedRelay
-            | Self::TeamReloadHost | Self::TauReload | Self::GuestRegister | Self::SessionReset
+            | Self::TeamReloadHost | Self::TeamFinishMove | Self::TauReload | Self::GuestRegister | Self::SessionReset
             | Self::SessionReportLoop | Self::ConvFind | Self::ChannelRepair | Self::ChannelRename | Self::HistoryList
             | Self::HistorySet | Self::MessageFind | Self::MessageWithdraw | Self::MessageDelete | Self::ConvClear
             | Self::ShareRemove | Self::ShareList | Self::GrantAgentsSet | Self::GrantAgentsList => (Skip, Absent),

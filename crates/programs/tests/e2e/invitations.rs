@@ -103,10 +103,66 @@ fn only_team_host_on_an_admins_device_takes_over_and_yes_removes_nobody() {
     assert!(refused.stderr.contains("another computer hosts"), "{refused:?}");
 
     let hosted = bob.json(&host);
-    ada.json(&hosted["command"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>());
+    ada.json(&move_command(&hosted));
     ada.json(&["send", "bob", "I have moved."]);
     wait("the message", || {
         bob.run(&["chat", "ada-l"]).stdout.contains("I have moved.").then_some(())
+    });
+}
+
+fn move_command(hosted: &Value) -> Vec<&str> {
+    hosted["command"].as_str().unwrap().split(' ').skip(1).collect()
+}
+
+#[test]
+fn a_new_host_changes_nothing_in_the_roster_until_the_members_have_moved() {
+    let [ada, bob, dan] = std::array::from_fn(|_| InitUserFixture::new());
+    let address = free_address();
+    ada.json(&["invite", "eve", "--yes", "--address", &address]);
+    for (guest, name) in [(&dan, "dan"), (&bob, "bob")] {
+        guest.json(&["join", line_of(&ada.json(&["invite", name])), "--yes", "--label", "desk"]);
+    }
+    ada.json(&["team", "role", "bob@desk", "admin"]);
+    wait("the role", || (bob.json(&["status"])["status"]["team"]["role"] == "admin").then_some(()));
+
+    // Only Dan will have this entry.
+    bob.json(&["daemon", "stop"]);
+    dan.json(&["identity", "rotate-enc", "--yes"]);
+    ada.json(&["team", "host", "--stop", "--yes"]);
+    bob.json(&["daemon", "start"]);
+    let hosted = bob.json(&["team", "host", "--yes", "--address", &free_address()]);
+    bob.json(&["daemon", "restart"]);
+    wait("the relay", || {
+        (bob.json(&["status"])["status"]["relay"]["state"] == "connected").then_some(())
+    });
+
+    let team = bob.json(&["team", "list"]);
+    let revoke = format!("team revoke {}", team["invites"][0]["inviteId"].as_str().unwrap());
+    for change in [
+        "invite cleo",
+        "device add",
+        "team remove ada-l",
+        "team role dan@desk admin",
+        "team rekey dan@desk",
+        "team leave",
+        "identity rotate-enc",
+        &revoke,
+    ] {
+        let refused = bob.run(&change.split(' ').chain(["--yes"]).collect::<Vec<_>>());
+        assert!(
+            refused.stderr.contains("could split the team") && refused.stderr.contains("dan@desk"),
+            "{change}: {refused:?}"
+        );
+    }
+    assert_eq!(bob.json(&["team", "list"])["hash"], team["hash"]);
+
+    dan.json(&move_command(&hosted));
+    wait("the removal", || {
+        bob.run(&["team", "remove", "ada-l", "--yes"]).stdout.contains("removed").then_some(())
+    });
+    bob.json(&["invite", "cleo"]);
+    wait("one roster", || {
+        (dan.json(&["team", "list"])["hash"] == bob.json(&["team", "list"])["hash"]).then_some(())
     });
 }
 
@@ -128,6 +184,7 @@ fn join_moves_a_member_to_the_new_host_and_archives_one_that_it_refuses() {
     bob.json(&["daemon", "start"]);
     let relay = &bob.json(&["team", "host", "--yes", "--address", &free_address()])["relay"];
 
+    bob.json(&["team", "finish-move", "--yes"]);
     let moved = join(&dan, &bob.json(&["invite", "dan"]));
     assert!(moved["relay"] == *relay && moved["archive"].is_null(), "{moved}");
 
@@ -138,14 +195,14 @@ fn join_moves_a_member_to_the_new_host_and_archives_one_that_it_refuses() {
     assert!(!cleo.path(".messaging/archive").exists());
     assert_eq!(join(&cleo, &invitation)["relay"], *relay);
 
-    // Ada's history differs, but is shorter than the relay's, so she learns of the split only after she has moved.
-    join(&ada, &bob.json(&["invite", "ada-l"]));
-    wait("the alarm", || ada.run(&["status"]).stdout.contains("histor").then_some(()));
+    // Ada's history differs, and is shorter than the relay's.
+    let hosted = bob.json(&["team", "host", "--yes"]);
+    let refused = ada.run(&move_command(&hosted));
+    assert!(refused.stderr.contains("different history"), "{refused:?}");
+    assert!(ada.json(&["team", "list"])["relay"] != *relay);
     bob.json(&["team", "remove", "ada-l", "--yes"]);
-    let invitation = bob.json(&["invite", "ada-l"]);
-    wait("the archive", || {
-        ada.run(&["join", line_of(&invitation), "--yes"]).stdout.contains("Archive").then_some(())
-    });
+    assert_eq!(join(&ada, &bob.json(&["invite", "ada-l"]))["relay"], *relay);
+    assert!(ada.path(".messaging/archive/1").exists());
 
     let archive = cleo.path(".messaging/archive/1");
     let in_archive = |noun, verb| cleo.run(&["--home", archive.to_str().unwrap(), noun, verb]);

@@ -5,7 +5,7 @@
 //! Beyond the specification: see `docs/decisions/0065-personal-team-without-relay.md`.
 //!
 //! ```text
-//! Dialing ──▶ Offering (the founder hands in the genesis) ──▶ Greeting ──▶ Saving ──▶ answer
+//! Dialing ──▶ Offering (the founder hands in the genesis) ──▶ Greeting ──▶ Comparing ──▶ Saving ──▶ answer
 //! ```
 //!
 //! The normal member connection then uploads the rest of the roster, as it does for any relay that
@@ -19,12 +19,12 @@ use messaging_core::time::Mono;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::team::RelaySet;
 use messaging_store::StoreError;
-use messaging_wire::{Nack, RelayFrame, text};
+use messaging_wire::{ClientFrame, Nack, RelayFrame, RosterPage, RosterSync, text};
 
 use crate::clients::ipc::ReplyHandle;
 use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
-use crate::membership::rotation;
+use crate::membership::{rotation, team_move};
 use crate::store::kv;
 use crate::transport::link;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -38,6 +38,8 @@ pub(super) struct RelayChangeFlow {
     relay_access: RelayAccess,
     /// Whether the device leaves a relay that it could not reach, so that its roster may be out of date.
     may_lack_entries: bool,
+    /// Whether the relay is a new one that the other members have yet to bring up to date.
+    awaits_members: bool,
     answer_by: Mono,
     stage: RelayChangeStage,
 }
@@ -54,6 +56,8 @@ enum RelayChangeStage {
     Greeting {
         refused: Option<Refusal>,
     },
+    /// The relay has more entries, and is asked for the one that should follow this device's last.
+    Comparing(Req),
     Saving(SaveToken),
 }
 
@@ -76,6 +80,9 @@ pub(crate) fn set_relay(
         .as_ref()
         .is_some_and(|old| *old != relay || engine.config.relay_access.key != relay_access.key);
     let may_lack_entries = leaves_relay && !engine.link.is_ready();
+    let old_key = engine.config.relay_access.key;
+    let has_new_pin = relay_access.key.is_some() && relay_access.key != old_key;
+    let awaits_members = has_new_pin && (old_key.is_some() || may_lack_entries);
 
     link::close_quietly(engine, cx);
     engine.link.connect_as_guest(cx, relay.clone(), relay_access.clone());
@@ -84,6 +91,7 @@ pub(crate) fn set_relay(
         result: RelaySet { relay, previous: engine.config.relay.clone() },
         relay_access,
         may_lack_entries,
+        awaits_members,
         answer_by: cx.mono().plus(ANSWER_MS),
         stage: RelayChangeStage::Dialing,
     });
@@ -142,6 +150,11 @@ impl RelayChangeFlow {
                 };
                 self.fail(engine, cx, refusal);
             }
+            (RelayChangeStage::Comparing(req), RelayFrame::Roster(page))
+                if page.req.as_ref() == Some(&req) =>
+            {
+                self.on_page(engine, cx, &page);
+            }
             (stage, _) => engine.flows.relocation = Some(Self { stage, ..self }),
         }
     }
@@ -167,13 +180,47 @@ impl RelayChangeFlow {
         cx: &mut TurnContext<'_, '_>,
         head: &RosterHead,
     ) {
-        let relation = engine.realm.team_roster().map(|roster| roster.relation(head));
-        let is_history_compatible =
-            matches!(relation, Some(HeadRelation::Consistent | HeadRelation::Ahead));
-        let me = if is_history_compatible { engine.own_device() } else { None };
-        let Some(me) = me else {
-            let error_message = "that relay holds a different history of this team";
-            return self.fail(engine, cx, Refusal::new(Code::RosterConflict, error_message));
+        let Some(roster) = engine.realm.team_roster() else {
+            return self.fail(engine, cx, Refusal::code(Code::NoIdentity));
+        };
+        match roster.relation(head) {
+            HeadRelation::Consistent => {
+                // A relay that lacks this device's entries may lack those of others.
+                self.awaits_members |=
+                    self.may_lack_entries && roster.head().is_some_and(|own| head.seq < own.seq);
+                self.save(engine, cx);
+            }
+            HeadRelation::Ahead => {
+                let after = roster.head().map(|own| own.seq);
+                let req = engine.link.next_request_id();
+                engine.link.send(
+                    cx,
+                    ClientFrame::RosterSync(RosterSync { req: req.clone(), after }).print(),
+                );
+                self.stage = RelayChangeStage::Comparing(req);
+                engine.flows.relocation = Some(self);
+            }
+            HeadRelation::Diverged { .. } => {
+                self.fail(engine, cx, Refusal::new(Code::RosterConflict, DIVERGED))
+            }
+        }
+    }
+
+    fn on_page(self, engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>, page: &RosterPage) {
+        let roster = engine.realm.team_roster().cloned();
+        let extends_roster = roster
+            .zip(page.entries.first())
+            .is_some_and(|(mut roster, next)| roster.apply(next, None).is_ok());
+        if extends_roster {
+            self.save(engine, cx);
+        } else {
+            self.fail(engine, cx, Refusal::new(Code::RosterConflict, DIVERGED));
+        }
+    }
+
+    fn save(mut self, engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
+        let Some(me) = engine.own_device() else {
+            return self.fail(engine, cx, Refusal::new(Code::RosterConflict, DIVERGED));
         };
         let relay = self.result.relay.clone();
         let person = me.person.clone();
@@ -234,8 +281,13 @@ pub(super) fn on_settings_saved(
         relocation.fail(engine, cx, Refusal::new(Code::Internal, error_message));
         return Ok(());
     }
-    if relocation.may_lack_entries {
+    if relocation.may_lack_entries || relocation.awaits_members {
         rotation::postpone(engine, cx)?;
+    }
+    if relocation.awaits_members
+        && let Some((own, _)) = engine.own_device_and_person()
+    {
+        team_move::start(cx, own)?;
     }
     engine.config.relay = Some(relocation.result.relay.clone());
     let relay_access = relocation.relay_access.clone();
@@ -259,6 +311,7 @@ fn genesis_refusal(nack: &Nack) -> Option<Refusal> {
     })
 }
 
+const DIVERGED: &str = "that relay holds a different history of this team";
 const NOT_ALLOWED: &str =
     "the relay does not let this device create a team, or is too old to accept an existing one";
 const UNKNOWN: &str = "the relay does not know this team or this device";

@@ -1,0 +1,50 @@
+//! `messaging team finish-move`.
+//! Spec: §11, §4
+
+use messaging_ipc::current::call;
+use messaging_ipc::params::Nothing;
+use serde_json::json;
+
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::render::CliOutput;
+use crate::team::{member_name, relay};
+
+/// Stop waiting for the members who have not moved to the team's new host
+///
+/// After the team gets a new host, you cannot invite or remove anybody until every device has connected to it, for up to
+/// a week. This command ends the wait. If one of those devices knows of a change to the team that the new host missed,
+/// you will have to remove that device and invite it again.
+///
+/// Examples:
+///   messaging team finish-move
+///   messaging team finish-move --yes
+///
+/// See also: messaging team host, messaging team remove
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct TeamFinishMoveArgs {}
+
+impl TeamFinishMoveArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let link = context.connect().await?;
+        let awaited = relay::awaited_members(&link).await?;
+        let devices: Vec<_> = awaited.iter().map(|member| member.machine).collect();
+        let document = json!({"skipped": devices});
+        if awaited.is_empty() {
+            return Ok(CliOutput::new(document, "This device is not waiting for anybody.\n"));
+        }
+
+        let names: Vec<_> = awaited.iter().map(member_name).collect();
+        let question = format!(
+            "Stop waiting for {}. A device that knows of a change which the new host missed will need a new invitation.",
+            names.join(", ")
+        );
+        if !context.confirm(&question).await? {
+            return Ok(CliOutput::declined());
+        }
+
+        link.call::<call::TeamFinishMove>(&Nothing {}).await?;
+        Ok(CliOutput::new(document, "You can invite and remove members again.\n"))
+    }
+}

@@ -97,7 +97,7 @@ fn detectors_for_byte(byte: u8) -> &'static [Detector] {
         b'r' => &[STRIPE_KEY],
         b'n' => &[NPM_TOKEN],
         b'e' => &[JWT],
-        b'm' => &[INVITE_TICKET],
+        b'm' | b'M' => &[INVITE_TICKET],
         _ => &[],
     }
 }
@@ -343,6 +343,6 @@ fn match_bearer_token(text: &[u8]) -> Option<&[u8]> {
 }
 
 fn match_invite_ticket(text: &[u8]) -> Option<&[u8]> {
-    let after_prefix = strip_literal(text, "messaging1.")?;
+    let after_prefix = strip_literal_ignore_case(text, "messaging1.")?;
     run_of_at_least(strip_literal(after_prefix, "eyJ")?, is_word, 40)
 }

@@ -113,7 +113,7 @@ static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
         rule(Kind::BearerToken, "<A>([A-Za-z0-9]{52}JQQJ9[A-Za-z0-9]{27,})", 3, ""),
         rule(
             Kind::InviteTicket,
-            r"(?:^|[^A-Za-z0-9_.-])messaging1\.(eyJ[A-Za-z0-9_-]{40,})",
+            r"(?:^|[^A-Za-z0-9_.-])(?i-u:messaging1)\.(eyJ[A-Za-z0-9_-]{40,})",
             0,
             "",
         ),
@@ -203,6 +203,7 @@ fn pieces() -> Vec<String> {
         "Bearer ",
         "bearer",
         "messaging1.",
+        "Messaging1.",
         "-----",
         "BEGIN ",
         "RSA ",

@@ -178,6 +178,9 @@ impl From<ClientError> for CliError {
 /// The next step for a device that was removed from its account.
 pub(crate) const ELSEWHERE: &str = "run `messaging login` with another home (--home); `messaging chat` and `messaging export` still read this one.";
 
+/// The next step while members have yet to move to a new host.
+pub(crate) const FINISH_THE_MOVE: &str = "send them the line that `messaging team host` prints on the new host. If one lost device is all that is missing, run `messaging team remove PERSON@LABEL`. To stop waiting, run `messaging team finish-move` on the new host.";
+
 /// The next step for a personal team that needs a relay.
 pub(crate) const ADD_A_RELAY: &str =
     "host a relay with `messaging team host`, or use one with `messaging team relay URL`.";
@@ -190,9 +193,7 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
             "restore identity.json from a backup, or run `messaging doctor`."
         }
         Some(Reason::NoRelay) => ADD_A_RELAY,
-        Some(Reason::TeamMoving) => {
-            "wait until they have run the `messaging team relay` line, and remove a lost device last with `messaging team remove`. To stop waiting, run `messaging team finish-move`."
-        }
+        Some(Reason::TeamMoving) => FINISH_THE_MOVE,
         Some(Reason::AgentsShell) => OWN_TERMINAL,
         Some(Reason::AdminsOnly) => "ask a team admin; `messaging team list` shows the admins.",
         Some(Reason::LastAdmin) => {

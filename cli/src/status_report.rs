@@ -36,6 +36,7 @@ use crate::network::{CLASSICAL_TLS, has_classical_tls};
 use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_time, format_since};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::shares::ListedShare;
+use crate::team;
 use crate::team::hosted_relay::probe;
 use crate::team::reach;
 use crate::team::role_name;
@@ -99,6 +100,8 @@ pub(crate) struct StatusCommandData {
     pub(crate) hosts_route: bool,
     /// Why the members cannot use that route.
     pub(crate) route_failure: Option<CliError>,
+    /// The devices that have yet to move to the team's new host.
+    pub(crate) awaited_devices: Vec<String>,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,
     /// The display names of this device's person and of their peers.
@@ -132,7 +135,12 @@ impl StatusCommandData {
             status.relay_route.is_some()
                 && HostedRelayConfig::read(home).map(|hosting| hosting.relay) == status.relay.url
         });
+        let awaited_members = match status.awaited_devices {
+            Some(_) => team::relay::awaited_members(link).await.unwrap_or_default(),
+            None => Vec::new(),
+        };
         Ok(Self {
+            awaited_devices: awaited_members.iter().map(team::member_name).collect(),
             hosts_route: hosting_home.is_some(),
             route_failure: hosting_home.and_then(|home| probe::check_rendezvous(&home).err()),
             turned_off: listed_notices
@@ -233,6 +241,16 @@ impl StatusCommandData {
         self.needs.iter().filter(|need| !has_line(need)).collect()
     }
 
+    /// Names the devices that have yet to move to the team's new host.
+    pub(crate) fn describe_move(&self) -> Option<String> {
+        let names = self.awaited_devices.join(", ");
+        (!names.is_empty()).then(|| {
+            format!(
+                "changes to the team wait for {names} to connect to the new host, for up to a week"
+            )
+        })
+    }
+
     /// Whether the home is in a key directory.
     pub(crate) fn is_in_directory(&self) -> bool {
         self.status.realm.kind == RealmKind::Directory
@@ -308,6 +326,9 @@ impl StatusCommandData {
         }
         if let Some(CliError { message, remedy, .. }) = &self.route_failure {
             facts.add_styled("Route", format!("{message}; {remedy}"), TextStyle::Bad);
+        }
+        if let Some(text) = self.describe_move() {
+            facts.add_styled("Moving", text, TextStyle::Warn);
         }
         for advice in &self.channel_advice {
             facts.add_styled("Channel", advice, TextStyle::Warn);

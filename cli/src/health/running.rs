@@ -50,6 +50,11 @@ pub(super) fn run_daemon_checks(
         check_key_rotation(overview),
     ];
     checks.extend(encryption::check(&overview.status));
+    checks.extend(
+        overview
+            .describe_move()
+            .map(|text| DoctorCheck::warn("move", text, crate::error::FINISH_THE_MOVE)),
+    );
     checks
 }
 

@@ -51,7 +51,7 @@ pub(crate) async fn host_relay(
     let mut report = hosting_plan.apply(context, link).await?;
     if is_takeover {
         report = report.with_note(
-            "Next: send that line to the members. You can invite people again once they have run it.",
+            "Next: send that line to the members. You can invite people again once every device has run it or been removed.",
         );
     }
     if let Err(fault) = probe::await_rendezvous(context).await {
@@ -231,7 +231,11 @@ impl HostingPlan {
         let hosting =
             HostedRelayConfig { relay, listen, founder: host.machine, funnel, rendezvous };
         if self.has_relay && host.role == Role::Admin {
-            takeover::copy_roster(&home, &hosting.relay)?;
+            takeover::copy_roster(
+                &home,
+                &hosting.relay,
+                self.is_takeover.then_some(&host.machine),
+            )?;
         }
 
         // Funnel comes first, so that its refusal leaves the team where it is.

@@ -100,7 +100,7 @@ async fn add_relay_remedy(link: &DaemonLink<'_>, fault: CliError) -> CliError {
             }
         }
         Code::NotMember => fault.with_remedy(
-            "check the address. If the relay is new, run this first on the device that created the team. If another \
+            "check the address. If the relay is a new server, run this first on the device that created the team. If another \
              device took over as host, try again after an up-to-date member has moved. Otherwise ask for a new \
              invitation, and run `messaging join -`.",
         ),

@@ -149,6 +149,7 @@ fn daemon(path: &Path, lines: u64) -> TurnLoop<DaemonEngine> {
         pairing: None,
         host: None,
         offers: None,
+        hosts_relay: false,
         pid: 1,
         version: "0.0.0",
     };

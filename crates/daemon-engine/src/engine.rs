@@ -121,6 +121,8 @@ pub(crate) struct DaemonProcessInfo {
     pub(crate) pid: u32,
     pub(crate) version: &'static str,
     pub(crate) started: Now,
+    /// Whether the home hosted a relay at the start.
+    pub(crate) hosts_relay: bool,
 }
 
 impl DaemonEngine {
@@ -173,7 +175,12 @@ impl DaemonEngine {
         let rotation = KeyRotationState::new(boot.identity.as_ref());
         Ok(Self {
             supervisor: boot.host.map(SupervisingHostState::new),
-            facts: DaemonProcessInfo { pid: boot.pid, version: boot.version, started: now },
+            facts: DaemonProcessInfo {
+                pid: boot.pid,
+                version: boot.version,
+                started: now,
+                hosts_relay: boot.hosts_relay,
+            },
             config: boot.config,
             home: HomeIdentity {
                 own_keys: boot.identity.as_ref().map(PrivateKeyScanner::of).unwrap_or_default(),

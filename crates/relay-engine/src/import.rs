@@ -3,6 +3,8 @@
 
 use std::path::Path;
 
+use messaging_core::ids::MachineId;
+use messaging_core::limits::TTL_MS;
 use messaging_core::roster::Roster;
 use messaging_core::time::Ms;
 use messaging_store::{SqlStore, StoreOpenError};
@@ -10,13 +12,14 @@ use messaging_store::{SqlStore, StoreOpenError};
 use crate::store::{TEAM_RELAY, initial_meta_records, teams};
 
 /// Stores a whole roster in the database at `path`, which is created if necessary. A team that is there already is left
-/// alone, because a running relay may hold it in memory.
+/// alone, because a running relay may hold it in memory. With `new_host`, only that device may append until the members have moved.
 ///
 /// Errors: those of the database, in which case no entry was stored.
 pub fn import_team(
     path: &Path,
     relay_id: &str,
     roster: &Roster,
+    new_host: Option<&MachineId>,
     now: Ms,
 ) -> Result<(), StoreOpenError> {
     let Some(team) = roster.team_id() else { return Ok(()) };
@@ -31,6 +34,9 @@ pub fn import_team(
     Ok(store.write(|tx| {
         if teams::exists(tx, team)? {
             return Ok(());
+        }
+        if let Some(host) = new_host {
+            teams::start_takeover(tx, team, host, now.plus(TTL_MS))?;
         }
         roster.entries().iter().try_for_each(|entry| teams::append(tx, team, entry, now))
     })?)

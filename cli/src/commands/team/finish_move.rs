@@ -45,6 +45,6 @@ impl TeamFinishMoveArgs {
         }
 
         link.call::<call::TeamFinishMove>(&Nothing {}).await?;
-        Ok(CliOutput::new(document, "You can invite and remove members again.\n"))
+        Ok(CliOutput::new(document, "This device no longer waits for them.\n"))
     }
 }

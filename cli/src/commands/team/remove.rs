@@ -97,6 +97,10 @@ async fn remove_device(
 /// was removed.
 fn remaining_access_note(team: &TeamView, removed: &Member) -> Option<String> {
     let person = &removed.person;
+    if devices_of_person(team, person).any(|member| member.own.is_some()) {
+        return None;
+    }
+
     let other_members = team.members.iter().filter(|member| member.machine != removed.machine);
     let mut remaining_devices: Vec<String> =
         other_members.filter(|member| member.person == *person).map(member_name).collect();

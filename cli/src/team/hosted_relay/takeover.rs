@@ -25,7 +25,11 @@ pub(super) const WARNING: &str =
     "Members still write to the old host until they have run the line that this command prints.";
 
 /// Copies this device's roster into the hosted relay's database. Over the network, a relay accepts a team only from its founder.
-pub(super) fn copy_roster(home: &Path, relay: &RelayUrl) -> Result<(), CliError> {
+pub(super) fn copy_roster(
+    home: &Path,
+    relay: &RelayUrl,
+    new_host: Option<&MachineId>,
+) -> Result<(), CliError> {
     let folder = home.join("relay");
     files::create_private_folders(&folder).with_path("create", &folder)?;
 
@@ -35,7 +39,7 @@ pub(super) fn copy_roster(home: &Path, relay: &RelayUrl) -> Result<(), CliError>
         let store =
             SqlStore::open_to_read(&home.join("messaging.db"), &LAYOUT)?.ok_or(StoreError::Busy)?;
         let (roster, _) = repair::longest_valid_roster(&store)?;
-        messaging_relay_engine::import_team(&database, &relay_id, &roster, clock::wall())
+        messaging_relay_engine::import_team(&database, &relay_id, &roster, new_host, clock::wall())
     };
     copy().map_err(|error| {
         CliError::local_failure(

@@ -22,6 +22,8 @@ pub struct EngineStartParams {
     pub pairing: Option<PairingFile>,
     /// The offers in `offers.json`, or `None` if that file is unreadable.
     pub offers: Option<OfferKeys>,
+    /// Whether this home hosts its team's relay.
+    pub hosts_relay: bool,
     /// The host that runs the daemon on the person's behalf, if any.
     pub host: Option<SupervisingHost>,
     /// The process id.

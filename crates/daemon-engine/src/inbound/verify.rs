@@ -244,7 +244,7 @@ pub(super) fn verify_envelope(
 
     if is_presence {
         if via == EnvelopeSource::Relay && anchor_relation == Relation::Consistent {
-            team_move::on_member_moved(cx, checked.envelope().from.device)?;
+            team_move::on_member_moved(cx, checked.envelope().from.device, ts)?;
         }
         if let Err(code) = presence::on_presence_received(engine, cx, &verified)? {
             drop_silently(cx, Some(verified.envelope().from.device), "presence", code);

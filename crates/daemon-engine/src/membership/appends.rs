@@ -229,7 +229,13 @@ pub(crate) fn on_refused(
         link::sync_for_append(engine, cx);
         return Ok(());
     }
-    finish_append(engine, cx, Err(Failure::new(nack.code, "the relay refused the roster entry")))
+    let message = match nack.code {
+        Code::InvalidState => {
+            "the relay refused the roster entry; after a change of host, the new host makes the first change"
+        }
+        _ => "the relay refused the roster entry",
+    };
+    finish_append(engine, cx, Err(Failure::new(nack.code, message)))
 }
 
 /// Completes the pending append if the applied entry, from any source, is the one that was sent.

@@ -26,6 +26,8 @@ const NAMED_DEVICES: usize = 5;
 struct TeamMove {
     /// When the wait ends, so that a device that never returns does not block the team.
     until: Ms,
+    /// Earlier presences do not count, because a restored relay repeats them.
+    since: Ms,
     moved: BTreeSet<MachineId>,
 }
 
@@ -43,8 +45,12 @@ impl TeamMove {
 }
 
 /// Starts to wait for the other members, for up to a week.
-pub(crate) fn start(cx: &mut TurnContext<'_, '_>, own: MachineId) -> Result<(), StoreError> {
-    TeamMove { until: cx.wall().plus(TTL_MS), moved: BTreeSet::from([own]) }.save(cx)
+pub(crate) fn start(
+    cx: &mut TurnContext<'_, '_>,
+    own: MachineId,
+    since: Ms,
+) -> Result<(), StoreError> {
+    TeamMove { until: cx.wall().plus(TTL_MS), since, moved: BTreeSet::from([own]) }.save(cx)
 }
 
 /// Stops waiting.
@@ -56,9 +62,14 @@ pub(crate) fn finish(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
 pub(crate) fn on_member_moved(
     cx: &mut TurnContext<'_, '_>,
     machine: MachineId,
+    signed_at: Ms,
 ) -> Result<(), StoreError> {
     let Some(mut team_move) = TeamMove::load(cx)? else { return Ok(()) };
-    if team_move.moved.insert(machine) { team_move.save(cx) } else { Ok(()) }
+    if signed_at >= team_move.since && team_move.moved.insert(machine) {
+        team_move.save(cx)
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns the members that have yet to move.

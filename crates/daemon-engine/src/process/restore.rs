@@ -17,6 +17,7 @@ use crate::agents::offers;
 use crate::agents::tasks::requester;
 use crate::clients::sessions::key_hash;
 use crate::engine::DaemonEngine;
+use crate::membership::{rotation, team_move};
 use crate::people::approvers;
 use crate::people::browsers::PairedBrowserRecord;
 use crate::people::notices::{self, NewAlert};
@@ -80,6 +81,12 @@ pub(crate) fn run(
     if kv::take(cx.tx, kv::SNAPSHOT)?.is_none() {
         // The person may still repair an unreadable file, so its offers stay.
         return stored.map_or(Ok(()), |stored| end_missing_offers(engine, cx, stored));
+    }
+
+    // The relay's roster is then as old as this device's.
+    if let Some(own) = engine.home.machine.filter(|_| engine.facts.hosts_relay) {
+        team_move::start(cx, own, cx.wall())?;
+        rotation::postpone(engine, cx)?;
     }
 
     unconfirmed::clear(cx.tx)?;

@@ -232,6 +232,7 @@ impl DaemonEngineFixture {
             pairing: daemon.pairing.clone(),
             host: daemon.host.clone(),
             offers: daemon.offers.clone(),
+            hosts_relay: false,
             pid: 7,
             version: "0.0.0",
         };

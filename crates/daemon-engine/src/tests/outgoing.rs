@@ -109,6 +109,7 @@ fn home_without_keys_cannot_create_join_send_or_decrypt() {
         pairing: None,
         host: None,
         offers: None,
+        hosts_relay: false,
         pid: 7,
         version: "0.0.0",
     };

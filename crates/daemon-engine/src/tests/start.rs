@@ -29,6 +29,7 @@ fn start(
         pairing: None,
         host: None,
         offers: None,
+        hosts_relay: false,
         pid: 7,
         version: "0.0.0",
     };
@@ -218,6 +219,7 @@ fn failed_startup_writes_are_retried_later() {
         pairing: None,
         host: None,
         offers: None,
+        hosts_relay: false,
         pid: 7,
         version: "0.0.0",
     };

@@ -155,14 +155,41 @@ fn a_new_host_changes_nothing_in_the_roster_until_the_members_have_moved() {
         );
     }
     assert_eq!(bob.json(&["team", "list"])["hash"], team["hash"]);
+    assert!(bob.run(&["status"]).stdout.contains("to connect to the new host"));
 
     dan.json(&move_command(&hosted));
+    // The relay also refuses a member that does not wait, as older versions do not.
+    dan.json(&["team", "finish-move", "--yes"]);
+    let refused = dan.run(&["team", "leave", "--yes"]);
+    assert!(refused.stderr.contains("makes the first change"), "{refused:?}");
+
     wait("the removal", || {
         bob.run(&["team", "remove", "ada-l", "--yes"]).stdout.contains("removed").then_some(())
     });
     bob.json(&["invite", "cleo"]);
     wait("one roster", || {
         (dan.json(&["team", "list"])["hash"] == bob.json(&["team", "list"])["hash"]).then_some(())
+    });
+}
+
+#[test]
+fn a_host_that_was_restored_with_its_relay_waits_for_the_members() {
+    let [ada, bob] = std::array::from_fn(|_| InitUserFixture::new());
+    let invitation = ada.json(&["invite", "bob", "--yes", "--address", &free_address()]);
+    bob.json(&["join", line_of(&invitation), "--yes"]);
+    bob.json(&["daemon", "stop"]);
+    ada.json(&["snapshot", "--to", ada.path("backup").to_str().unwrap()]);
+    ada.json(&["daemon", "stop"]);
+    std::fs::copy(ada.path("backup/messaging.db"), ada.path(".messaging/messaging.db")).unwrap();
+    ada.json(&["daemon", "start"]);
+    wait("the relay", || {
+        (ada.json(&["status"])["status"]["relay"]["state"] == "connected").then_some(())
+    });
+    assert!(ada.run(&["invite", "cleo"]).stderr.contains("could split the team"));
+
+    bob.json(&["daemon", "start"]);
+    wait("the invitation", || {
+        ada.run(&["invite", "cleo"]).stdout.contains("messaging1.").then_some(())
     });
 }
 

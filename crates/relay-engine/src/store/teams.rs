@@ -1,7 +1,7 @@
 //! The tables `teams` and `roster`: the chain of each team, as its entries were signed.
 //! Spec: §4, §7 "roster.append"
 
-use messaging_core::ids::Hash;
+use messaging_core::ids::{Hash, MachineId};
 use messaging_core::roster::{Entry, RosterHead};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
@@ -44,4 +44,41 @@ pub(crate) fn append(
         params![team.as_str(), saturating_i64(seq), hash.as_str(), now.as_i64()],
     )?;
     Ok(())
+}
+
+fn takeover_key(team: &Hash) -> String {
+    format!("takeover:{team}")
+}
+
+/// Records that `host` has taken over the team, and until when the other members must wait for each other.
+pub(crate) fn start_takeover(
+    tx: &mut StoreTx<'_>,
+    team: &Hash,
+    host: &MachineId,
+    until: Ms,
+) -> Result<(), StoreError> {
+    let value = format!("{host} {}", until.0);
+    tx.execute(
+        "INSERT INTO meta(key, value) VALUES (?1, ?2)",
+        params![takeover_key(team).as_str(), value.as_str()],
+    )
+    .map(drop)
+}
+
+/// Returns the new host, if a takeover is in progress.
+pub(crate) fn takeover_host(
+    view: &StoreReader<'_>,
+    team: &Hash,
+    now: Ms,
+) -> Result<Option<MachineId>, StoreError> {
+    let value: Option<String> =
+        view.row("SELECT value FROM meta WHERE key = ?1", [takeover_key(team)], |row| row.get(0))?;
+    Ok(value.and_then(|value| {
+        let (host, until) = value.split_once(' ')?;
+        (now < Ms(until.parse().ok()?)).then_some(host.parse().ok()?)
+    }))
+}
+
+pub(crate) fn end_takeover(tx: &mut StoreTx<'_>, team: &Hash) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM meta WHERE key = ?1", [takeover_key(team)]).map(drop)
 }

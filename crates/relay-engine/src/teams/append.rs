@@ -41,7 +41,34 @@ impl RelayEngine {
             _ if *entry.by() != realm_device.machine => return refuse(Code::Forbidden, "by"),
             _ => {}
         }
+
+        self.check_takeover(turn, realm_device)?;
         self.extend_roster(turn, conn, &realm_device.realm, req, raw)
+    }
+
+    /// Lets only a new host append until every member has been here. Older daemons do not wait by themselves, and would fork
+    /// a roster that still lacks entries. The first append ends the wait.
+    fn check_takeover(
+        &mut self,
+        turn: &mut InputContext<'_>,
+        author: &RealmDeviceId,
+    ) -> Result<(), FrameHandlingError> {
+        let realm = author.realm;
+        let Some(host) = store::teams::takeover_host(&turn.tx, &realm, turn.now.wall)? else {
+            return Ok(());
+        };
+        if host != author.machine
+            && let Some(roster) = self.realms.teams.roster(&turn.tx, &realm)?
+        {
+            for member in roster.members() {
+                if presence::seq(&turn.tx, &RealmDeviceId { realm, machine: member.machine })?
+                    .is_none()
+                {
+                    return refuse(Code::InvalidState, "the team is moving to this relay");
+                }
+            }
+        }
+        Ok(store::teams::end_takeover(&mut turn.tx, &realm)?)
     }
 
     /// Restores an entry that the chain lacks, regardless of its signer or age. Any member may

@@ -168,6 +168,7 @@ impl SimWorld {
             pairing: daemon.files.pairing(),
             host: None,
             offers: None,
+            hosts_relay: false,
             pid: 1_000 * daemon.host.life + u32::try_from(machine).unwrap_or_default(),
             version: "0.0.0",
         };

@@ -15,7 +15,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{RelayUrl, Req};
 use messaging_core::relay_auth::Challenge;
 use messaging_core::roster::{HeadRelation, RosterHead};
-use messaging_core::time::Mono;
+use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::team::RelaySet;
 use messaging_store::StoreError;
@@ -287,7 +287,7 @@ pub(super) fn on_settings_saved(
     if relocation.awaits_members
         && let Some((own, _)) = engine.own_device_and_person()
     {
-        team_move::start(cx, own)?;
+        team_move::start(cx, own, Ms(0))?;
     }
     engine.config.relay = Some(relocation.result.relay.clone());
     let relay_access = relocation.relay_access.clone();

@@ -14,7 +14,7 @@ use super::frames::mark_ready;
 use super::{ReconnectDelay, RelayLinkPhase, backfill, fail};
 use crate::engine::DaemonEngine;
 use crate::inbound;
-use crate::membership::appends;
+use crate::membership::{appends, team_move};
 use crate::realm::{self, RosterEntryOutcome};
 use crate::transport::link::RelayLink;
 use crate::transport::outbox;
@@ -238,7 +238,11 @@ fn on_broadcast_entry(
 ) -> Result<(), StoreError> {
     for raw in entries {
         match realm::handle_entry(engine, cx, raw, Some(Live::broadcast(cx.wall())))? {
-            RosterEntryOutcome::Applied => inbound::resume_deferred(engine, cx)?,
+            RosterEntryOutcome::Applied => {
+                // Only new entries are broadcast, so somebody has ended the wait for the whole team.
+                team_move::finish(cx)?;
+                inbound::resume_deferred(engine, cx)?;
+            }
             RosterEntryOutcome::Held => {}
             RosterEntryOutcome::Gap => {
                 if let Some(seq) = raw.get("seq").and_then(Value::as_u64) {

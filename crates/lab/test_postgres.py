@@ -212,6 +212,40 @@ def test_a_certificate_from_postgresqls_manual_gets_its_cause_and_the_remedy_wor
     assert says("no trusted authority", "verify-ca", "root.crt") and says("cannot be read", "require", "missing")
 
 
+def test_an_unsupported_algorithm_is_named_and_the_remedy_works(lab: Lab) -> None:
+    server = Postgres(lab)
+    p256, p384, p521 = (f"ec -pkeyopt ec_paramgen_curve:P-{bits}" for bits in (256, 384, 521))
+    pss = "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:"
+    verified = f"sslmode=verify-full&sslrootcert={server.folder}/root.crt"
+    bound = f"{verified}&channel_binding=require"
+
+    def says(words: str, query: str) -> bool:
+        url = f"{server.url}?{query}"
+        return until(lambda: words in (relay_command("check-config", "--db", url).stderr or "good"))
+
+    assert says("channel binding is required", "channel_binding=require")
+    # Neighbours differ in their answers, so that none passes with the certificate before it.
+    for key, root_key, signing, query, words in [
+        (p521, p256, "", "sslmode=require", "does not support P-521"),
+        (p256, p521, "", verified, "unsupported signature"),
+        (p384, p384, "-sha384", bound, "good"),
+        ("rsa-pss", p256, "", bound, "RSA-PSS keys"),
+        (p256, "rsa", f"{pss}digest", bound, "not signed with RSA-PSS"),
+        (p256, "rsa", f"{pss}max", verified, "long RSA-PSS salt"),
+        (p256, "rsa", f"{pss}digest", verified, "good"),
+        (p256, "ed25519", "", bound, "EdDSA"),
+        ("rsa", "rsa", "", bound, "good"),
+    ]:
+        command = (
+            f"openssl req -x509 -newkey {root_key} -nodes -subj /CN=root -keyout root.key -out root.crt; "
+            f"openssl req -newkey {key} -nodes -subj /CN=db -keyout server.key | openssl x509 -req {signing} "
+            "-CA root.crt -CAkey root.key -extfile <(echo subjectAltName=IP:127.0.0.1) -out server.crt"
+        )
+        subprocess.run(["bash", "-c", command], cwd=server.folder, check=True, capture_output=True)
+        server.set(ssl="on")
+        assert says(words, query), command
+
+
 def test_a_silent_host_a_publication_and_the_ssl_variable_and_a_foreign_schema(lab):
     server = Postgres(lab)
     server.sql("CREATE PUBLICATION everything FOR ALL TABLES", "CREATE SCHEMA messaging_theirs")

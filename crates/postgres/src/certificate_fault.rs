@@ -1,6 +1,6 @@
 //! Says why the server's certificate was refused. libpq accepts several kinds that rustls does not.
 
-use rustls::CertificateError;
+use rustls::{AlertDescription, CertificateError};
 
 /// What is wrong with the server's certificate, or with `sslrootcert`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +15,10 @@ pub enum CertificateFault {
     WrongName,
     /// It has expired, or is not valid yet.
     WrongDate,
+    /// The server has no key or cipher that rustls offers. It does not say which.
+    UnsupportedKey,
+    /// Its authority signed it with an algorithm that rustls lacks.
+    UnsupportedSignature,
     /// `sslrootcert` is unreadable, or has no certificate.
     NoRoots,
 }
@@ -22,10 +26,18 @@ pub enum CertificateFault {
 impl CertificateFault {
     /// Finds the fault in a failed handshake's error.
     pub(crate) fn of(error: &std::io::Error) -> Option<Self> {
-        let rustls::Error::InvalidCertificate(error) = error.get_ref()?.downcast_ref()? else {
-            return None;
+        let error = match error.get_ref()?.downcast_ref()? {
+            rustls::Error::InvalidCertificate(error) => error,
+            rustls::Error::AlertReceived(AlertDescription::HandshakeFailure) => {
+                return Some(Self::UnsupportedKey);
+            }
+            _ => return None,
         };
         match error {
+            CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+                Some(Self::UnsupportedSignature)
+            }
             CertificateError::UnknownIssuer | CertificateError::BadSignature => {
                 Some(Self::UnknownIssuer)
             }
@@ -63,6 +75,14 @@ impl CertificateFault {
             Self::WrongDate => (
                 "PostgreSQL's TLS certificate has expired, or is not valid yet",
                 "renew it, and check this computer's clock",
+            ),
+            Self::UnsupportedKey => (
+                "PostgreSQL has no TLS algorithm in common with the relay, which does not support P-521, Ed448 or RSA-PSS keys",
+                "give its certificate a P-256, P-384 or plain RSA key, and check its ssl_ecdh_curve and ssl_ciphers",
+            ),
+            Self::UnsupportedSignature => (
+                "PostgreSQL's TLS certificate has an unsupported signature, such as one with P-521, SHA-1 or a long RSA-PSS salt",
+                "have it signed with SHA-256 or SHA-384, by a P-256, P-384 or plain RSA key",
             ),
             Self::NoRoots => (
                 "sslrootcert cannot be read, or has no TLS certificate",

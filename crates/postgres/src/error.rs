@@ -18,6 +18,8 @@ pub enum PostgresError {
     Tls,
     /// The server's certificate cannot be accepted.
     Certificate(CertificateFault),
+    /// Channel binding is required, and is not possible.
+    ChannelBinding,
     /// The password file cannot be read.
     PasswordFile,
     /// The server refuses the user or the password.
@@ -57,6 +59,11 @@ impl PostgresError {
                 let (cause, remedy) = fault.descriptions();
                 ["tls", cause, remedy]
             }
+            Self::ChannelBinding => [
+                "tls",
+                "channel binding is required, but needs TLS, scram-sha-256, and a certificate that is not signed with RSA-PSS, EdDSA or ECDSA with SHA-512",
+                "check sslmode, pg_hba.conf and the certificate's signature, or use sslmode=verify-full with channel_binding=prefer",
+            ],
             Self::PasswordFile => {
                 ["password_file", "the password file cannot be read", "check --db-password-file"]
             }
@@ -126,7 +133,9 @@ impl From<tokio_postgres::Error> for PostgresError {
             let kind = error.to_string();
             let io = error.source().and_then(|cause| cause.downcast_ref::<std::io::Error>());
             let is_reset = io.is_some_and(|io| io.kind() != std::io::ErrorKind::InvalidData);
+            let cause = error.source().map(ToString::to_string).unwrap_or_default();
             return match () {
+                () if cause.contains("channel binding") => Self::ChannelBinding,
                 () if kind.contains("TLS") && !is_reset => {
                     io.and_then(CertificateFault::of).map_or(Self::Tls, Self::Certificate)
                 }

@@ -34,7 +34,7 @@
 //! seeing its mail.
 //! # For readers elsewhere
 //! [`schema`] generates JSON Schemas, [`peer_text`] displays untrusted text safely, and [`input`]
-//! parses values as people type and save them.
+//! parses values as people type and save them. [`search`] makes the spellings of a word equal.
 //!
 //! # Example
 //! Two spellings of one value have the same canonical form, which is what devices sign. The example `seal` encrypts a whole message.
@@ -99,6 +99,7 @@ pub mod route;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod seal;
+pub mod search;
 pub mod secrets;
 pub mod stage;
 pub mod task;

@@ -40,14 +40,14 @@ const HYPHEN_MARKS: &[&str] = &[
     "glrt", "glrtr", "glsoat", "glwt", "gocspx", "sk", "xapp",
 ];
 
-/// Whether a file could contain a lowercase query once it is redacted.
+/// Whether a file could contain a folded query once it is redacted.
 pub(crate) fn may_match(raw_text: &str, query: &str) -> bool {
-    let lowercase = raw_text.to_ascii_lowercase();
-    CREDENTIAL_MARKS.iter().any(|mark| lowercase.contains(mark))
-        || lowercase
+    let folded = messaging_core::search::fold(raw_text);
+    CREDENTIAL_MARKS.iter().any(|mark| folded.contains(mark))
+        || folded
             .match_indices('-')
-            .any(|(index, _)| HYPHEN_MARKS.iter().any(|mark| lowercase[..index].ends_with(mark)))
-        || lowercase.contains(query)
+            .any(|(index, _)| HYPHEN_MARKS.iter().any(|mark| folded[..index].ends_with(mark)))
+        || folded.contains(query)
 }
 
 #[cfg(test)]

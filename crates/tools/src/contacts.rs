@@ -8,6 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_core::random::Random;
+use messaging_core::search::fold;
 use messaging_ipc::current::call::{ContactsList, DaemonStatus};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::FoundContacts;
@@ -296,15 +297,15 @@ fn matching_rows<'a>(
     own: &PersonId,
     args: &ContactsToolArgs,
 ) -> Vec<(ContactSortKey, &'a PersonId, &'a PersonWithAgents<'a>, Option<&'a DirectoryEntry>)> {
-    let lowercase_query = args.query.as_ref().map(|query| query.to_lowercase()).unwrap_or_default();
-    let contains_query = |text: &str| text.to_lowercase().contains(&lowercase_query);
+    let folded_query = args.query.as_ref().map(|query| fold(query)).unwrap_or_default();
+    let contains_query = |text: &str| fold(text).contains(&folded_query);
     let mut rows = Vec::new();
     for (person, found) in persons {
         if args.can.is_some() && ask_of(found.reach) == Ask::No {
             continue;
         }
         // A hosted person's id is random, so a short query would find strangers in it by chance.
-        let ignored_prefix = if person.is_hosted() && !lowercase_query.starts_with("p_") {
+        let ignored_prefix = if person.is_hosted() && !folded_query.starts_with("p_") {
             person.as_str()
         } else {
             ""

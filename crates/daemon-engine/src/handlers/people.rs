@@ -7,6 +7,7 @@ use messaging_core::consent::{self as core, Subject};
 use messaging_core::ids::PersonId;
 use messaging_core::limits::DIR_SEARCH_RESULTS;
 use messaging_core::peer_text::PeerText;
+use messaging_core::search::fold;
 use messaging_core::time::Ms;
 use messaging_ipc::params::people::{FindContacts, OnePerson, PeopleQuery, Search};
 use messaging_ipc::results::people::{FoundContacts, People, PersonDetail};
@@ -87,7 +88,7 @@ fn find_matching_people(
     }
     let query_text = match query {
         PeopleQuery::Email(email) => email.as_str().to_owned(),
-        PeopleQuery::Name(start) => start.as_str().to_lowercase(),
+        PeopleQuery::Name(start) => fold(start.as_str()),
     };
     // Sort strangers last, behind anyone whose name they imitate, and exact handle matches before
     // prefix matches.
@@ -105,7 +106,7 @@ fn find_matching_people(
 /// address.
 fn find_in_team(realm: &RealmState, query: &PeopleQuery) -> BTreeSet<PersonId> {
     let PeopleQuery::Name(start) = query else { return BTreeSet::new() };
-    let query_prefix = start.as_str().to_lowercase();
+    let query_prefix = fold(start.as_str());
     let mut persons = realm.known_persons();
     persons.retain(|person| person.as_str().starts_with(&query_prefix));
     persons
@@ -131,7 +132,7 @@ fn find_in_directory(
         }
     };
     let has_more = theirs.len() >= DIR_SEARCH_RESULTS;
-    let query_prefix = start.to_lowercase();
+    let query_prefix = fold(start);
     // An address may have moved to a new account while its former owner's cached profile still
     // lists it.
     let listed_emails: BTreeSet<_> =
@@ -157,9 +158,9 @@ fn find_in_directory(
 /// `start`. Spec: §15.10 "Resolution"
 fn matches_prefix(profile: &VerifiedProfile, start: &str) -> bool {
     let VerifiedProfile { name, handle, email, org: _ } = profile;
-    let has_prefix = |text: &PeerText| text.as_untrusted().to_lowercase().starts_with(start);
+    let has_prefix = |text: &PeerText| fold(text.as_untrusted()).starts_with(start);
     let has_word_with_prefix = |text: &PeerText| {
-        let text = text.as_untrusted().to_lowercase();
+        let text = fold(text.as_untrusted());
         text.split_whitespace().any(|word| word.starts_with(start))
     };
     [name, handle, email].into_iter().flatten().any(has_prefix)

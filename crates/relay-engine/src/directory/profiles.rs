@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 use messaging_core::directory::{Profile, email_org, hosted_handle};
 use messaging_core::ids::{Email, HostedPerson, RosterPerson};
 use messaging_core::limits::DIR_SEARCH_RESULTS;
+use messaging_core::search::fold;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use messaging_wire::directory::Found;
 
-use crate::store::persons::{self, PersonProfileRow};
+use crate::store::persons::{self, PersonProfileRow, search_terms};
 
 pub(crate) use crate::store::persons::record_activity;
 
@@ -64,12 +65,21 @@ pub(crate) fn search(
     query: &str,
     limit: usize,
 ) -> Result<Vec<Found>, StoreError> {
-    match persons::org(rows, asker)? {
-        Some(org) => {
-            persons::by_prefix(rows, &org, &query.to_lowercase(), limit.min(DIR_SEARCH_RESULTS))
-        }
-        None => Ok(Vec::new()),
+    let Some(org) = persons::org(rows, asker)? else { return Ok(Vec::new()) };
+    let limit = limit.min(DIR_SEARCH_RESULTS);
+
+    // Somebody whom an older version has stored has only lowercase terms, until they are next active.
+    let prefixes = BTreeSet::from([fold(query), query.to_lowercase()]);
+    let mut matches = Vec::new();
+    for prefix in prefixes.iter().filter(|prefix| !prefix.is_empty()) {
+        matches.extend(persons::by_prefix(rows, &org, prefix, limit)?);
     }
+
+    matches
+        .sort_by(|left, right| (&left.handle, &left.person).cmp(&(&right.handle, &right.person)));
+    matches.dedup_by(|left, right| left.person == right.person);
+    matches.truncate(limit);
+    Ok(matches)
 }
 
 /// Reassigns all persons to the organisations of `org_domains`, if those have changed since the
@@ -116,19 +126,6 @@ fn profile_row(profile: &Profile, org_domains: &[String]) -> PersonProfileRow {
         org: email.as_ref().and_then(|email| org_of(email, org_domains)),
         email,
     }
-}
-
-/// Returns a person's search terms, in lowercase.
-fn search_terms(named: &PersonProfileRow) -> BTreeSet<String> {
-    let mut terms = BTreeSet::new();
-    if let Some(name) = &named.name {
-        let name = name.to_lowercase();
-        terms.extend(name.split_whitespace().map(str::to_owned));
-        terms.insert(name);
-    }
-    terms.extend(named.handle.as_ref().map(|handle| handle.as_str().to_owned()));
-    terms.extend(named.email.as_ref().map(|email| email.as_str().to_lowercase()));
-    terms
 }
 
 #[cfg(test)]
@@ -229,6 +226,22 @@ mod tests {
         assert_eq!(ask("anna", "bob"), sorted(&["bob", "bob2"]), "by handle, then by person");
         assert_eq!(ask("eve", "eve"), []);
         assert_eq!(search(&store.view(), &person("anna"), "bob", 1).unwrap().len(), 1);
+    }
+
+    #[test]
+    fn a_name_is_found_in_any_spelling_once_its_person_is_active() {
+        let store = people();
+        let count = || {
+            ["MÜLLER", "muller", "mu\u{308}ller", "\u{200b}"]
+                .map(|query| names(search(&store.view(), &person("bob"), query, 9)).len())
+        };
+        assert_eq!(count(), [1, 1, 1, 0]);
+
+        store.write(|tx| tx.execute("DELETE FROM dir_terms WHERE term = 'muller'", ())).unwrap();
+        assert_eq!(count(), [1, 0, 0, 0], "as an older version stores it");
+
+        store.write(|tx| record_activity(tx, &person("anna"), Ms(1))).unwrap();
+        assert_eq!(count(), [1, 1, 1, 0]);
     }
 
     #[test]

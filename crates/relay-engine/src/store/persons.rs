@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use messaging_core::bounded::Str;
 use messaging_core::ids::{Email, HostedPerson, RosterPerson};
+use messaging_core::search::fold;
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use messaging_wire::directory::Found;
@@ -232,8 +233,31 @@ pub(crate) fn record_activity(
             "UPDATE dir_persons SET active_at = ?2 WHERE person = ?1",
             params![person.as_str(), now.as_i64()],
         )?;
+        refresh_terms(tx, person)?;
     }
     Ok(())
+}
+
+/// Adds the folded search terms, which older versions leave out.
+fn refresh_terms(tx: &mut StoreTx<'_>, person: &HostedPerson) -> Result<(), StoreError> {
+    let Some(profile) = get(tx, person)? else { return Ok(()) };
+    let terms = search_terms(&profile);
+    if terms.iter().all(|term| term.is_ascii()) {
+        return Ok(());
+    }
+    put(tx, person, &profile, &terms)
+}
+
+/// Returns a person's search terms, both folded and in the lowercase that older versions look for.
+pub(crate) fn search_terms(profile: &PersonProfileRow) -> BTreeSet<String> {
+    let mut words: Vec<&str> = Vec::new();
+    if let Some(name) = &profile.name {
+        words.extend(name.split_whitespace());
+        words.push(name);
+    }
+    words.extend(profile.handle.as_ref().map(|handle| handle.as_str()));
+    words.extend(profile.email.as_ref().map(|email| email.as_str()));
+    words.into_iter().flat_map(|word| [fold(word), word.to_lowercase()]).collect()
 }
 
 /// Returns all persons who were not erased, ordered by address.

@@ -4,6 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use messaging_core::search::{fold, unfolded_offset};
+
 use super::page::{PAGE_BYTES, ResultPage};
 use crate::commit::CommittedFile;
 use crate::encoding::FileEncoding;
@@ -15,8 +17,10 @@ const EXCERPT_BYTES: usize = 300;
 const SUMMARY_BYTES: usize = 1500;
 
 pub(super) struct FileSearch<'a> {
-    /// In lowercase.
-    query: &'a str,
+    /// The folded text to find.
+    query: String,
+    /// Whether the text was ASCII before it was folded.
+    is_ascii: bool,
     is_whole_word: bool,
     page: ResultPage,
     /// The number of hits after the page, by file.
@@ -29,9 +33,10 @@ pub(super) struct FileSearch<'a> {
 }
 
 impl<'a> FileSearch<'a> {
-    pub(super) const fn new(query: &'a str, is_whole_word: bool, page: usize) -> Self {
+    pub(super) fn new(query: &str, is_whole_word: bool, page: usize) -> Self {
         Self {
-            query,
+            query: fold(query),
+            is_ascii: query.is_ascii(),
             is_whole_word,
             page: ResultPage::new(page, PAGE_BYTES / 2),
             later_hits: BTreeMap::new(),
@@ -46,24 +51,24 @@ impl<'a> FileSearch<'a> {
         if !file.is_readable() {
             self.unreadable.push(&file.path);
         }
-        if self.find(&file.path.to_ascii_lowercase()).is_some() {
+        if self.find(&fold(&file.path)).is_some() {
             self.add_hit(&file.path, || file.path.clone());
         }
     }
 
     pub(super) fn match_lines(&mut self, path: &'a str, content: &str, encoding: FileEncoding) {
-        let lowercase = content.to_ascii_lowercase();
-        if !lowercase.contains(self.query) {
+        let folded = fold(content);
+        if !folded.contains(&self.query) {
             if encoding == FileEncoding::Binary {
                 self.binary.push(path);
-            } else if encoding != FileEncoding::Unicode && !self.query.is_ascii() {
+            } else if encoding != FileEncoding::Unicode && !self.is_ascii {
                 self.undecoded.push(path);
             }
             return;
         }
 
-        for (index, (line, lowercase_line)) in content.lines().zip(lowercase.lines()).enumerate() {
-            let Some(column) = self.find(lowercase_line) else { continue };
+        for (index, (line, folded_line)) in content.lines().zip(folded.lines()).enumerate() {
+            let Some(column) = self.find(folded_line) else { continue };
             self.add_hit(path, || format!("{path}:{}: {}", index + 1, excerpt(line, column)));
             self.has_lines |= self.later_hits.is_empty() && self.page.has_rows();
         }
@@ -71,7 +76,7 @@ impl<'a> FileSearch<'a> {
 
     fn find(&self, line: &str) -> Option<usize> {
         let is_in_word = |character: char| character.is_alphanumeric() || character == '_';
-        line.match_indices(self.query).map(|(column, _)| column).find(|&column| {
+        line.match_indices(&self.query).map(|(column, _)| column).find(|&column| {
             let after = &line[column + self.query.len()..];
             !self.is_whole_word
                 || !(line[..column].ends_with(is_in_word) || after.starts_with(is_in_word))
@@ -103,7 +108,8 @@ impl<'a> FileSearch<'a> {
     }
 }
 
-fn excerpt(line: &str, column: usize) -> String {
+fn excerpt(line: &str, folded_column: usize) -> String {
+    let column = unfolded_offset(line, folded_column);
     let start = text::prefix(line, column.saturating_sub(EXCERPT_BYTES / 2)).len();
     let mark = if start > 0 { "[cut] " } else { "" };
     format!("{mark}{}", text::shorten(line[start..].trim(), EXCERPT_BYTES))

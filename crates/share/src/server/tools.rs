@@ -39,7 +39,7 @@ pub(super) fn definitions() -> [Value; 3] {
         define("list", "List the files in a folder, by default the root.", json!({}), &[]),
         define(
             "search",
-            "Find text in file names and lines, ignoring ASCII case. Results are in the order of paths, so limit a common word to a folder or file with `path`.",
+            "Find text in file names and lines, ignoring case and accents. Results are in the order of paths, so limit a common word to a folder or file with `path`.",
             json!({
                 "text": {"type": "string", "description": "Literal text, not a regular expression"},
                 "word": {"type": "boolean", "description": "Match whole words only"},
@@ -123,14 +123,15 @@ impl FileTools {
     }
 
     fn search(&self, path: &str, arguments: &Value, page: usize) -> ToolResult {
-        let query = arguments["text"].as_str().unwrap_or_default().to_ascii_lowercase();
+        let text = arguments["text"].as_str().unwrap_or_default();
+        let query = messaging_core::search::fold(text);
         if query.is_empty() || query.contains('\n') {
             return Err("Invalid text: expected one line that is not empty.");
         }
         let is_whole_word = arguments["word"] == true || arguments["word"] == "true";
         let files = self.files_at(path)?;
 
-        let mut search = FileSearch::new(&query, is_whole_word, page);
+        let mut search = FileSearch::new(text, is_whole_word, page);
         for file in &files {
             search.match_name(file);
         }

@@ -366,3 +366,17 @@ fn only_a_result_with_lines_counts_as_a_read() {
         assert_eq!(crate::server::has_read(&server.0), is_read, "{result}");
     }
 }
+
+#[test]
+fn a_search_finds_other_spellings_and_quotes_the_match() {
+    let owner = OwnerHome::new();
+    owner.write("shop/src/Größe", format!("\u{200b}\n{} Ошибка café\n", "Ｘ".repeat(900)));
+    owner.commit();
+    let server = TestServer::new(&owner);
+
+    assert_eq!(server.search("GROSSE").trim(), "src/Größe");
+    for query in ["ОШИБКА", "cafe", "cafe\u{301}"] {
+        let result = server.search(query);
+        assert!(result.starts_with("src/Größe:2:") && result.contains("Ошибка café"), "{result}");
+    }
+}

@@ -32,6 +32,7 @@ pub mod namesakes;
 pub mod needs;
 pub mod offer_result;
 pub mod overview;
+pub mod patch_whitespace;
 pub mod permission;
 pub mod pull_request;
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Writes a worker's changed files and the patch of one as lines.
 
-use messaging_actions::text::{char_columns, expand_tabs, safe_line, width, wrap_with_prefix};
+use messaging_actions::patch_whitespace::reveal_whitespace;
+use messaging_actions::text::{char_columns, safe_line, width, wrap_with_prefix};
+use messaging_core::search::fold;
 use messaging_worker::{ChangedFile, ChangesByFile};
 use ratatui::style::{Modifier, Style};
 use ratatui::text::{Line, Span};
@@ -62,10 +64,13 @@ pub(crate) fn render_patch(
         lines.extend(wrap_prose("No changes.", DIM));
     }
 
-    let search = search.to_lowercase();
+    let search = fold(search);
     let mut matches = Vec::new();
     let mut is_header = true;
-    let mut patch_lines = changes.patch.split_terminator('\n').skip(1);
+    // One line more than is shown tells that the patch goes on.
+    let shown_part: String = changes.patch.split_inclusive('\n').take(MOST_LINES + 2).collect();
+    let patch = reveal_whitespace(&shown_part);
+    let mut patch_lines = patch.split_terminator('\n').skip(1);
     for text in patch_lines.by_ref().take(MOST_LINES) {
         is_header = text.starts_with("diff ") || (is_header && !text.starts_with("@@"));
         let (sign, style) = match text.chars().next() {
@@ -78,9 +83,8 @@ pub(crate) fn render_patch(
         };
         let text = text.strip_prefix(sign).unwrap_or(text);
 
-        let is_match = !search.is_empty()
-            && ["+", "-"].contains(&sign)
-            && text.to_lowercase().contains(&search);
+        let is_match =
+            !search.is_empty() && ["+", "-"].contains(&sign) && fold(text).contains(&search);
         matches.extend(is_match.then_some(lines.len()));
         let style = if is_match {
             style.add_modifier(Modifier::BOLD | Modifier::UNDERLINED)
@@ -106,8 +110,8 @@ fn wrap_patch_line(
     style: Style,
     room: usize,
 ) -> Vec<Line<'static>> {
-    let text = expand_tabs(text.strip_suffix('\r').unwrap_or(text));
-    let rows = wrap_with_prefix(room.saturating_sub(2), "", "", &text).into_iter().enumerate();
+    let text = text.strip_suffix('\r').unwrap_or(text);
+    let rows = wrap_with_prefix(room.saturating_sub(2), "", "", text).into_iter().enumerate();
     let row = |(number, row)| {
         let margin = if number == 0 {
             Span::styled(format!("{sign:2}"), style)

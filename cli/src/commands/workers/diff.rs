@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::io::{self, IsTerminal as _, Write as _};
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::text::expand_tabs;
+use messaging_actions::patch_whitespace::reveal_whitespace;
 use messaging_actions::workers::current_folder;
 use messaging_core::peer_text::{neutral, one_line};
 use messaging_worker::{WorkDiff, Worktree};
@@ -102,7 +102,7 @@ impl DiffArgs {
 
         // Escaping would turn a tab into one space, and hide the indentation.
         let display_text =
-            if context.screen.tty { expand_tabs(&text).into() } else { text.clone() };
+            if context.screen.tty { reveal_whitespace(&text).into() } else { text.clone() };
         let mut escaped_text = escape_worker_text(context, name, &display_text);
         if context.screen.color {
             escaped_text = colour_patch(&context.screen, &escaped_text);

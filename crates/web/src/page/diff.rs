@@ -1,5 +1,6 @@
 //! Splits a patch into the files that the page shows.
 
+use messaging_actions::patch_whitespace::reveal_whitespace;
 use serde::Serialize;
 
 /// The changes to one file.
@@ -14,7 +15,7 @@ pub(super) struct WebFileDiff {
 
 pub(super) fn split_by_file(patch: &str) -> Vec<WebFileDiff> {
     let mut files = Vec::new();
-    for line in patch.split_terminator('\n') {
+    for line in reveal_whitespace(patch).split_terminator('\n') {
         if let Some(paths) = line.strip_prefix("diff --git ") {
             files.push(WebFileDiff { name: name(paths).to_owned(), ..WebFileDiff::default() });
             continue;
@@ -43,6 +44,12 @@ fn name(paths: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_removed_tab_differs_from_an_added_space() {
+        let files = super::split_by_file("diff --git a/x b/x\n@@ -1 +1 @@\n-\tcc\n+ cc\n");
+        assert_eq!(files[0].lines[1..], ["-→   cc", "+·cc"]);
+    }
+
     #[test]
     fn a_files_lines_cannot_pose_as_headers() {
         let lines = ["@@ -1 +1,2 @@", "--- a", "+++ b\r", "+diff --git a/c b/c"];

@@ -1,10 +1,11 @@
 //! Reads a worker's changes one file at a time.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
+
+use messaging_core::search::fold;
 
 use crate::Worktree;
 use crate::git::{GitRunner, path_from_bytes};
@@ -38,7 +39,7 @@ pub struct ChangesByFile {
 
 impl Worktree {
     /// Lists the files of [`diff`](Self::diff), with the patch of `file`, or else of the first. `search`
-    /// is a text to look for, in any letter case.
+    /// is a text to look for, in any spelling.
     ///
     /// Errors: git's message.
     pub fn changes_by_file(
@@ -49,11 +50,16 @@ impl Worktree {
     ) -> io::Result<ChangesByFile> {
         let (git, range) = self.diff_range(cwd)?;
         let git = git.with_setting("core.quotePath", "false");
-        let mut files = list(&git, &range, &[])?;
+        let mut files = list(&git, &range)?;
         if !search.is_empty() {
-            let matching = list(&git, &range, &["-i", &format!("-G{}", literal_pattern(search))])?;
-            let matching_paths: BTreeSet<_> = matching.into_iter().map(|file| file.path).collect();
-            files.iter_mut().for_each(|file| file.has_match = matching_paths.contains(&file.path));
+            let [start, now] = &range;
+            let patch = git.run_for_bytes(
+                [&COMPARE[..], &["--patch", "-U0", start, now, "--"]].concat(),
+                &[],
+            )?;
+            for (file, has_match) in files.iter_mut().zip(match_each_file(&patch, &fold(search))) {
+                file.has_match = has_match;
+            }
         }
 
         let current_index =
@@ -71,15 +77,9 @@ impl Worktree {
     }
 }
 
-fn list(
-    git: &GitRunner<'_>,
-    [start, now]: &[String; 2],
-    filter: &[&str],
-) -> io::Result<Vec<ChangedFile>> {
-    let output = git.run_for_bytes(
-        [&COMPARE[..], filter, &["--numstat", "-z", start, now, "--"]].concat(),
-        &[],
-    )?;
+fn list(git: &GitRunner<'_>, [start, now]: &[String; 2]) -> io::Result<Vec<ChangedFile>> {
+    let output =
+        git.run_for_bytes([&COMPARE[..], &["--numstat", "-z", start, now, "--"]].concat(), &[])?;
     let mut fields = output.split(|byte| *byte == 0);
 
     let next_file = || {
@@ -107,8 +107,25 @@ fn patch_of(
     git.run_with_input(options.map(OsString::from).chain(paths), &[])
 }
 
-/// Escapes a text for an extended regular expression.
-fn literal_pattern(text: &str) -> String {
-    let escape_char = |c| r"\.[()*+?{|^$".contains(c).then_some('\\').into_iter().chain([c]);
-    text.chars().flat_map(escape_char).collect()
+/// Returns, for each file of a patch, whether an added or removed line has the folded query.
+fn match_each_file(patch: &[u8], query: &str) -> Vec<bool> {
+    let mut matches = Vec::new();
+    let mut header: &[u8] = &[];
+    let mut is_in_hunk = false;
+    for line in patch.split(|byte| *byte == b'\n') {
+        match (line, matches.last_mut()) {
+            _ if line.starts_with(b"diff --git ") => {
+                // A file that became a link has the same header twice.
+                matches.extend((line != header).then_some(false));
+                header = line;
+                is_in_hunk = false;
+            }
+            ([b'@', ..], _) => is_in_hunk = true,
+            ([b'+' | b'-', text @ ..], Some(has_match)) if is_in_hunk && !*has_match => {
+                *has_match = fold(&String::from_utf8_lossy(text)).contains(query);
+            }
+            _ => {}
+        }
+    }
+    matches
 }

@@ -72,7 +72,7 @@ impl PendingPullRequest {
             .filter(|request| request.is_merged())
             .map(|request| request.head.clone());
 
-        let push_plan = worktree.plan_push(&options)?;
+        let mut push_plan = worktree.plan_push(&options)?;
         let forge = ForgeRepository::for_request(push_plan.remotes());
         let is_open = push_plan.branch().opened
             && earlier_request.as_ref().is_some_and(ForgePullRequest::is_open);

@@ -14,6 +14,7 @@ mod recent_commits;
 pub(crate) mod remote;
 mod remote_choice;
 pub(crate) mod summary;
+mod template;
 mod uncommitted_text;
 mod untracked_files;
 mod warnings;

@@ -1,18 +1,12 @@
-//! Describes a planned push for the person, and reads its repository's template for requests.
+//! Describes a planned push for the person.
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeSet;
 
 use messaging_core::peer_text::one_line;
-use messaging_core::{input, secrets};
+use messaging_core::secrets;
 
 use crate::PushPlan;
-
-/// The largest template that is used.
-const TEMPLATE_BYTES: usize = 30_000;
-/// The folders in which GitHub looks for a template, in its order.
-const GITHUB_FOLDERS: [&str; 3] = [".github/", "", "docs/"];
-const GITLAB_FOLDER: &str = ".gitlab/merge_request_templates/";
 
 /// A commit that will be pushed, without any credential. Escape its texts for a terminal.
 #[derive(Clone, Debug)]
@@ -82,35 +76,5 @@ impl PushPlan {
             .and_then(|subjects| subjects.lines().last())
             .or_else(planned_subject)?;
         Some(one_line(&secrets::redact(subject), 200))
-    }
-
-    /// Reads the default template for requests from the base branch, where the worker cannot have changed it.
-    #[must_use]
-    pub fn request_template(&self, is_gitlab: bool) -> Option<String> {
-        let git = self.commits.target.git();
-        let (folders, stem) = match is_gitlab {
-            true => (&[GITLAB_FOLDER][..], "default"),
-            false => (&GITHUB_FOLDERS[..], "pull_request_template"),
-        };
-        let template_in = |folder: &&str| {
-            let entries =
-                git.list(["ls-tree", "-z", &format!("{}:{folder}", self.base_tip)]).ok()?;
-            // The modes of regular files. A link's text is only its target.
-            let files = entries.iter().filter(|entry| entry.starts_with("100"));
-            let (head, _) =
-                files.filter_map(|entry| entry.split_once('\t')).find(|(_, name)| {
-                    let name = name.to_lowercase().replace('-', "_");
-                    name.strip_prefix(stem)
-                        .is_some_and(|ending| ["", ".md", ".txt"].contains(&ending))
-                })?;
-            git.run_for_bytes(["cat-file", "blob", head.rsplit(' ').next()?], &[]).ok()
-        };
-
-        let bytes =
-            folders.iter().find_map(template_in).filter(|bytes| bytes.len() <= TEMPLATE_BYTES)?;
-        let text = input::text(&bytes).ok()?.replace("\r\n", "\n");
-        // Like `gh`, leave out the front matter.
-        let body = text.strip_prefix("---\n").and_then(|rest| rest.split_once("\n---\n"));
-        Some(body.map_or(&*text, |(_, body)| body).trim_matches('\n').to_owned())
     }
 }

@@ -65,6 +65,11 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
                 .diff(&cwd, &[])
                 .map(|diff| [diff.bytes, diff.unshown.concat().into()].concat());
         }
+        "search" => {
+            let files = worktree.changes_by_file(&cwd, None, &flags.concat())?.files;
+            json!(Vec::from_iter(files.iter().filter(|file| file.has_match).map(|file| &file.path)))
+                .to_string()
+        }
         "state" => format!("{:?}", Worktree::merge_statuses(&[worktree])),
         "resume" => return work(worktree.lock_and_load()?, &folder, script, &[]),
         "check" => {
@@ -177,14 +182,15 @@ fn push(worktree: &Worktree, flags: &[&str]) -> io::Result<String> {
     if flags.contains(&"--resolve") {
         return worktree.start_resolving_request(&options).map(|(instruction, _)| instruction);
     }
-    let plan = worktree.plan_push(&options)?;
+    let mut plan = worktree.plan_push(&options)?;
+    let template = plan.request_template(flags.contains(&"--gitlab"));
 
     let commits = plan.shown_commits();
     let subjects: Vec<_> =
         commits.iter().filter_map(|commit| commit.message.lines().next()).collect();
     let planned = json!({
         "subjects": subjects, "risks": plan.risk_warnings(), "merged": plan.is_merged(), "conflicts": plan.conflicts,
-        "template": plan.request_template(flags.contains(&"--gitlab")),
+        "template": template,
     });
 
     let committed = plan.commit("")?;

@@ -1,0 +1,87 @@
+//! Reads a repository's template for pull requests.
+//! Spec: §11 "Workers"
+
+use messaging_core::input;
+
+use crate::PushPlan;
+
+/// The largest template that is used.
+const TEMPLATE_BYTES: usize = 30_000;
+/// The folders in which GitHub looks for a template, in its order.
+const GITHUB_FOLDERS: [&str; 3] = [".github/", "", "docs/"];
+const GITLAB_FOLDER: &str = ".gitlab/merge_request_templates/";
+/// The bytes 0x80 to 0x9F of Windows-1252, with NUL for an unassigned one. The others are Latin-1.
+const WINDOWS_1252: &str = "€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ";
+
+/// A file with a template's name.
+struct TemplateFile {
+    path: String,
+    blob: String,
+    is_link: bool,
+}
+
+impl PushPlan {
+    /// Reads the default template for requests from the base branch, where the worker cannot have changed it.
+    /// Adds a warning if the template is left out, or if its encoding is a guess.
+    pub fn request_template(&mut self, is_gitlab: bool) -> Option<String> {
+        let TemplateFile { path, blob, is_link } = self.find_template(is_gitlab)?;
+        let content = self.commits.target.git().run_for_bytes(["cat-file", "blob", &blob], &[]);
+        let mut warn =
+            |problem: &str| self.commits.warnings.push(format!("The template {path} {problem}."));
+
+        let text = match content {
+            _ if is_link => Err("it is a symbolic link"),
+            Err(_) => Err("git cannot read it"),
+            Ok(bytes) if bytes.len() > TEMPLATE_BYTES => Err("it is larger than 30 kB"),
+            Ok(bytes) => input::text(&bytes).map(String::from).or_else(|_| {
+                let text = decode_windows_1252(&bytes).ok_or("it is not UTF-8")?;
+                warn("is not UTF-8, so it was read as Windows-1252");
+                Ok(text)
+            }),
+        };
+        let text = text.map_err(|reason| warn(&format!("is left out, because {reason}"))).ok()?;
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+
+        // Like `gh`, leave out the front matter.
+        let body = text.strip_prefix("---\n").and_then(|rest| rest.split_once("\n---\n"));
+        Some(body.map_or(&*text, |(_, body)| body).trim_matches('\n').to_owned())
+    }
+
+    /// Finds the first regular file, or else the first link.
+    fn find_template(&self, is_gitlab: bool) -> Option<TemplateFile> {
+        let git = self.commits.target.git();
+        let (folders, stem) = match is_gitlab {
+            true => (&[GITLAB_FOLDER][..], "default"),
+            false => (&GITHUB_FOLDERS[..], "pull_request_template"),
+        };
+
+        let mut files = Vec::new();
+        for folder in folders {
+            let entries = git.list(["ls-tree", "-z", &format!("{}:{folder}", self.base_tip)]);
+            files.extend(entries.unwrap_or_default().iter().filter_map(|entry| {
+                let (head, name) = entry.split_once('\t')?;
+                let (mode, blob) = head.split_once(" blob ")?;
+                let plain_name = name.to_lowercase().replace('-', "_");
+                ["", ".md", ".txt"].contains(&plain_name.strip_prefix(stem)?).then(|| {
+                    TemplateFile {
+                        path: format!("{folder}{name}"),
+                        blob: blob.to_owned(),
+                        is_link: mode == "120000",
+                    }
+                })
+            }));
+        }
+        files.into_iter().min_by_key(|file| file.is_link)
+    }
+}
+
+/// Decodes western text, which has only a few other letters between ASCII. Cyrillic or Japanese has long runs of them.
+fn decode_windows_1252(bytes: &[u8]) -> Option<String> {
+    let is_western = bytes.split(u8::is_ascii).all(|run| run.len() <= 4);
+    let decode_byte = |byte: &u8| match byte {
+        0x80..=0x9f => WINDOWS_1252.chars().nth(usize::from(byte - 0x80)).unwrap_or_default(),
+        _ => char::from(*byte),
+    };
+    let text: String = bytes.iter().map(decode_byte).collect();
+    (is_western && !text.contains('\0')).then_some(text)
+}

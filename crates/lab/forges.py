@@ -120,10 +120,10 @@ class StandInForge:
         person.env |= {"PATH": f"{folder}:{person.env['PATH']}", "SSL_CERT_FILE": str(certificate)}
         person.env |= {self.host_variable: self.HOST, "GH_TELEMETRY": "false", "GLAB_SEND_TELEMETRY": "false"}
 
-    def fork(self) -> None:
+    def fork(self, name: str = FORK) -> None:
         """Renames the remotes as `gh repo fork` does: `origin` is the fork, and the program's default is `upstream`."""
         self.head_bare = self.bare.with_name("fork.git")
-        url = f"https://{self.HOST}/{FORK}.git"
+        url = f"https://{self.HOST}/{name}.git"
         git(self.person, "clone", "-q", "--bare", ".", self.head_bare)
         git(self.person, "config", f"url.{self.head_bare}.insteadOf", url)
         git(self.person, "remote", "rename", "origin", "upstream")
@@ -131,7 +131,7 @@ class StandInForge:
         git(self.person, "config", f"remote.upstream.{self.program}-resolved", "base")
 
     def head(self, request: dict[str, Any]) -> str:
-        return git(self.person, "-C", self.head_bare, "rev-parse", request["branch"].removeprefix("me:"))
+        return git(self.person, "-C", self.head_bare, "rev-parse", request["branch"].rpartition(":")[2])
 
     def sign_in(self) -> None:
         self.person.env[self.token_variable] = TOKEN
@@ -162,13 +162,22 @@ class GitHub(StandInForge):
             "url": self.link(request["number"]),
             "state": request["state"].upper(),
             "baseRefName": request["base"],
-            "headRefName": request["branch"].removeprefix("me:"),
-            "isCrossRepository": request["branch"].startswith("me:"),
+            "headRefName": request["branch"].rpartition(":")[2],
+            "isCrossRepository": ":" in request["branch"],
             "headRefOid": self.head(request),
-            "headRepositoryOwner": {"login": "me" if request["branch"].startswith("me:") else "team"},
+            "headRepositoryOwner": {"login": request["branch"].rpartition(":")[0] or "team"},
         }
 
     def answer(self, method, path, query, body):
+        if method == "GET" and path.startswith("/api/v3/repos/"):
+            return 200, {"owner": {"type": "User" if path.endswith(f"/{FORK}") else "Organization"}}
+        if path == f"/api/v3/repos/{REPOSITORY}/pulls":
+            if any(one["branch"] == body["head"] for one in self.requests):
+                return 422, {"message": "Validation Failed"}
+            request = self.open(body["head"], body["base"], body["title"], body["body"], body["draft"])
+            request["fork"] = body["head_repo"]
+            return 201, {"html_url": self.link(request["number"])}
+
         operation, values = body.get("query", ""), body.get("variables") or {}
         default = {"defaultBranchRef": {"name": "main"}}
         if "mutation PullRequestCreate" in operation:
@@ -209,7 +218,7 @@ class GitLab(StandInForge):
             "iid": request["number"],
             "web_url": self.link(request["number"]),
             "state": {"open": "opened"}.get(request["state"], request["state"]),
-            "source_branch": request["branch"].removeprefix("me:"),
+            "source_branch": request["branch"].rpartition(":")[2],
             "target_branch": request["base"],
             "sha": self.head(request),
         }
@@ -243,8 +252,16 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def log_message(self, *_):
         pass
 
+    def read_body(self) -> bytes:
+        if self.headers.get("transfer-encoding") != "chunked":
+            return self.rfile.read(int(self.headers.get("content-length", 0)))
+        body = b""
+        while chunk := self.rfile.read(int(self.rfile.readline(), 16) + 2)[:-2]:
+            body += chunk
+        return body
+
     def do_POST(self):
-        body = json.loads(self.rfile.read(int(self.headers.get("content-length", 0))) or "{}")
+        body = json.loads(self.read_body() or "{}")
         url = urllib.parse.urlsplit(self.path)
         status, answer = 401, {"message": "401 Unauthorized"}
         if any(TOKEN in self.headers.get(name, "") for name in ("Authorization", "Private-Token")):

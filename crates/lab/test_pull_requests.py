@@ -149,6 +149,24 @@ def test_a_forks_request_is_opened_upstream_with_its_template(bob, forge):
     assert "tax" not in server.git("branch") and bob.cli("pr", "w")["url"] == server.link(1)
 
 
+@pytest.mark.parametrize(("fork", "is_open"), [("acme/shop", False), ("team/copy", False), ("team/copy", True)])
+def test_a_request_from_an_organisations_fork_names_the_fork(bob, fork, is_open):
+    server = GitHub(bob)
+    server.fork(fork)
+    server.sign_in()
+    finish_work(bob, "Adds the tax.")
+    head = fork.partition("/")[0] + ":tax"
+    if is_open:
+        server.open(head, "main", "Opened in the browser")
+
+    assert bob.cli("pr", "w", "--branch", "tax", "--draft", "--yes")["url"] == server.link(1)
+
+    (request,) = server.requests
+    if not is_open:
+        assert (request["branch"], request.get("fork"), request["is_draft"]) == (head, fork, True)
+        assert "Adds the tax." in request["text"]
+
+
 @pytest.mark.parametrize("forge", [GitHub, GitLab], ids=["gh", "glab"])
 def test_only_a_host_that_the_program_is_set_up_for_gets_its_token(bob, forge):
     server = forge(bob)

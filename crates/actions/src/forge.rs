@@ -202,8 +202,12 @@ impl ForgeRepository {
         arguments.extend(["--repo", &url, &title]);
         arguments.extend(is_draft.then_some("--draft"));
 
+        let output = match head != branch && self.is_organisations_fork() {
+            true => self.create_through_api(request, &head),
+            false => self.run(&arguments, text),
+        };
         // Some versions of glab exit with 0 after a failure.
-        let create_result = self.run(&arguments, text).and_then(|said| {
+        let create_result = output.and_then(|said| {
             let link =
                 said.split_whitespace().rfind(|word| word.starts_with("http")).map(str::to_owned);
             link.ok_or_else(|| io::Error::other(format!("{} printed no link", self.program())))
@@ -215,6 +219,34 @@ impl ForgeRepository {
         create_result
             .or_else(|error| find_existing_url().ok_or(error))
             .map(|link| one_line(&link, 2_000))
+    }
+
+    /// Whether an organisation owns the fork at GitHub. Only an organisation can fork its own repository.
+    fn is_organisations_fork(&self) -> bool {
+        let owner = |path: &str| path.split('/').next().map(str::to_ascii_lowercase);
+        let endpoint = format!("repos/{}", self.head_path);
+        let arguments = ["api", "--hostname", &self.host, &endpoint, "--jq=.owner.type"];
+        owner(&self.head_path) == owner(&self.path)
+            || self.run(&arguments, "").is_ok_and(|kind| kind == "Organization")
+    }
+
+    /// Opens a request at GitHub, and returns its link. `gh pr create` names only a fork's owner, and an organisation can own several.
+    fn create_through_api(&self, request: &NewPullRequest<'_>, head: &str) -> io::Result<String> {
+        let body = serde_json::json!({
+            "head": head,
+            "head_repo": self.head_path,
+            "base": request.base,
+            "title": request.title,
+            "body": request.text,
+            "draft": request.is_draft,
+            // Only a user's fork can grant this.
+            "maintainer_can_modify": false,
+        });
+        let endpoint = format!("repos/{}/pulls", self.path);
+        self.run(
+            &["api", "--hostname", &self.host, &endpoint, "--input=-", "--jq=.html_url"],
+            &body.to_string(),
+        )
     }
 
     /// Runs the program in an empty repository, so that it reads no setting that a worker can write.

@@ -12,11 +12,12 @@ use std::time::{Duration, Instant};
 
 use messaging_core::time::Now;
 use messaging_relay_engine::{
-    ConnId, DIRECTORY_RELAY, LimitUsage, LogFieldValue, RelayEffect, RelayEngine, RelayInput,
-    RelayLogEvent, RelayLogLevel, TEAM_RELAY, WellKnownDocuments,
+    ConnId, DIRECTORY_RELAY, LimitUsage, LogFieldValue, PROBE_BYTES, RelayEffect, RelayEngine,
+    RelayInput, RelayLogEvent, RelayLogLevel, TEAM_RELAY, WellKnownDocuments,
 };
 use messaging_runtime::clock::{self, SystemClock};
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::files;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_store::{
     CommittedEffects, MAX_BATCH, RemoteDbSession, StoreError, StoreLayout, TurnLoop,
@@ -70,7 +71,10 @@ pub(crate) fn start(
     let background_jobs =
         outside.map(|outside| BackgroundJobRunner::new(outside, inbox.weak_sender()));
 
-    if store.is_exclusive() {
+    let is_disk_full = store.remote().is_none()
+        && files::free_bytes(files::folder_of(&config.db))
+            .is_some_and(|free| free < PROBE_BYTES as u64);
+    if store.is_exclusive() || is_disk_full {
         engine.mark_store_failing(clock.now());
     }
     if let Some(kind) = lock.as_ref().and_then(|lock| lock.missing) {

@@ -258,7 +258,8 @@ impl RelayEngine {
         self.retry_wake(turn, out)?;
         to_background_result(self.erase_dormant_persons(turn))?;
         if self.health.probe_is_due(turn.now.mono) {
-            store::write_probe_row(&mut turn.tx)?;
+            store::write_probe(&mut turn.tx)?;
+            self.staged.push(StagedChange::Probed);
         }
         if self.purge_at <= turn.now.mono && !self.health.is_failing() {
             self.purge(turn)?;

@@ -14,7 +14,7 @@ use crate::events::RelayLogEvent;
 pub enum NotReadyReason {
     /// The database is not open, or does not answer a read.
     StoreClosed,
-    /// The last write failed, and none has committed since.
+    /// A write failed, and no probe has committed since.
     StoreFailing,
     /// The relay is shutting down.
     Stopping,
@@ -58,6 +58,8 @@ pub(crate) struct RelayStoreHealth {
     failing: Option<StoreProbeBackoff>,
     /// A write failed in the current batch.
     failed: Option<StoreError>,
+    /// A probe was committed in the current batch.
+    has_passed_probe: bool,
 }
 
 #[derive(Debug)]
@@ -70,6 +72,11 @@ impl RelayStoreHealth {
     /// Records a failed write.
     pub(crate) fn record_failure(&mut self, error: StoreError) {
         self.failed = Some(error);
+    }
+
+    /// Records a committed probe.
+    pub(crate) fn record_probe(&mut self) {
+        self.has_passed_probe = true;
     }
 
     /// Marks the database as failing before any write was tried, and schedules an immediate probe.
@@ -96,7 +103,7 @@ impl RelayStoreHealth {
     }
 
     /// Updates the state at the end of a batch. `changed` means that a write changed a row and was
-    /// committed, which is the only proof that the database works.
+    /// committed. Only a probe ends a failure, because a small write can fit where mail does not.
     pub(crate) fn finish_batch(
         &mut self,
         changed: bool,
@@ -104,9 +111,13 @@ impl RelayStoreHealth {
         rng: &mut dyn Random,
     ) -> Option<RelayLogEvent> {
         let batch_error = self.failed.take();
-        if changed {
+        if std::mem::take(&mut self.has_passed_probe) {
             return self.failing.take().map(|_| RelayLogEvent::StoreRecovered);
         }
+        if changed && !self.is_failing() {
+            return None;
+        }
+
         let error = batch_error?;
         let retry_ms = match &self.failing {
             None => PROBE.first_ms(),
@@ -128,7 +139,7 @@ mod tests {
     use messaging_core::testing::SeededRandom;
 
     #[test]
-    fn database_probes_back_off_to_a_minute_until_a_write_succeeds() {
+    fn database_probes_back_off_to_a_minute_until_one_succeeds() {
         let mut health = RelayStoreHealth::default();
         let mut rng = SeededRandom::new(1);
         assert_eq!(health.finish_batch(false, Mono(0), &mut rng), None);
@@ -148,13 +159,14 @@ mod tests {
             now = now.plus(retry_ms);
             assert!(health.probe_is_due(now));
             assert_eq!(
-                health.finish_batch(false, now, &mut rng),
+                health.finish_batch(true, now, &mut rng),
                 None,
-                "an empty commit proves nothing"
+                "a small write proves nothing"
             );
             assert!(health.is_failing());
             bound = (bound * 2).min(60_000);
         }
+        health.record_probe();
         assert_eq!(health.finish_batch(true, now, &mut rng), Some(RelayLogEvent::StoreRecovered));
         assert!(!health.is_failing());
         assert_eq!(health.finish_batch(true, now, &mut rng), None);

@@ -68,7 +68,7 @@ pub use input::{ConnId, RelayEffect, RelayInput};
 pub use membership::DeviceMembership;
 pub use metrics::{COMMIT_BUCKETS_NS, DirectoryGauges, RelayEngineCounters, RelayEngineGauges};
 pub use prepare::{FramePreparer, PreparedFrame};
-pub use store::{DIRECTORY_RELAY, TEAM_RELAY, initial_meta_records};
+pub use store::{DIRECTORY_RELAY, PROBE_BYTES, TEAM_RELAY, initial_meta_records};
 pub use usage::LimitUsage;
 
 #[cfg(test)]

@@ -111,6 +111,7 @@ impl RelayEngine {
             | StagedChange::Erased(_)
             | StagedChange::Read(_)
             | StagedChange::Swept(_)
+            | StagedChange::Probed
             | StagedChange::Epoch
             | StagedChange::Dropped { .. }
             | StagedChange::Greeted { .. }
@@ -183,6 +184,7 @@ impl RelayEngine {
             | StagedChange::Read(_)
             | StagedChange::Swept(_)
             | StagedChange::Keys
+            | StagedChange::Probed
             | StagedChange::Epoch
             | StagedChange::Greeted { .. }
             | StagedChange::Purged(_) => {}
@@ -275,6 +277,7 @@ impl RelayEngine {
                     feed.record_sweep_batch(last.as_ref());
                 }
             }
+            StagedChange::Probed => self.health.record_probe(),
             StagedChange::Epoch => self.on_epoch_stored(now, out),
             StagedChange::Dropped { person, from, freed } => {
                 self.on_tail_dropped(person, from, freed, out);

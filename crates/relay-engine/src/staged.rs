@@ -67,6 +67,8 @@ pub(crate) enum StagedChange {
     Swept(Option<HostedPerson>),
     /// Keys of the account service were stored.
     Keys,
+    /// A failing database was probed.
+    Probed,
     /// An epoch was stored.
     Epoch,
     /// Entries that no epoch can commit before their token expires were dropped, along with the

@@ -22,6 +22,7 @@ pub(crate) mod teams;
 pub(crate) mod wakes;
 
 use messaging_core::ids::{Hash, MachineId};
+use messaging_core::limits::FRAME_BYTES;
 use messaging_store::types::{FromSql, FromSqlError};
 use messaging_store::{
     MigrationStep, Row, SchemaMigration, SchemaVersionLocation, StoreError, StoreLayout,
@@ -137,8 +138,14 @@ pub fn initial_meta_records(relay: &str) -> [(&str, &str); 2] {
     [("write_probe", "0"), ("relay_id", relay)]
 }
 
-/// Writes the probe row. Its value differs each time, so committing it always changes a row.
-pub(crate) fn write_probe_row(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
+/// The size of a probe. It exceeds any envelope, so that a disk which passes has room for mail.
+pub const PROBE_BYTES: usize = FRAME_BYTES;
+
+/// Writes and deletes [`PROBE_BYTES`], and counts the probe, so that the commit always changes a row.
+pub(crate) fn write_probe(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
+    let filler = "x".repeat(PROBE_BYTES);
+    tx.execute("INSERT INTO meta(key, value) VALUES ('probe_filler', ?1)", [filler.as_str()])?;
+    tx.execute("DELETE FROM meta WHERE key = 'probe_filler'", ())?;
     tx.execute(
         "INSERT INTO meta(key, value) VALUES ('write_probe', '1')
          ON CONFLICT(key) DO UPDATE SET value = CAST(CAST(meta.value AS BIGINT) + 1 AS TEXT)",

@@ -328,6 +328,25 @@ async fn relay_started_on_a_full_disk_serves_queued_mail_and_recovers() {
     assert!(relay.db("-shm").exists());
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn relay_without_room_for_the_largest_envelope_is_not_ready() {
+    let (folder, _) = TestRelay::with(|_| ()).await.ask_to_stop().ended().await;
+    let seed = folder.path().join("relay.db");
+    for free_kib in [12, 32, 48, 100, 600] {
+        let first = format!(
+            "cp {} relay.db && ! cat /dev/zero > filler 2>/dev/null && truncate -s -{free_kib}K filler",
+            seed.display()
+        );
+        let Some(relay) = DiskTestRelay::on_a_small_disk(&first) else {
+            return skip("this user may not mount a file system");
+        };
+        let mut events =
+            std::iter::from_fn(|| relay.lines.recv_timeout(Duration::from_secs(30)).ok());
+        assert!(events.any(|line| line["event"] == "store.failing"), "{free_kib} KiB");
+        relay.says(503, "store_failing").await;
+    }
+}
+
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_deleted_database_is_noticed_and_written_again_with_everything_in_it() {

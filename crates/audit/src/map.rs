@@ -72,6 +72,13 @@ struct ClaimedErasure {
     deadline: Ms,
 }
 
+/// A state that the directory showed in full, with its proof.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct ShownState {
+    state: FeedPersonState,
+    proof: Box<PersonCommitment>,
+}
+
 /// Every person's state at the last audited epoch. It is saved as JSON.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct AuditedMap {
@@ -81,6 +88,9 @@ pub struct AuditedMap {
     persons: PersonStates,
     removed: BTreeMap<HostedPerson, Vec<RemovedStatement>>,
     erasures: BTreeMap<HostedPerson, ClaimedErasure>,
+    /// The last full state of each person who is now a hash alone. Their next one must follow it.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    last_shown: BTreeMap<HostedPerson, ShownState>,
 }
 
 impl AuditedMap {
@@ -92,6 +102,7 @@ impl AuditedMap {
             persons: BTreeMap::new(),
             removed: BTreeMap::new(),
             erasures: BTreeMap::new(),
+            last_shown: BTreeMap::new(),
         };
         map.apply(signed, persons, now);
         map
@@ -139,17 +150,27 @@ impl AuditedMap {
         affected.keys().try_for_each(|person| self.check_person(next, person, changes.get(person)))
     }
 
+    fn last_shown_state(&self, person: &HostedPerson) -> Option<ShownState> {
+        let state = self.persons.get(person)?;
+        match self.signed.prove(person, Some(state)) {
+            Some(proof) => Some(ShownState { state: state.clone(), proof }),
+            None => self.last_shown.get(person).cloned(),
+        }
+    }
+
     fn check_person(
         &self,
         next: &SignedMap,
         person: &HostedPerson,
         state: Option<&FeedPersonState>,
     ) -> Result<(), Box<DirectoryMisbehavior>> {
-        let Some(previous) = self.persons.get(person).filter(|previous| Some(*previous) != state)
+        if self.persons.get(person) == state {
+            return Ok(());
+        }
+        let Some(ShownState { state: previous, proof: earlier }) = self.last_shown_state(person)
         else {
             return Ok(());
         };
-        let Some(earlier) = self.signed.prove(person, Some(previous)) else { return Ok(()) };
         let Some(later) = next.prove(person, state) else { return Ok(()) };
         check_successor(&earlier, &later)?;
 
@@ -191,17 +212,30 @@ impl AuditedMap {
             if state.is_tombstone() {
                 self.erasures.remove(&person);
                 self.removed.remove(&person);
+                self.last_shown.remove(&person);
             } else if matches!(state, FeedPersonState::Live { .. }) {
                 hidden.extend(self.erasures.remove(&person).map(|erasure| erasure.epoch..epoch));
                 self.record_removals(&next, &person, &state);
-            } else if self.persons.get(&person).is_some_and(FeedPersonState::is_tombstone) {
-                // An erasure is final, so a second tombstone cannot justify this hash.
-                hidden.push(epoch..next.sth.size.get());
+                self.last_shown.remove(&person);
             } else {
+                if let Some(shown) = self.last_shown_state(&person) {
+                    if shown.state.is_tombstone() {
+                        // An erasure is final, so a second tombstone cannot justify this hash.
+                        hidden.push(epoch..next.sth.size.get());
+                    }
+                    self.last_shown.insert(person.clone(), shown);
+                }
                 let erasure = ClaimedErasure { epoch, deadline: now.plus(CLOCK_SKEW_MS) };
                 self.erasures.entry(person.clone()).or_insert(erasure);
             }
             self.persons.insert(person, state);
+        }
+
+        // A snapshot can drop a person who was only ever a hash. Their erasure stays overdue.
+        for person in self.erasures.keys() {
+            if next.tree.get(&MapKey::of(person)).is_none() {
+                self.persons.remove(person);
+            }
         }
 
         self.next_epoch = next.sth.size.get();
@@ -215,10 +249,11 @@ impl AuditedMap {
         person: &HostedPerson,
         state: &FeedPersonState,
     ) {
-        let Some(previous) = self.persons.get(person) else { return };
+        let shown = self.last_shown.get(person).map(|shown| &shown.state);
+        let Some(previous) = shown.or(self.persons.get(person)) else { return };
         for statement in previous.statements() {
             if state.statements().iter().all(|current| current.device != statement.device)
-                && let Some(present) = self.signed.prove(person, Some(previous))
+                && let Some(ShownState { proof: present, .. }) = self.last_shown_state(person)
                 && let Some(absent) = next.prove(person, Some(state))
             {
                 let removal = RemovedStatement { statement: statement.clone(), present, absent };

@@ -180,6 +180,40 @@ fn rollback_that_outlasts_a_gap_is_proven_by_the_snapshot() {
 }
 
 #[test]
+fn rollback_that_outlasts_a_false_erasure_is_proven() {
+    for (hidden_epochs, is_snapshot) in [(1, false), (3, false), (1, true)] {
+        let mut fixture = FeedFixture::new();
+        for _ in 0..hidden_epochs {
+            fixture.realm.attest("bob", 2);
+            fixture.roll_back();
+            fixture.claim_erasure();
+            fixture.assert_unaudited(&[]);
+        }
+
+        fixture.realm.attest("bob", 2);
+        fixture.roll_back();
+        if is_snapshot {
+            *fixture.pages.last_mut().unwrap() = Value::Null;
+            fixture.commit(|_| ());
+        }
+        fixture.assert_proven("keys");
+    }
+}
+
+#[test]
+fn device_that_leaves_during_a_false_erasure_cannot_return_with_an_old_key() {
+    let mut fixture = FeedFixture::new();
+    fixture.roll_back();
+    fixture.claim_erasure();
+    fixture.realm.attest("bob", 2);
+    fixture.commit(|state| state.keys.clear());
+    fixture.assert_unaudited(&[1]);
+
+    fixture.roll_back();
+    fixture.assert_proven("keys");
+}
+
+#[test]
 fn hash_alone_is_accepted_only_with_a_tombstone() {
     for is_erased in [true, false] {
         let mut fixture = FeedFixture::new();
@@ -194,6 +228,8 @@ fn hash_alone_is_accepted_only_with_a_tombstone() {
         fixture.realm.clock = fixture.realm.clock.plus(EPOCH_HEARTBEAT_MS);
         fixture.commit(|_| ());
         fixture.assert_unaudited(if is_erased { &[] } else { &[1, 2] });
+        let has_keys = json!(fixture.auditor.map()).to_string().contains(device(1).as_str());
+        assert_eq!(has_keys, !is_erased);
     }
 }
 

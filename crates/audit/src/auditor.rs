@@ -98,6 +98,8 @@ pub struct AuditStepOutput {
     pub records: Vec<AuditRecord>,
     /// Evidence of misbehaviour, which ends the check.
     pub evidence: Option<MisbehaviorEvidence>,
+    /// The latest head's time, if it is too far from the auditor's. The check then ends incomplete.
+    pub implausible_time: Option<Ms>,
 }
 
 /// Counters since the auditor started.

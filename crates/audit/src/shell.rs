@@ -6,6 +6,7 @@ mod document;
 mod error;
 mod files;
 mod follow;
+mod gaps;
 mod link;
 mod output;
 mod progress;
@@ -21,6 +22,7 @@ use crate::compare::compare;
 use crate::evidence::{EvidenceStrength, MisbehaviorEvidence};
 use args::{AuditArgs, AuditCommand};
 use error::AuditError;
+use gaps::GapFolder;
 use output::AuditPrinter;
 
 /// No misbehaviour was found. For `verify`: the evidence proves a lie.
@@ -62,6 +64,13 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
                 }
                 save_and_report_evidence(comparison.evidence.as_ref(), &evidence, printer)
             }),
+        AuditCommand::Acknowledge { first, last, file } => {
+            let gaps = GapFolder::beside(&file);
+            gaps.acknowledge(first..=last).and_then(|count| {
+                printer.report_acknowledged(count, gaps.list()?.len());
+                Ok(GOOD)
+            })
+        }
         AuditCommand::Verify { evidence } => {
             files::read_evidence(&evidence).map(|evidence| match evidence.verify() {
                 Ok(weight) => {

@@ -215,8 +215,8 @@ async fn audit_errors_report_a_cause_a_remedy_and_an_exit_status() {
     realm.lock().unwrap().clock = now().plus(7_200_000);
     realm.lock().unwrap().epoch();
     let (status, said) = run(folder, &["follow", &url, "--once"]).await;
-    assert_eq!(status, 4, "{said}");
-    assert_eq!(run(folder, &["verify", "evidence.json"]).await.0, 4);
+    assert!(status == 1 && said.contains("minutes ahead of this computer's clock"), "{said}");
+    assert!(!folder.join("evidence.json").exists());
     std::fs::write(folder.join("evidence.json"), "{}").unwrap();
     assert_eq!(run(folder, &["verify", "evidence.json"]).await.0, 1);
 }

@@ -5,7 +5,7 @@ use messaging_core::directory::{EpochProof, KeyRotation, Path, TreeHead, verify_
 use messaging_core::ids::Hash;
 use messaging_core::time::Ms;
 
-use super::{AuditCheckResult, AuditResponse, AuditStepOutput, DirectoryAuditor};
+use super::{AuditCheckResult, AuditResponse, AuditStage, AuditStepOutput, DirectoryAuditor};
 use crate::evidence::{DirectoryMisbehavior, EpochInclusion, can_follow, has_plausible_timestamp};
 use crate::history::{AuditRecord, TreeHeadRelation};
 
@@ -44,12 +44,17 @@ impl DirectoryAuditor {
             }
             _ => {}
         }
-        if !has_plausible_timestamp(&sth, now) {
-            return Err(Box::new(DirectoryMisbehavior::Clock { sth }));
-        }
+
+        heard.implausible_time = (!has_plausible_timestamp(&sth, now)).then_some(sth.ts);
         if self.history.latest_head().is_none_or(|(stored_head, _)| stored_head.size < sth.size) {
             self.store_record(AuditRecord::Head { sth, last: head }, heard);
         }
+        if heard.implausible_time.is_some() {
+            // Either clock may be wrong, so this is no evidence.
+            self.stage = AuditStage::Done;
+            return Ok(());
+        }
+
         // Start from the first epoch ever read, because an interrupted check may have left gaps.
         let first_epoch = self.history.heads().next().map_or(0, TreeHead::last_epoch);
         // A saved map can be older than the audit file.

@@ -232,7 +232,7 @@ fn auditor_catches_a_rollback_of_a_persons_log() {
 }
 
 #[test]
-fn auditor_catches_backdated_epochs_and_wrong_clocks() {
+fn auditor_catches_backdated_epochs() {
     let mut realm = grown();
     let mut auditor = auditor(&realm, &[]);
     assert_eq!(look(&mut auditor, &realm).1, None);
@@ -244,14 +244,23 @@ fn auditor_catches_backdated_epochs_and_wrong_clocks() {
     // It is also caught under a correctly dated head, because every epoch is read.
     realm.epoch();
     caught(look(&mut auditor.clone(), &realm), "epochs", EvidenceStrength::Proven);
+}
 
-    let honest = grown();
-    let mut late = honest.clone();
-    late.clock = late.clock.plus(3 * EPOCH_HEARTBEAT_MS);
-    caught(look(&mut auditor, &late), "clock", EvidenceStrength::Reported);
-    let mut early = honest;
-    early.clock = START.minus(2 * EPOCH_HEARTBEAT_MS);
-    caught(look(&mut self::auditor(&early, &[]), &early), "clock", EvidenceStrength::Reported);
+#[test]
+fn wrong_clock_on_either_side_leaves_the_check_incomplete() {
+    let realm = grown();
+    let signed_at = realm.sth().ts;
+    for now in [signed_at.minus(360_000), signed_at.plus(3 * EPOCH_HEARTBEAT_MS)] {
+        let mut auditor = auditor(&realm, &[]);
+        let response = answer(&realm, &[], &auditor.next_request().unwrap());
+        let output = auditor.on_response(response, now).unwrap();
+        assert_eq!((output.evidence, output.implausible_time), (None, Some(signed_at)));
+        assert_eq!(output.records.len(), 1, "the head is kept, in case it is withdrawn");
+        assert_eq!((auditor.next_request(), auditor.counters().looks), (None, 0));
+
+        assert_eq!(look(&mut auditor, &realm).1, None);
+        assert_eq!(auditor.counters().looks, 1);
+    }
 }
 
 /// Returns the result of a modified answer to a check's first request.

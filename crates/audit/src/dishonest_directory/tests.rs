@@ -29,7 +29,10 @@ const FOOT: &str = "
   their own list, on each of their devices, within an hour.
 - The addition of an unknown person, because the map identifies persons by a hash. Without `--auditor-key`, an auditor only reports how many epochs changed
   persons that it does not follow.
-- A directory that stops answering. A client stops trusting its cached data after a day, and an auditor after 25 minutes.
+- A directory that stops answering or signing, which looks like an outage. A client stops trusting its cached data after a day. An auditor
+  reports its checks as incomplete once the latest tree head is 25 minutes old.
+
+The auditor's manual lists [what else an auditor cannot notice](../operators/audit.md#what-the-auditor-cannot-notice).
 ";
 
 #[test]

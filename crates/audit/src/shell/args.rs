@@ -39,6 +39,16 @@ pub(super) enum AuditCommand {
         #[arg(long, value_name = "FILE", default_value = "evidence.json")]
         evidence: PathBuf,
     },
+    /// Acknowledge unaudited epochs that you have looked into, which ends their alert
+    Acknowledge {
+        /// First epoch, as `follow` reported it
+        first: u64,
+        /// Last epoch
+        last: u64,
+        /// Use the gaps of this audit file
+        #[arg(long, value_name = "FILE", default_value = "audit.jsonl")]
+        file: PathBuf,
+    },
     /// Verify an evidence file offline
     Verify {
         /// Evidence file

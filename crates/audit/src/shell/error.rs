@@ -1,9 +1,11 @@
 //! The program's errors and the next step for each. None of them is evidence against a directory.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::{fmt, io};
 
 use messaging_core::code::{Code, Failure};
+use messaging_core::time::Ms;
 
 use crate::history::AuditFileError;
 
@@ -22,8 +24,14 @@ pub(super) enum AuditError {
     OtherKey,
     /// The relay cannot be reached.
     Unreachable(&'static str),
-    /// The relay serves no directory, or sent an answer that the auditor cannot parse.
+    /// The relay serves no directory.
     NoDirectory,
+    /// The relay sent an answer that the auditor cannot parse.
+    MalformedAnswer,
+    /// The latest tree head's time is too far from this computer's.
+    ImplausibleTime { signed_at: Ms, now: Ms },
+    /// A folder of gaps has none within these epochs.
+    NoGap(PathBuf, RangeInclusive<u64>),
     /// A saved map is damaged, or belongs to another directory.
     InvalidMap(PathBuf),
     /// A file is not an auditor's key.
@@ -37,13 +45,20 @@ pub(super) enum AuditError {
 impl AuditError {
     /// Whether another try later may help.
     pub(super) fn is_transient(&self) -> bool {
-        matches!(self, Self::Unreachable(_) | Self::Refused(_) | Self::NoFeed)
+        matches!(
+            self,
+            Self::Unreachable(_)
+                | Self::Refused(_)
+                | Self::NoFeed
+                | Self::MalformedAnswer
+                | Self::ImplausibleTime { .. }
+        )
     }
 
     /// Returns the closest error code of §13.
     pub(super) fn code(&self) -> Code {
         match self {
-            Self::File(_, io::ErrorKind::NotFound) => Code::NotFound,
+            Self::File(_, io::ErrorKind::NotFound) | Self::NoGap(..) => Code::NotFound,
             Self::File(..) => Code::Internal,
             Self::Torn(_, torn) => torn.failure.code,
             Self::NoEvidence(_, failure) => failure.code,
@@ -52,7 +67,9 @@ impl AuditError {
             }
             Self::NoFeed => Code::Forbidden,
             Self::Unreachable(_) => Code::RelayUnavailable,
-            Self::NoDirectory => Code::DirectoryUnavailable,
+            Self::NoDirectory | Self::MalformedAnswer | Self::ImplausibleTime { .. } => {
+                Code::DirectoryUnavailable
+            }
             Self::Refused(code) => *code,
         }
     }
@@ -78,6 +95,11 @@ impl AuditError {
             Self::NoFeed => {
                 "ask the operator to add this auditor's key to --auditors (relay 0.4.0 or later)"
             }
+            Self::MalformedAnswer => "if this lasts, upgrade the auditor and tell the operator",
+            Self::ImplausibleTime { .. } => {
+                "check this computer's clock; if it is right, ask the operator to check the relay's"
+            }
+            Self::NoGap(..) => "give the epochs that `follow` reported, and the same --file",
             Self::Refused(_) => "wait a minute and try again",
         }
     }
@@ -105,6 +127,19 @@ impl fmt::Display for AuditError {
             }
             Self::InvalidKey(path) => write!(f, "{}: not an auditor's key file", path.display()),
             Self::NoFeed => f.write_str("the relay does not serve its changes to this auditor"),
+            Self::MalformedAnswer => f.write_str("the relay sent a malformed answer"),
+            Self::ImplausibleTime { signed_at, now } => {
+                let minutes = signed_at.0.abs_diff(now.0) / 60_000;
+                let side = if signed_at > now { "ahead of" } else { "behind" };
+                write!(f, "the latest tree head is {minutes} minutes {side} this computer's clock")
+            }
+            Self::NoGap(path, epochs) => write!(
+                f,
+                "{}: no gap lies within epochs {} to {}",
+                path.display(),
+                epochs.start(),
+                epochs.end()
+            ),
             Self::Refused(code) => write!(f, "the relay refused: {code}"),
         }
     }

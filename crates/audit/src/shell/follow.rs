@@ -12,7 +12,7 @@ use super::files::{self, AuditFileWriter};
 use super::link::AuditRelayClient;
 use super::output::AuditPrinter;
 use super::progress::AuditProgress;
-use super::{FAILED, GOOD, document, save_and_report_evidence};
+use super::{DOUBTED, FAILED, GOOD, LIED, document, save_and_report_evidence};
 use crate::AuditRequest;
 use crate::auditor::DirectoryAuditor;
 use crate::evidence::MisbehaviorEvidence;
@@ -22,21 +22,33 @@ use crate::history::AuditHistory;
 pub(super) fn run(follow: &AuditFollowArgs, printer: AuditPrinter) -> Result<u8, AuditError> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|_| AuditError::Unreachable("cannot start a thread"))?;
-    runtime.block_on(async {
+    let mut progress = AuditProgress::new(follow);
+    let status = runtime.block_on(async {
         let mut stop = StopSignal::listen()
             .map_err(|_| AuditError::Unreachable("cannot install signal handlers"))?;
         tokio::select! {
-            done = run_checks(follow, printer) => done,
+            done = run_checks(follow, &mut progress, printer) => done,
             () = stop.requested() => Ok(GOOD),
         }
-    })
+    });
+
+    if (!follow.once || matches!(status, Ok(LIED | DOUBTED)))
+        && let Err(error) = progress.record_stop()
+    {
+        // This error must not replace the exit status of evidence.
+        printer.report_error(&error);
+    }
+    status
 }
 
-async fn run_checks(follow: &AuditFollowArgs, printer: AuditPrinter) -> Result<u8, AuditError> {
+async fn run_checks(
+    follow: &AuditFollowArgs,
+    progress: &mut AuditProgress,
+    printer: AuditPrinter,
+) -> Result<u8, AuditError> {
     let (history, mut lines) = open(follow, printer).await?;
     let mut auditor = DirectoryAuditor::new(history, follow.persons.clone());
     let mut link = AuditRelayClient::new(&follow.url, follow.classical_tls);
-    let mut progress = AuditProgress::new(follow);
     progress.write_metrics()?;
 
     if let Some(path) = &follow.auditor_key {
@@ -47,13 +59,14 @@ async fn run_checks(follow: &AuditFollowArgs, printer: AuditPrinter) -> Result<u
     }
 
     loop {
-        let outcome = run_check(&mut auditor, &mut link, &mut lines).await;
-        if !matches!(outcome, Ok(Some(_))) {
-            progress.record_check(&auditor, outcome.is_ok(), printer)?;
+        let outcome = run_check(&mut auditor, &mut link, &mut lines, progress, printer).await;
+        // After a failed write, saving the map could skip a gap that is not stored.
+        if outcome.as_ref().map_or_else(AuditError::is_transient, Option::is_none) {
+            progress.record_check(&auditor, outcome.is_ok())?;
         }
 
         match outcome {
-            Ok(None) => printer.report_check(&auditor),
+            Ok(None) => printer.report_check(&auditor, &progress.gaps.list()?),
             Ok(found) => {
                 return save_and_report_evidence(found.as_ref(), &follow.evidence, printer);
             }
@@ -62,7 +75,7 @@ async fn run_checks(follow: &AuditFollowArgs, printer: AuditPrinter) -> Result<u
             Err(error) => return Err(error),
         }
         if follow.once {
-            return Ok(if auditor.unaudited_epochs().is_empty() { GOOD } else { FAILED });
+            return Ok(if progress.gaps.list()?.is_empty() { GOOD } else { FAILED });
         }
         tokio::time::sleep(Duration::from_secs(follow.every)).await;
     }
@@ -96,11 +109,13 @@ async fn open(
     Ok((history, lines))
 }
 
-/// Runs one check. Each answer's records are written before the next request.
+/// Runs one check. Each answer's records and gaps are written before the next request.
 async fn run_check(
     auditor: &mut DirectoryAuditor,
     link: &mut AuditRelayClient,
     lines: &mut AuditFileWriter,
+    progress: &mut AuditProgress,
+    printer: AuditPrinter,
 ) -> Result<Option<MisbehaviorEvidence>, AuditError> {
     auditor.start_check();
     while let Some(ask) = auditor.next_request() {
@@ -114,6 +129,11 @@ async fn run_check(
         lines.append_records(&audit_outcome.records)?;
         if audit_outcome.evidence.is_some() {
             return Ok(audit_outcome.evidence);
+        }
+
+        progress.record_gaps(auditor, printer)?;
+        if let Some(signed_at) = audit_outcome.implausible_time {
+            return Err(AuditError::ImplausibleTime { signed_at, now: clock::wall() });
         }
     }
     Ok(None)

@@ -140,7 +140,7 @@ async fn next_reply_frame(
         match frames::parse_reply(text.as_bytes(), req) {
             Ok(AuditReplyFrame::Other) => {}
             Ok(reply) => return Ok(reply),
-            Err(_) => return Err(AuditError::NoDirectory),
+            Err(_) => return Err(AuditError::MalformedAnswer),
         }
     }
     Ok(AuditReplyFrame::Other)

@@ -1,7 +1,7 @@
 //! The program's output, as text for people or JSON for scripts.
 
 use std::io::{self, Write as _};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 
 use messaging_core::code::Failure;
@@ -53,18 +53,32 @@ impl AuditPrinter {
         let last = epochs.end.saturating_sub(1);
         let message = format!(
             "Epochs {first} to {last} are unaudited: the directory did not show all their changes, so they \
-             could hide a rollback.\nNext: ask the operator why."
+             could hide a rollback.\nNext: ask the operator why, then run: messaging-audit acknowledge {first} {last}"
         );
         self.print(&message, &json!({"event": "unaudited", "first": first, "last": last}));
     }
 
+    /// Reports how many gaps were acknowledged, and how many are left.
+    pub(super) fn report_acknowledged(self, count: usize, left: usize) {
+        let message = format!("Acknowledged {}; {left} left.", pluralize(count, "gap"));
+        self.print(
+            &message,
+            &json!({"event": "acknowledged", "gaps": count, "unacknowledged": left}),
+        );
+    }
+
     /// Reports a completed check.
-    pub(super) fn report_check(self, auditor: &DirectoryAuditor) {
+    pub(super) fn report_check(
+        self,
+        auditor: &DirectoryAuditor,
+        unacknowledged: &[RangeInclusive<u64>],
+    ) {
         let history = auditor.history();
         let counters = auditor.counters();
         let latest_size = history.latest_head().map_or(0, |(sth, _)| sth.size.get());
         let mut message = format!(
-            "No problems up to epoch {}. Recorded so far: {}, {}.",
+            "{} up to epoch {}. Recorded so far: {}, {}.",
+            if unacknowledged.is_empty() { "No problems" } else { "Checked" },
             latest_size.saturating_sub(1),
             pluralize(history.heads().len(), "tree head"),
             pluralize(history.epoch_count(), "epoch"),
@@ -85,18 +99,26 @@ impl AuditPrinter {
         let mut event_json = json!({
             "event": "looked", "size": latest_size, "heads": history.heads().len(), "epochs": history.epoch_count(),
             "derived": counters.derived, "others": counters.others, "missed": counters.missed,
+            "unacknowledged": unacknowledged.len(),
         });
 
         if let Some(map) = auditor.map() {
             let gaps = auditor.unaudited_epochs().len();
             message.push_str(&format!(
-                " Audited {} up to epoch {}, with {}.",
+                " Audited {} up to epoch {}.",
                 pluralize(map.person_count(), "person"),
                 map.audited_epoch(),
-                pluralize(gaps, "gap")
             ));
             event_json["map"] =
                 json!({"persons": map.person_count(), "epoch": map.audited_epoch(), "gaps": gaps});
+        }
+        if let Some(oldest) = unacknowledged.first() {
+            message.push_str(&format!(
+                " Not acknowledged: {}, starting with epochs {} to {}.",
+                pluralize(unacknowledged.len(), "gap"),
+                oldest.start(),
+                oldest.end()
+            ));
         }
         self.print(&message, &event_json);
     }

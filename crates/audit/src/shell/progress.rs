@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::args::AuditFollowArgs;
 use super::error::AuditError;
 use super::files::file_error_mapper;
+use super::gaps::GapFolder;
 use super::output::AuditPrinter;
 use crate::{AuditedMap, DirectoryAuditor, TreeHeadSigners};
 
@@ -23,18 +24,20 @@ pub(super) struct AuditProgress {
     saved_at: Option<Instant>,
     completed_at: Ms,
     reported_gaps: usize,
+    pub(super) gaps: GapFolder,
+    is_stopped: bool,
 }
 
 impl AuditProgress {
     pub(super) fn new(follow: &AuditFollowArgs) -> Self {
-        let mut map_file = follow.file.clone().into_os_string();
-        map_file.push(".map");
         Self {
-            map_file: map_file.into(),
+            map_file: follow.file.with_added_extension("map"),
             metrics_file: follow.metrics_file.clone(),
             saved_at: None,
             completed_at: Ms(0),
             reported_gaps: 0,
+            gaps: GapFolder::beside(&follow.file),
+            is_stopped: false,
         }
     }
 
@@ -51,20 +54,38 @@ impl AuditProgress {
         AuditedMap::read(&text, signers).map(Some).map_err(|_| AuditError::InvalidMap(path.clone()))
     }
 
-    /// Records a check that found no evidence. Gaps are reported before the map is saved, so that
-    /// a crash cannot hide one.
+    /// Stores and reports new gaps. Call it before the map is saved, so that a crash cannot hide one.
+    pub(super) fn record_gaps(
+        &mut self,
+        auditor: &DirectoryAuditor,
+        printer: AuditPrinter,
+    ) -> Result<(), AuditError> {
+        let found = auditor.unaudited_epochs();
+        if found.len() == self.reported_gaps {
+            return Ok(());
+        }
+
+        for epochs in found.iter().skip(self.reported_gaps) {
+            self.gaps.add(epochs)?;
+            printer.report_unaudited(epochs);
+        }
+        self.reported_gaps = found.len();
+        self.saved_at = None;
+        self.write_metrics()
+    }
+
+    /// Records that no further check will follow.
+    pub(super) fn record_stop(&mut self) -> Result<(), AuditError> {
+        self.is_stopped = true;
+        self.write_metrics()
+    }
+
+    /// Records a check that found no evidence.
     pub(super) fn record_check(
         &mut self,
         auditor: &DirectoryAuditor,
         is_complete: bool,
-        printer: AuditPrinter,
     ) -> Result<(), AuditError> {
-        for epochs in auditor.unaudited_epochs().iter().skip(self.reported_gaps) {
-            printer.report_unaudited(epochs);
-            self.saved_at = None;
-        }
-        self.reported_gaps = auditor.unaudited_epochs().len();
-
         if is_complete {
             self.completed_at = clock::wall();
         }
@@ -85,9 +106,12 @@ impl AuditProgress {
     pub(super) fn write_metrics(&self) -> Result<(), AuditError> {
         let Some(path) = &self.metrics_file else { return Ok(()) };
         let text = format!(
-            "audit_completed_timestamp_seconds {}\naudit_gaps_total {}\n",
+            "audit_completed_timestamp_seconds {}\naudit_gaps_total {}\n\
+             audit_unacknowledged_gaps {}\naudit_stopped {}\n",
             self.completed_at.0 / 1_000,
-            self.reported_gaps
+            self.reported_gaps,
+            self.gaps.list()?.len(),
+            u8::from(self.is_stopped),
         );
 
         let partial_path = path.with_extension("part");

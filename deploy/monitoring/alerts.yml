@@ -1,5 +1,6 @@
 # Alerts for a relay that runs with --metrics, scraped as the job `messaging-relay`. docs/operators/runbook.md says of each what it means
 # and what to do. `promtool check rules` reads this file, `promtool test rules alerts_test.yml` tries it.
+# Every alert that pages also needs a scenario with real programs, in crates/lab/test_alerts.py.
 #
 # page: somebody should get up. ticket: somebody should look this week.
 groups:
@@ -37,8 +38,13 @@ groups:
           summary: The relay at {{ $labels.instance }} keeps losing its lease on PostgreSQL
           runbook: docs/operators/runbook.md#relayleaseflaps
 
+      # With one damaged table, mail fails again and again while the relay's test write succeeds.
       - alert: RelayStoreFailing
-        expr: relay_store_failing == 1
+        expr: >-
+          relay_store_failing == 1
+          or increase(relay_store_errors_total[2m]) > 0
+          and increase(relay_store_errors_total[2m] offset 2m) > 0
+          and increase(relay_store_errors_total[2m] offset 4m) > 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -69,8 +75,14 @@ groups:
           summary: The table of ids of the relay at {{ $labels.instance }} is full
           runbook: docs/operators/runbook.md#relayfull
 
+      # The counter also grows when one absent device's queue is full, which only raises RelayLimitNear. An envelope has under 1 MiB.
       - alert: RelayQueueFull
-        expr: increase(relay_queue_full_total[10m]) > 0
+        expr: >-
+          increase(relay_queue_full_total[10m]) > 0
+          and ignoring (limit) (
+            relay_limit_used{limit="queue-rows"} / relay_limit >= 0.99
+            or relay_limit - relay_limit_used{limit="queue-bytes"} < 1024 * 1024
+          )
         for: 5m
         labels: {severity: page}
         annotations:
@@ -108,10 +120,15 @@ groups:
           summary: The relay at {{ $labels.instance }} turns connections away, {{ $labels.reason }}
           runbook: docs/operators/runbook.md#relayturnsaway
 
+      # An auditor connects without signing in, so its requests are subtracted.
       - alert: RelayNobodyStays
         expr: >-
           sum by (instance) (relay_connections{state="auth"}) == 0
-          and sum by (instance) (increase(relay_frames_out_total{t="challenge"}[15m])) > 5
+          and (sum by (instance) (
+            increase(relay_frames_out_total{t="challenge"}[15m])
+            or -increase(relay_frames_in_total{t=~"dir.sth|dir.heads|dir.changes"}[15m])
+          ) > 5 or sum by (instance) (increase(relay_auth_failures_total[15m])) > 5)
+          unless sum by (instance) (increase(relay_frames_out_total{t="welcome"}[5m])) > 0
         for: 10m
         labels: {severity: page}
         annotations:
@@ -204,24 +221,33 @@ groups:
   # From the node exporter on the auditor's host: see docs/operators/audit.md.
   - name: messaging-audit
     rules:
+      # systemd removes the metrics file with the unit. Under another job name, the missing series is only noticed for a day.
       - alert: AuditorStopped
-        expr: max by (instance) (node_systemd_unit_state{name="messaging-audit.service", state=~"failed|activating"}) == 1
+        expr: >-
+          group by (instance) (
+            audit_stopped == 1
+            or node_systemd_unit_state{name="messaging-audit.service", state=~"failed|activating"} == 1
+            or (up{job="messaging-audit"} or last_over_time(audit_completed_timestamp_seconds[1d]))
+            unless on (instance) audit_completed_timestamp_seconds
+          )
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: The auditor at {{ $labels.instance }} found misbehavior, or cannot run
+          summary: The auditor at {{ $labels.instance }} found misbehavior, or is not running
           runbook: docs/operators/runbook.md#auditorstopped
 
+      # The range bridges restarts, which would otherwise reset the 20 minutes.
       - alert: AuditorBehind
-        expr: time() - audit_completed_timestamp_seconds > 600
+        expr: time() - max_over_time(audit_completed_timestamp_seconds[5m]) > 600
         for: 20m
         labels: {severity: page}
         annotations:
           summary: The auditor at {{ $labels.instance }} cannot complete a check
           runbook: docs/operators/runbook.md#auditorbehind
 
+      # An older auditor has only the counter.
       - alert: AuditorSkippedEpochs
-        expr: audit_gaps_total > 0
+        expr: (audit_unacknowledged_gaps or audit_gaps_total) > 0
         for: 1m
         labels: {severity: page}
         annotations:

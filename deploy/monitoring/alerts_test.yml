@@ -75,6 +75,10 @@ tests:
               runbook: docs/operators/runbook.md#relayrestarts
   - interval: 1m
     input_series:
+      - series: 'relay_limit{instance="r", limit="queue-rows"}'
+        values: 100x20
+      - series: 'relay_limit_used{instance="r", limit="queue-rows"}'
+        values: 100x20
       - series: 'relay_queue_full_total{instance="r"}'
         values: 0+3x20
     alert_rule_test:
@@ -394,7 +398,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: page}
             exp_annotations:
-              summary: The auditor at a found misbehavior, or cannot run
+              summary: The auditor at a found misbehavior, or is not running
               runbook: docs/operators/runbook.md#auditorstopped
       - {alertname: AuditorBehind, eval_time: 30m, exp_alerts: []}
       - alertname: AuditorBehind

@@ -9,3 +9,7 @@ scrape_configs:
   # - job_name: messaging-issuer
   #   static_configs:
   #     - targets: ["127.0.0.1:9465"]
+  # With an auditor, add the node exporter on its host:
+  # - job_name: messaging-audit
+  #   static_configs:
+  #     - targets: ["auditor.example:9100"]

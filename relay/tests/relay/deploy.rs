@@ -103,6 +103,11 @@ fn deploy_files_use_only_existing_metrics_and_label_values() {
                 let known = told.iter().any(|one| {
                     one["name"] == word && one["labels"][label].as_str().is_some_and(|v| v == value)
                 });
+                // Only a directory has these frames.
+                let is_request = |name| {
+                    name == "dir.changes" || messaging_wire::directory::REQUESTS.contains(&name)
+                };
+                let known = known || value.split('|').all(is_request);
                 // The scraper adds these two labels.
                 assert!(
                     known || ["instance", "job"].contains(&label),

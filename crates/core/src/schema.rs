@@ -18,7 +18,7 @@ use crate::conv::Conv;
 use crate::delegation::{Chain, DelegationGrant, DelegationSummary, Provenance};
 use crate::directory::{
     DeviceKind, EpochLeaf, EpochProof, EpochWitness, KeyRotation, KeysStatement, LinkRequest,
-    MapProof, MapValue, TreeHead, UnbindReason,
+    LogHead, MapProof, MapValue, TreeHead, UnbindReason, XWingCompanion,
 };
 use crate::envelope::Shape;
 use crate::ids::{Hash, HostedPerson, Label, MachineId, Sig};
@@ -37,6 +37,7 @@ pub fn schemas() -> BTreeMap<&'static str, Value> {
     BTreeMap::from([
         ("admit-card", of::<AdmitCard>()),
         ("artifact", of::<Artifact>()),
+        ("change-feed-page", of::<ChangeFeedPage>()),
         ("consent-grant", of::<ConsentGrant>()),
         ("contact-card", of::<ContactCard>()),
         ("conv", of::<Conv>()),
@@ -72,6 +73,7 @@ pub fn schemas() -> BTreeMap<&'static str, Value> {
         ("task-status", of::<TaskStatus>()),
         ("team-card", of::<Pinned<TeamCard>>()),
         ("tree-head", of::<TreeHead>()),
+        ("xwing-companion", of::<XWingCompanion>()),
     ])
 }
 
@@ -179,6 +181,36 @@ impl JsonSchema for DeviceLogEntry {
             },
             "required": ["v", "realm", "person", "seq", "prev", "ts", "op", "device", "authority", "by", "sig"],
             "additionalProperties": false
+        })
+    }
+}
+
+/// The schema of the members of `dir.changesAre`, in which a person has either a state or, once erased, a hash.
+struct ChangeFeedPage;
+
+impl JsonSchema for ChangeFeedPage {
+    fn schema_name() -> alloc::borrow::Cow<'static, str> {
+        "ChangeFeedPage".into()
+    }
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let keys = json!({ "type": "array", "items": generator.subschema_for::<KeysStatement>() });
+        json_schema!({
+            "type": "object",
+            "properties": {
+                "sth": generator.subschema_for::<TreeHead>(),
+                "head": generator.subschema_for::<EpochProof>(),
+                "persons": { "type": "array", "items": {
+                    "type": "object",
+                    "properties": { "person": generator.subschema_for::<HostedPerson>() },
+                    "required": ["person"],
+                    "anyOf": [
+                        { "properties": { "log": generator.subschema_for::<LogHead>(), "keys": keys }, "required": ["log", "keys"] },
+                        { "properties": { "hash": generator.subschema_for::<Hash>() }, "required": ["hash"] }
+                    ]
+                } },
+                "more": { "type": "boolean" }
+            },
+            "required": ["sth", "head", "persons", "more"]
         })
     }
 }

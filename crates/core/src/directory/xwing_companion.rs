@@ -41,9 +41,12 @@ impl KeysSeq {
 
 /// The ML-KEM half of a device's X-Wing key, signed by the device. Its statement's `enc` is the other half.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct XWingCompanion {
+    /// The hash of the keys statement.
     keys: Hash,
+    /// The ML-KEM-768 key: 1,184 bytes in base64url.
     mlkem: String,
     sig: Sig,
 }

@@ -169,6 +169,6 @@ if __name__ == "__main__":
     for program, package in FORGE_PACKAGES.items():
         conda(program, package)
     if sys.argv[1:] == ["install-long"]:
-        for name in ("glewlwyd", "pgbouncer"):
+        for name in ("glewlwyd", "pgbouncer", "prometheus", "prometheus-node-exporter", "libfaketime"):
             debian(name)
         conda("pwsh", "powershell")

@@ -7,6 +7,7 @@
 mod alarms;
 mod devices;
 mod loops;
+mod mentions;
 mod notify;
 mod undecrypted;
 

@@ -11,6 +11,7 @@ use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{NoticeCategory, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
+use super::mentions::mentions;
 use crate::access::permissions::decide_consent;
 use crate::engine::DaemonEngine;
 use crate::realm::RealmState;
@@ -162,26 +163,4 @@ pub(crate) fn mentions_person(
     let handle = engine.realm.profile(&own).handle;
     mentions(text, own.as_str())
         || handle.is_some_and(|handle| mentions(text, handle.as_untrusted()))
-}
-
-/// Whether `text` has `@name` as a whole word, in any case. `@name/agent` names an agent, and `x@name` a device or a mail host.
-fn mentions(text: &str, name: &str) -> bool {
-    text.split(|c: char| !c.is_alphanumeric() && !"@-_./".contains(c))
-        .filter_map(|word| word.trim_matches(['.', '_']).strip_prefix('@'))
-        .any(|word| word.eq_ignore_ascii_case(name))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::mentions;
-
-    #[test]
-    fn a_mention_is_the_whole_name_after_an_at_sign() {
-        for text in ["@bob", "hi @Bob, look", "ask @bob.", "(@bob)", "x\n@bob's turn", "_@bob_"] {
-            assert!(mentions(text, "bob"), "{text}");
-        }
-        for text in ["bob", "@bobby", "@bob-2", "@bob/api", "al@bob", "a@bob.org", "@ bob", "@"] {
-            assert!(!mentions(text, "bob"), "{text}");
-        }
-    }
 }

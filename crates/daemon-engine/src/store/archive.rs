@@ -1,6 +1,8 @@
 //! Queries all of the person's stored messages in time order, across `inbox`, `sent` and `lines`.
 //! Spec: §8.8
 
+use std::ops::RangeInclusive;
+
 use messaging_core::ids::{Label, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, params};
@@ -23,6 +25,17 @@ pub(crate) enum ArchiveTable {
     /// Chat messages from linked devices.
     #[serde(rename = "c")]
     Copies,
+}
+
+impl ArchiveTable {
+    const fn name_and_time_column(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Inbox => ("inbox", "arrived_at"),
+            Self::Sent => ("sent", "ts"),
+            Self::Lines => ("lines", "filed_at"),
+            Self::Copies => ("copied_lines", "filed_at"),
+        }
+    }
 }
 
 /// A message's position in time order.
@@ -63,10 +76,41 @@ pub(crate) fn list_cursors(
     from: Option<&ArchiveCursor>,
     limit: usize,
 ) -> Result<Vec<ArchiveCursor>, StoreError> {
+    let cursor_time = from.map(|place| place.at.as_i64());
+    let since = filter.since.as_i64();
+    let remaining = match newest_first {
+        true => since..=cursor_time.unwrap_or(i64::MAX),
+        false => since.max(cursor_time.unwrap_or(since))..=i64::MAX,
+    };
+
+    // The period grows until the page is full. Otherwise every page would scan the rest of a table that has few matches.
+    let mut row_count = limit;
     let mut cursors = Vec::new();
-    for table in tables {
-        cursors.extend(cursors_in_table(view, *table, filter, newest_first, from, limit)?);
+    loop {
+        let mut period = remaining.clone();
+        if filter.ids.is_none() {
+            for table in tables {
+                period = shorten_period(view, *table, period, newest_first, row_count)?;
+            }
+        }
+        for table in tables {
+            cursors.extend(cursors_in_table(
+                view,
+                *table,
+                filter,
+                &period,
+                newest_first,
+                from,
+                limit,
+            )?);
+        }
+        if cursors.len() >= limit || period == remaining {
+            break;
+        }
+        cursors.clear();
+        row_count = row_count.saturating_mul(4);
     }
+
     cursors.sort();
     if newest_first {
         cursors.reverse();
@@ -75,23 +119,39 @@ pub(crate) fn list_cursors(
     Ok(cursors)
 }
 
+/// Cuts a period off after the first `row_count` rows that a table has in it.
+fn shorten_period(
+    view: &StoreReader<'_>,
+    table: ArchiveTable,
+    period: RangeInclusive<i64>,
+    newest_first: bool,
+    row_count: usize,
+) -> Result<RangeInclusive<i64>, StoreError> {
+    let (name, at) = table.name_and_time_column();
+    let (start, end) = period.into_inner();
+    let order = if newest_first { "DESC" } else { "ASC" };
+    let cut = view.row(
+        &format!("SELECT {at} FROM {name} WHERE {at} BETWEEN ?1 AND ?2 ORDER BY {at} {order} LIMIT 1 OFFSET ?3"),
+        params![start, end, i64::try_from(row_count).unwrap_or(i64::MAX)],
+        |row| row.get(0),
+    )?;
+    Ok(if newest_first { cut.unwrap_or(start)..=end } else { start..=cut.unwrap_or(end) })
+}
+
 fn cursors_in_table(
     view: &StoreReader<'_>,
     table: ArchiveTable,
     filter: &ArchiveFilter<'_>,
+    period: &RangeInclusive<i64>,
     newest_first: bool,
     from: Option<&ArchiveCursor>,
     limit: usize,
 ) -> Result<Vec<ArchiveCursor>, StoreError> {
-    let (name, at, person, agent, label, more) = match table {
-        ArchiveTable::Inbox => {
-            ("inbox", "arrived_at", "from_person", "from_agent", "from_label", "?8 IS NULL")
-        }
-        ArchiveTable::Sent => ("sent", "ts", "to_person", "to_agent", "to_label", SENT_BY_AGENTS),
-        ArchiveTable::Lines => ("lines", "filed_at", DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM),
-        ArchiveTable::Copies => {
-            ("copied_lines", "filed_at", DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM)
-        }
+    let (name, at) = table.name_and_time_column();
+    let (person, agent, label, more) = match table {
+        ArchiveTable::Inbox => ("from_person", "from_agent", "from_label", "?8 IS NULL"),
+        ArchiveTable::Sent => ("to_person", "to_agent", "to_label", SENT_BY_AGENTS),
+        ArchiveTable::Lines | ArchiveTable::Copies => (DM_PERSON, THEIR_AGENT, "label", OF_A_ROOM),
     };
 
     let (order, beyond) = if newest_first { ("DESC", "<") } else { ("ASC", ">") };
@@ -113,12 +173,12 @@ fn cursors_in_table(
 
     view.rows(
         &format!(
-            "SELECT {at}, id FROM {from_clause} {at} >= ?1 AND {more} AND {cursor_condition}
+            "SELECT {at}, id FROM {from_clause} {at} BETWEEN ?1 AND ?10 AND {more} AND {cursor_condition}
                AND (?2 IS NULL OR {person} = ?2) AND (?3 IS NULL OR {agent} = ?3) AND (?4 IS NULL OR {label} = ?4)
              ORDER BY {at} {order}, id {order} LIMIT ?7"
         ),
         params![
-            filter.since.as_i64(),
+            period.start(),
             filter.person.map(PersonId::as_str),
             filter.agent.map(SessionName::as_str),
             filter.label.map(Label::as_str),
@@ -126,7 +186,8 @@ fn cursors_in_table(
             from.map(|place| place.id.as_str()),
             i64::try_from(limit).unwrap_or(i64::MAX),
             filter.channel.as_ref().map(Ulid::as_str),
-filter.ids
+            filter.ids,
+            period.end()
         ],
         |row| {
             let mut columns = ColumnReader::of(row);

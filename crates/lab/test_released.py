@@ -443,3 +443,23 @@ def test_a_released_daemon_keeps_a_withdrawn_message_and_opens_a_home_with_delet
     assert [line["text"] for line in alice.cli("chat", "carol")["lines"]] == ["alice withdrew a message"]
     carol.mail("alice/cli", "quince again")
     assert until(lambda: "quince again" in alice.run("mail", "search", "quince").stdout)
+
+
+def test_search_works_across_upgrades_and_downgrades(lab):
+    older = RELEASED / "c68df36a"
+    carol = join_carol(lab, older)
+
+    def finds(query, count):
+        commands = (["search"], ["mail", "search"])
+        return until(lambda: all(len(carol.cli(*command, query)["hits"]) == count for command in commands))
+
+    for count, programs in enumerate([older, BIN, older, BIN], 1):
+        lab.alice.cli("send", "carol", f"Straße café {count}")
+        lab.alice.mail("carol/cli", f"Straße café {count}")
+        assert finds("straße café", count)
+
+        carol.cli("daemon", "stop", "--yes")
+        switch(carol, programs)
+        carol.cli("daemon", "start")
+        assert finds("straße café", count)
+        assert programs == older or finds("STRASSE cafe", count)

@@ -8,6 +8,7 @@ use messaging_core::b64;
 use messaging_core::ids::Ulid;
 use messaging_core::json::{self, utf16_cut};
 use messaging_core::peer_text::PeerText;
+use messaging_core::search::{fold, unfolded_offset};
 use messaging_core::time::Ms;
 use messaging_ipc::latest::{Held, HeldPage};
 use messaging_ipc::line::LINE_BYTES;
@@ -61,7 +62,7 @@ pub(crate) fn search(
     mut from: Option<ArchiveCursor>,
     limit: usize,
 ) -> Result<MailHits, StoreError> {
-    let words: Vec<String> = query.split_whitespace().map(str::to_lowercase).collect();
+    let words: Vec<String> = fold(query).split_whitespace().map(str::to_owned).collect();
     let ids = mail_index::candidates(view, &words)?.map(|ids| Value::from(ids).to_string());
     let filter = &ArchiveFilter { ids: ids.as_deref(), ..*filter };
     let mut hits = Vec::new();
@@ -234,15 +235,14 @@ fn load(
 
 /// Returns the text around the first search word, if the text contains all the words.
 fn excerpt(text: &str, words: &[String]) -> Option<String> {
-    let lowercase_text = text.to_lowercase();
+    let folded_text = fold(text);
     let first_word = words.first()?;
-    if !words.iter().all(|word| lowercase_text.contains(word.as_str())) {
+    if !words.iter().all(|word| folded_text.contains(word.as_str())) {
         return None;
     }
-    // Case folding may change lengths, so the position is counted in characters. An excerpt need
-    // not be exact.
-    let chars_before_match =
-        lowercase_text.get(..lowercase_text.find(first_word.as_str())?)?.chars().count();
+
+    let match_offset = unfolded_offset(text, folded_text.find(first_word.as_str())?);
+    let chars_before_match = text.get(..match_offset)?.chars().count();
     let excerpt_start = chars_before_match.saturating_sub(BEFORE_CHARS);
     let excerpt_text: String = text.chars().skip(excerpt_start).collect();
     let leading_ellipsis = if excerpt_start > 0 { "…" } else { "" };
@@ -283,7 +283,7 @@ mod tests {
     #[test]
     fn excerpt_contains_the_match_for_any_query_words() {
         let words = |query: &str| -> Vec<String> {
-            query.split_whitespace().map(str::to_lowercase).collect()
+            fold(query).split_whitespace().map(str::to_owned).collect()
         };
         let text =
             format!("{} the İstanbul build-server* is \"green\" again 🌱 שלום", "x ".repeat(60));

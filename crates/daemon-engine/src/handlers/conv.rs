@@ -20,6 +20,7 @@ use crate::people::chats::{self, ChannelNameCache};
 use crate::realm::host::CallAuthorization;
 use crate::store::agent_history::AgentHistoryRange;
 use crate::store::lines::{self, ChatTable, ReadScope};
+use crate::store::read_lock::with_read_lock;
 use crate::store::rooms::{self, RoomKey};
 use crate::store::{history_links, kv};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -123,13 +124,18 @@ pub(super) fn list(
     let tables = shown_tables(engine, call, params.copies)?;
 
     let mut result = Conversations::default();
-    for view in chats::conversations(cx.tx, tables, params.limit.as_usize())? {
-        let mut view = if is_host { redact_for_host(view) } else { view }.into();
-        if params.copies && !is_host {
-            chats::add_details(&engine.realm, cx.tx, &mut view)?;
+    result.conversations = with_read_lock(cx.tx, || {
+        let filled_tables = lines::without_empty_copies(cx.tx, tables)?;
+        let mut views = Vec::new();
+        for view in chats::conversations(cx.tx, tables, params.limit.as_usize())? {
+            let mut view = if is_host { redact_for_host(view) } else { view }.into();
+            if params.copies && !is_host {
+                chats::add_details(&engine.realm, cx.tx, filled_tables, &mut view)?;
+            }
+            views.push(view);
         }
-        result.conversations.push(view);
-    }
+        Ok(views)
+    })?;
     Ok(HandlerResponse::Now(result))
 }
 

@@ -12,7 +12,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error}
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, ChannelNameCache};
 use crate::people::kept_files::KeptFileState;
-use crate::store::lines::{self, ChatMessageRow, ChatScanBudget, ChatSearchTerms, ChatSelection};
+use crate::store::lines::{self, ChatMessageRow, ChatScanBudget, ChatSelection};
 use crate::store::sessions;
 use crate::turn::ctx::TurnContext;
 
@@ -28,19 +28,30 @@ pub(super) fn search(
         Some(room) => Some(chats::resolve_for_reading(&engine.realm, cx.tx, room)?),
         None => None,
     };
-    let Some(terms) = ChatSearchTerms::of(&chats::fold_for_search(params.query.as_str())) else {
+    let term_sets = chats::fold_query(params.query.as_str());
+    if term_sets.is_empty() {
         return Ok(HandlerResponse::Now(Hits::default()));
-    };
+    }
 
     let limit = params.limit.as_usize();
     let mut rows = Vec::new();
     let mut is_incomplete = false;
     for table in tables {
-        let (found, has_unscanned) =
-            lines::find(cx.tx, *table, &terms, room.as_ref(), limit + 1, ChatScanBudget::ONE_CALL)?;
-        rows.extend(found);
-        is_incomplete |= has_unscanned;
+        for terms in &term_sets {
+            let (found, has_unscanned) = lines::find(
+                cx.tx,
+                *table,
+                terms,
+                room.as_ref(),
+                limit + 1,
+                ChatScanBudget::ONE_CALL,
+            )?;
+            rows.extend(found);
+            is_incomplete |= has_unscanned;
+        }
     }
+    rows.sort_by_key(|row| Reverse(row.seq));
+    rows.dedup_by_key(|row| row.seq);
 
     let mut hits = to_hits(&engine.kept_files, cx, rows, limit)?;
     hits.more |= is_incomplete;

@@ -52,7 +52,7 @@ pub(crate) use delivery::{
     advance_copy_stage, apply_receipt, expire, on_copy_deferred, on_device_removed,
     set_delivery_reason,
 };
-pub(crate) use fold::{fold_for_search, fold_message, index_file_names};
+pub(crate) use fold::{fold_message, fold_query, reindex_next_batch};
 pub(crate) use naming::name;
 pub(crate) use page::{read_page, truncate_to_fit};
 pub(crate) use post::{ChatMessageDraft, recipient_devices, write};
@@ -63,7 +63,7 @@ pub(crate) use retention::{
 };
 pub(crate) use view::{
     ChannelNameCache, add_details, addressees, conversation, conversations, resolve_for_reading,
-    resolve_for_writing, to_chat_line, unread_count,
+    resolve_for_writing, to_chat_line,
 };
 
 /// A chat message that has no sequence number yet.

@@ -24,7 +24,6 @@ use messaging_ipc::shapes::{Notice, NoticeCategory, NoticeDevice, NoticeFrom, Re
 use messaging_store::{StoreError, StoreReader};
 
 use crate::engine::DaemonEngine;
-use crate::people::chats;
 use crate::realm::{RealmState, VerifiedProfile};
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::{self, NoticeRow};
@@ -332,7 +331,7 @@ fn remove_by(engine: &DaemonEngine) -> Option<RemoveBy> {
 /// Returns the counts of the person's unread messages, requests, questions and alerts.
 pub(crate) fn counts(view: &StoreReader<'_>, now: Ms) -> Result<Counts, StoreError> {
     let [mail, questions, alerts] = notices::count_mail_questions_alerts(view)?;
-    let unread = chats::unread_count(view)?;
+    let unread = crate::store::lines::count_all_unread(view)?;
     let requests = notices::count_pending_requests(view, now)?;
     Ok(Counts { unread, requests, mail, questions, alerts })
 }

@@ -88,6 +88,9 @@ pub(crate) fn run_due(
         engine.timers.retention = now;
     }
 
+    if engine.timers.retention <= now {
+        crate::store::lines::forget_unread_counts(cx.tx)?;
+    }
     if engine.timers.minute <= now {
         engine.timers.minute = now.plus(MINUTE_MS);
         engine.timers.leavings = Some(now);
@@ -98,6 +101,7 @@ pub(crate) fn run_due(
         kept::expire_sessions(engine, cx)?;
         history::schedule_if_linked(&mut engine.history, cx)?;
         suggestions::forget_gone(cx.tx)?;
+        crate::store::lines::save_unread_counts(cx.tx)?;
         engine.resends.look_at_all(cx)?;
         if may_expire {
             crate::inbound::catch_up::record_online(&engine.link, cx)?;
@@ -125,7 +129,7 @@ pub(crate) fn run_due(
 
         // New entries would restart the scrubbing.
         let has_more_work = more
-            | chats::index_file_names(cx.tx)?
+            | chats::reindex_next_batch(cx.tx)?
             | (has_scrubbed || crate::agents::archive::index_next_batch(cx.tx)?);
         engine.timers.leavings = has_more_work.then_some(now.plus(STEP_MS));
     }

@@ -21,6 +21,7 @@ pub const DERIVED: &[&str] = &[
     "copied_lines_terms",
     "inbox_found",
     "sent_text_found",
+    "unread_counts",
 ];
 
 /// Whether the data needed at startup is readable, and the search index matches the chat messages.

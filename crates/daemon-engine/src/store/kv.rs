@@ -57,6 +57,8 @@ pub(crate) const OFFLINE_SINCE: &str = "link.offline_since";
 pub(crate) const RETURNED_AT: &str = "link.returned_at";
 /// The sequence number up to which the names of chat messages' files are in the search index.
 pub(crate) const CHAT_FILES_SEQ: &str = "chat.files_seq";
+/// Before a chat table's name, the sequence number up to which its search index has this version's folding.
+pub(crate) const SEARCH_SEQ_PREFIX: &str = "search.";
 /// Set while the write-ahead log may hold a deleted message.
 pub(crate) const ERASED: &str = "store.erased";
 /// Set in an upgraded home until its person is told that mail is kept longer.

@@ -2,14 +2,16 @@
 //! order in which this device stored them.
 //! Spec: §6.8 "Transcript", "Order and read state"
 //!
-//! Each message's text is normalized and lowercased for search (folded), then indexed in
+//! Each message's text is folded for search, then indexed in
 //! `lines_found`, which only this module maintains.
 
 mod deletion;
 mod pages;
 mod reading;
+mod reindexing;
 mod search;
 mod times;
+mod unread_counts;
 
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
@@ -30,11 +32,15 @@ pub(crate) use deletion::{
 };
 pub(crate) use pages::{
     ChatPageStart, ChatSelection, changed_after, count_copies, for_each_change, has_copies,
-    has_own_change, page, page_by_time, select, thread_of,
+    has_own_change, page, page_by_time, select, thread_of, without_empty_copies,
 };
-pub(crate) use reading::{ReadScope, advance_cursor, count_unread, earliest_unread, mark_read};
+pub(crate) use reading::{ReadScope, advance_cursor, earliest_unread, mark_read};
+pub(crate) use reindexing::reindex_next_batch;
 pub(crate) use search::{ChatScanBudget, ChatSearchTerms, find};
 pub(crate) use times::{newest_time_before, set_time};
+pub(crate) use unread_counts::{
+    count_all_unread, count_unread, forget_unread_counts, save_unread_counts,
+};
 
 /// A chat message.
 #[derive(Clone, Debug)]
@@ -235,6 +241,7 @@ pub(crate) fn insert(
         &format!("INSERT INTO {table}_found (rowid, fold) VALUES (?1, ?2)"),
         params![to_db_integer(row.seq), indexed_text],
     )?;
+    unread_counts::forget_hidden_copies(tx, row)?;
     times::mark_if_late(tx, row)
 }
 
@@ -263,15 +270,6 @@ pub(crate) fn with_id(
         rows.extend(view.rows(&table.select("id = ?1"), params![id.as_str()], read)?);
     }
     Ok(rows)
-}
-
-/// Returns some of the messages with files after sequence number `after`, oldest first.
-pub(crate) fn with_files_after(
-    view: &StoreReader<'_>,
-    after: u64,
-) -> Result<Vec<ChatMessageRow>, StoreError> {
-    let sql = ChatTable::Originals.select("files IS NOT NULL AND seq > ?1 ORDER BY seq LIMIT 200");
-    view.rows(&sql, params![to_db_integer(after)], read)
 }
 
 /// Stores a chat message's delivery state and its new change number.
@@ -313,29 +311,17 @@ pub(crate) fn set_text(
     row: &ChatMessageRow,
     fold: &str,
 ) -> Result<(), StoreError> {
-    let seq = to_db_integer(row.seq);
-    let indexed_text = search::to_index_form(fold);
+    let bytes = row.text.len() + list_text(&row.files)?.map_or(0, |files| files.len());
     tx.execute(
-        "INSERT INTO lines_found (lines_found, rowid, fold) SELECT 'delete', seq, fold FROM lines WHERE seq = ?1",
-        params![seq],
-    )?;
-    tx.execute(
-        "UPDATE lines SET text = ?2, fold = ?3, bytes = ?4, change_seq = ?5 WHERE seq = ?1",
+        "UPDATE lines SET text = ?2, bytes = ?3, change_seq = ?4 WHERE seq = ?1",
         params![
-            seq,
+            to_db_integer(row.seq),
             row.text,
-            indexed_text,
-            to_db_integer(
-                (row.text.len() + list_text(&row.files)?.map_or(0, |files| files.len())) as u64
-            ),
+            to_db_integer(bytes as u64),
             to_db_integer(row.change_seq)
         ],
     )?;
-    tx.execute(
-        "INSERT INTO lines_found (rowid, fold) VALUES (?1, ?2)",
-        params![seq, indexed_text],
-    )?;
-    Ok(())
+    reindexing::replace_entry(tx, row, fold)
 }
 
 fn list_text(list: &[impl serde::Serialize]) -> Result<Option<String>, StoreError> {

@@ -1,4 +1,4 @@
-//! `inbox_found` and `sent_text_found`: the trigram indexes of each message's lowercase text.
+//! `inbox_found` and `sent_text_found`: the trigram indexes of each message's folded text.
 //! Spec: §8.8
 //!
 //! Messages are indexed in the background, so that delivery does not wait for indexing. The highest
@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, to_db_integer};
+use super::indexed_text;
 
 const TABLES: [&str; 2] = ["inbox", "sent_text"];
 /// The maximum messages and bytes indexed in one step.
@@ -17,9 +18,25 @@ const STEP: (u32, usize) = (1_000, 1 << 20);
 /// finds them sooner.
 const MOST_CANDIDATES: usize = 5_000;
 
+/// Marks the entries that have this version's folding. No folded or lowercase text contains it.
+const CURRENT_MARK: &str = "NEW";
+
 fn indexed_up_to(view: &StoreReader<'_>, table: &str) -> Result<i64, StoreError> {
+    let sql = format!("SELECT rowid FROM {table}_found(?1) ORDER BY rowid DESC LIMIT 1");
+    Ok(view.row(&sql, [CURRENT_MARK], |row| row.get(0))?.unwrap_or(0))
+}
+
+/// Empties an index to which an older version has added. Replacing single entries would start a scrubbing at every step.
+fn clear_if_outdated(tx: &mut StoreTx<'_>, table: &str) -> Result<(), StoreError> {
     let sql = format!("SELECT rowid FROM {table}_found ORDER BY rowid DESC LIMIT 1");
-    Ok(view.row(&sql, (), |row| row.get(0))?.unwrap_or(0))
+    let last_entry: i64 = tx.row(&sql, (), |row| row.get(0))?.unwrap_or(0);
+    if last_entry > indexed_up_to(tx, table)? {
+        tx.execute(
+            &format!("INSERT INTO {table}_found ({table}_found) VALUES ('delete-all')"),
+            (),
+        )?;
+    }
+    Ok(())
 }
 
 /// Indexes the next messages, with `text_of` reading each one's JSON. Returns whether any are left.
@@ -30,6 +47,8 @@ pub(crate) fn index_next_batch(
     let (most_rows, most_bytes) = STEP;
     let mut has_more = false;
     for table in TABLES {
+        clear_if_outdated(tx, table)?;
+
         let mut texts = Vec::new();
         let mut bytes = 0;
         let sql =
@@ -39,8 +58,8 @@ pub(crate) fn index_next_batch(
             let rowid = columns.row_id()?;
             let message = columns.text().unwrap_or_default();
             bytes += message.len();
-            // The tokenizer stops at a NUL.
-            texts.push((rowid, text_of(&message).to_lowercase().replace('\0', " ")));
+            let text = indexed_text::with_both_folds(&text_of(&message), str::to_lowercase);
+            texts.push((rowid, format!("{text}\n\n{CURRENT_MARK}")));
             Ok(bytes < most_bytes)
         })?;
         has_more |= bytes >= most_bytes || texts.len() == most_rows as usize;
@@ -87,7 +106,7 @@ pub(crate) fn scrub_next_batch(tx: &mut StoreTx<'_>) -> Result<bool, StoreError>
     Ok(has_scrubbed)
 }
 
-/// Lists the ids of the messages that may contain every lowercase word. `None` if the index does
+/// Lists the ids of the messages that may contain every folded word. `None` if the index does
 /// not narrow the search.
 pub(crate) fn candidates(
     view: &StoreReader<'_>,

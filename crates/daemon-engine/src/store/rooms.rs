@@ -110,13 +110,18 @@ pub(crate) fn mark_read(
          ON CONFLICT (room) DO UPDATE SET up_to = excluded.up_to WHERE excluded.up_to > up_to",
         params![room.to_string(), to_db_integer(up_to)],
     )?;
-    Ok(())
+    forget_unread_count(tx, room)
 }
 
 /// Deletes the read cursor of a deleted room.
 pub(crate) fn forget_cursor(tx: &mut StoreTx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     tx.execute("DELETE FROM read_cursors WHERE room = ?1", params![room.to_string()])?;
-    Ok(())
+    forget_unread_count(tx, room)
+}
+
+/// Drops a room's saved count of unread messages, so that they are counted again.
+pub(super) fn forget_unread_count(tx: &mut StoreTx<'_>, room: &RoomKey) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM unread_counts WHERE room = ?1", params![room.to_string()]).map(drop)
 }
 
 /// Returns the persons who have a direct conversation here. Cost: one lookup per person, regardless

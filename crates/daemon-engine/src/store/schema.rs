@@ -273,6 +273,11 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         MigrationStep::Create("CREATE INDEX IF NOT EXISTS outbox_deferred ON outbox(next_at) WHERE next_at > 0"),
         MigrationStep::Create(DELETIONS),
         MigrationStep::Create(KEPT_MAIL),
+        MigrationStep::Create(
+            "CREATE TABLE IF NOT EXISTS unread_counts (
+                 room TEXT NOT NULL, source TEXT NOT NULL, up_to INTEGER NOT NULL, count INTEGER NOT NULL, PRIMARY KEY (room, source)
+             ) STRICT, WITHOUT ROWID",
+        ),
         MigrationStep::Column { table: "inbox", name: "fetched", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Column { table: "channels", name: "chosen", decl: "INTEGER NOT NULL DEFAULT 0" },
         MigrationStep::Create("CREATE TABLE IF NOT EXISTS former_channel_names (name TEXT PRIMARY KEY, channel TEXT NOT NULL) STRICT"),

@@ -304,3 +304,29 @@ fn mail_sent_with_text_retention_off_is_exported_without_text() {
     assert!(whole[0].get("message").is_none());
     assert_eq!(search(&mut bench, json!({"query": "unkept"}))["hits"], json!([]));
 }
+
+#[test]
+fn mail_is_found_in_any_spelling_after_an_older_version_has_indexed_it() {
+    let (mut bench, _, web) = bench();
+    for total in 1..=2 {
+        bench.send(&web, "alice/api", "Straße café");
+        let store = bench.kill(0);
+        let sql = "INSERT INTO inbox_found (rowid, text) SELECT max(seq), 'straße café' FROM inbox";
+        store.write(|tx| tx.execute(sql, ())).unwrap();
+        let waiting = crate::store::mail_index::candidates(&store.view(), &["strasse".to_owned()]);
+        assert_eq!(waiting.unwrap().unwrap().len(), total);
+
+        bench.start(0, store);
+        bench.admin(0);
+        bench.advance(5_000);
+        for query in ["STRASSE", "straße cafe\u{301}", "ｃａｆｅ"] {
+            assert_eq!(
+                ids(&search(&mut bench, json!({"query": query}))["hits"]).len(),
+                total,
+                "{query}"
+            );
+        }
+        let in_both_forms = bench.count(0, "SELECT count(*) FROM inbox_found('aße AND sse')");
+        assert_eq!(usize::try_from(in_both_forms), Ok(total));
+    }
+}

@@ -14,6 +14,7 @@ mod receiving;
 mod repair;
 mod retention;
 mod search;
+mod unread_counts;
 mod withdrawal;
 
 use messaging_core::envelope::SealedType;

@@ -7,7 +7,7 @@
 use messaging_core::ids::{HostedPerson, PersonId};
 use messaging_store::StoreError;
 
-use super::{emit_message_change, fold_for_search};
+use super::{emit_message_change, fold_message};
 use crate::engine::DaemonEngine;
 use crate::store::lines;
 use crate::turn::ctx::TurnContext;
@@ -23,7 +23,7 @@ pub(crate) fn name(
         let Some(text) = replace_id_with_name(&row.text, person.as_str(), &name) else { continue };
         row.text = text;
         row.change_seq = lines::next_seq(cx.tx)?;
-        lines::set_text(cx.tx, &row, &fold_for_search(&row.text))?;
+        lines::set_text(cx.tx, &row, &fold_message(&row))?;
         emit_message_change(&engine.ipc, cx, &row)?;
     }
     Ok(())

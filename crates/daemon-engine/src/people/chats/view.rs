@@ -137,6 +137,7 @@ pub(super) fn to_excerpt(mut row: ChatMessageRow, conversation: Room) -> ChatExc
 pub(crate) fn add_details(
     realm: &RealmState,
     view: &StoreReader<'_>,
+    tables: &[ChatTable],
     conversation: &mut latest::ConversationView,
 ) -> Result<(), StoreError> {
     let key = match (&conversation.conversation, conversation.id) {
@@ -144,16 +145,17 @@ pub(crate) fn add_details(
         (Room::Channel(_), id) => RoomKey::Channel(id.ok_or(StoreError::Other)?),
     };
     let last =
-        lines::page_by_time(view, ChatTable::BOTH, &key, None, ChatPageStart::Before(u64::MAX), 1)?
-            .pop();
+        lines::page_by_time(view, tables, &key, None, ChatPageStart::Before(u64::MAX), 1)?.pop();
     conversation.last = last.map(|row| to_excerpt(row, conversation.conversation.clone()));
 
     if let RoomKey::Channel(id) = &key {
         conversation.disputed = channel_members::disputed(view, id)?;
+        if !conversation.disputed.is_empty() {
+            conversation.removed = channel_members::disputed_removals(view, id)?;
+        }
         conversation
             .disputed
             .retain(|person| realm.may_contain(person) && !realm.has_person_left(person));
-        conversation.removed = channel_members::disputed_removals(view, id)?;
     }
     Ok(())
 }
@@ -183,10 +185,12 @@ fn stored_rooms(
     let channels =
         channels::all(view)?.into_iter().map(|row| (RoomKey::Channel(row.record.id), Some(row)));
 
+    let tables = lines::without_empty_copies(view, tables)?;
     let mut room_list = Vec::new();
     let mut has_copies = false;
     for (key, channel) in keys.into_iter().chain(channels) {
-        has_copies |= tables.contains(&ChatTable::Copies) && lines::has_copies(view, Some(&key))?;
+        has_copies = has_copies
+            || tables.contains(&ChatTable::Copies) && lines::has_copies(view, Some(&key))?;
         room_list.push(StoredRoom {
             last: rooms::last_seq_and_time(view, tables, &key)?,
             key,
@@ -207,10 +211,11 @@ pub(crate) fn conversations(
     tables: &[ChatTable],
     limit: usize,
 ) -> Result<Vec<ConversationView>, StoreError> {
+    let filled_tables = lines::without_empty_copies(view, tables)?;
     stored_rooms(view, tables)?
         .into_iter()
         .take(limit)
-        .map(|held| build_conversation_view(view, tables, held))
+        .map(|held| build_conversation_view(view, filled_tables, held))
         .collect()
 }
 
@@ -270,14 +275,4 @@ fn build_conversation_view(
         },
         (RoomKey::Channel(_), None) => return Err(StoreError::Corrupt),
     })
-}
-
-/// Counts the unread chat messages from others, across all rooms.
-pub(crate) fn unread_count(view: &StoreReader<'_>) -> Result<u64, StoreError> {
-    let mut unread = 0;
-    let tables = &[ChatTable::Originals];
-    for room in stored_rooms(view, tables)? {
-        unread += lines::count_unread(view, tables, &room.key)?;
-    }
-    Ok(unread)
 }

@@ -57,6 +57,9 @@ fn forget(tx: &mut StoreTx<'_>, table: ChatTable, seqs: &[u64]) -> Result<usize,
         run(format!("DELETE FROM line_copies WHERE line_id IN (SELECT id {rows})"))?;
         run(format!("DELETE FROM notices WHERE id IN (SELECT 'm_' || id {rows})"))?;
     }
+    run(format!(
+        "DELETE FROM unread_counts WHERE room IN (SELECT room_kind || ':' || room_id {rows})"
+    ))?;
     run(format!("DELETE {rows}"))
 }
 

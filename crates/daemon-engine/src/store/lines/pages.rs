@@ -78,7 +78,10 @@ pub(crate) fn page_by_time(
         ChatPageStart::Before(seq) => ("<", seq.saturating_sub(1), "DESC"),
         ChatPageStart::After(seq) => (">=", seq, "ASC"),
     };
-    let first = page(view, tables, room, None, ChatPageStart::After(previous), 1)?.pop();
+    let first = match start {
+        ChatPageStart::Before(u64::MAX) => None,
+        _ => page(view, tables, room, None, ChatPageStart::After(previous), 1)?.pop(),
+    };
     let at = first.as_ref().map_or(i64::MAX, |row| row.at.as_i64());
     let id = first.as_ref().map_or("", |row| row.id.as_str());
 
@@ -98,6 +101,15 @@ pub(crate) fn page_by_time(
     }
     rows.truncate(limit as usize);
     Ok(rows)
+}
+
+/// Leaves out the table of copies if it is empty, which saves queries for every room.
+pub(crate) fn without_empty_copies<'a>(
+    view: &StoreReader<'_>,
+    tables: &'a [ChatTable],
+) -> Result<&'a [ChatTable], StoreError> {
+    let first_copy = view.row("SELECT 1 FROM copied_lines LIMIT 1", (), |_| Ok(()))?;
+    Ok(if first_copy.is_some() { tables } else { &[ChatTable::Originals] })
 }
 
 /// Whether a room, or any room, has copies.

@@ -21,33 +21,23 @@ pub(crate) enum ReadScope<'a> {
 
 /// Returns the SQL source of the unread messages of the room `?1`, `?2`.
 fn unread_rows(table: ChatTable) -> String {
-    let name = table.name();
-    let rest = match table {
-        ChatTable::Originals => {
-            "seq > coalesce((SELECT up_to FROM read_cursors WHERE room = ?1 || ':' || ?2), 0)"
-        }
-        ChatTable::Copies => table.visible(),
-    };
-    format!(
-        "{name} INDEXED BY {name}_unmarked
-         WHERE room_kind = ?1 AND room_id = ?2 AND direction = 'in' AND read_seq IS NULL AND {rest}"
-    )
+    unread_rows_after(table, "0")
 }
 
-/// Counts a room's unread messages.
-pub(crate) fn count_unread(
-    view: &StoreReader<'_>,
-    tables: &[ChatTable],
-    room: &RoomKey,
-) -> Result<u64, StoreError> {
-    let mut total = 0;
-    for table in tables {
-        let sql = format!("SELECT count(*) FROM {}", unread_rows(*table));
-        let count =
-            view.row(&sql, params![room.kind(), room.id()], |row| ColumnReader::of(row).count())?;
-        total += count.unwrap_or(0);
-    }
-    Ok(total)
+/// Like [`unread_rows`], after the sequence number that an SQL expression gives.
+pub(super) fn unread_rows_after(table: ChatTable, after: &str) -> String {
+    let name = table.name();
+    let cursor = match table {
+        ChatTable::Originals => {
+            "coalesce((SELECT up_to FROM read_cursors WHERE room = ?1 || ':' || ?2), 0)"
+        }
+        ChatTable::Copies => "0",
+    };
+    format!(
+        "{name} INDEXED BY {name}_unmarked WHERE room_kind = ?1 AND room_id = ?2
+         AND direction = 'in' AND read_seq IS NULL AND seq > max({cursor}, {after}) AND {}",
+        table.visible()
+    )
 }
 
 /// Returns the unread message that a table stored first.
@@ -96,6 +86,7 @@ pub(crate) fn mark_read(
         params![room.kind(), room.id(), value.to_string(), to_db_integer(counter)],
     )?;
     if marked > 0 {
+        rooms::forget_unread_count(tx, room)?;
         kv::set(tx, kv::CHAT_SEQ, &(counter + marked as u64).to_string())?;
     }
     Ok(())

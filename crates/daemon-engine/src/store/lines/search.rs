@@ -239,7 +239,7 @@ fn is_large_room(
 /// The index of the sequence number in [`ChatTable::columns`].
 const SEQ: usize = 1;
 /// The index of the folded text, which follows [`ChatTable::columns`].
-const FOLD: usize = 24;
+pub(super) const FOLD: usize = 24;
 /// The number of recent messages scanned for a short term before the index is queried.
 const RECENT: u32 = 2_000;
 /// The maximum number of trigrams in one index query.

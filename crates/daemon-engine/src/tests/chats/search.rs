@@ -63,7 +63,7 @@ fn substring_search_finds_chat_messages_in_any_script() {
         ("שלום עולם", "עול"),
         ("مرحبا بالعالم", "بالعا"),
         ("Ｆｕｌｌｗｉｄｔｈ ﬁle", "fullwidth file"),
-        ("ÄÖÜ straße", "äöü STRASSE".strip_suffix("SSE").unwrap_or("")),
+        ("ÄÖÜ straße", "aou STRASSE"),
         ("café", "cafe\u{301}"),
         ("ΟΔΟΣ", "οδος"),
         ("a\u{0}b null", "null"),
@@ -247,4 +247,39 @@ fn database_with_a_search_index_passes_the_integrity_check() {
         super::filed(tx, 3, "the last")
     }));
     assert!(messaging_store::SqlStore::passes_integrity_check(&path, &LAYOUT).unwrap());
+}
+
+#[test]
+fn an_older_index_is_rebuilt_in_steps_and_still_serves_its_version() {
+    let mut bench = bench();
+    let indexed = |bench: &DaemonEngineFixture, word: &str| {
+        bench.count(ALICE, &format!("SELECT count(*) FROM lines_found('{word}')"))
+    };
+
+    // The second round stands for a downgrade.
+    for (first, total) in [(0, 1_000), (1_000, 2_000)] {
+        let store = bench.kill(ALICE);
+        let text = |n| format!("straße n{n}.");
+        store
+            .write(|tx| (first..first + 1_000).try_for_each(|n| super::filed(tx, n, &text(n))))
+            .unwrap();
+        bench.start(ALICE, store);
+        bench.admin(ALICE);
+        let last = text(first + 999);
+        assert!(indexed(&bench, "strasse") < total);
+        assert_eq!(find(&mut bench, &last), [last.as_str()]);
+
+        bench.advance(9_000);
+        assert_eq!([indexed(&bench, "strasse"), indexed(&bench, "straße")], [total; 2]);
+        for query in [last.clone(), last.to_uppercase()] {
+            assert_eq!(find(&mut bench, &query), [last.as_str()]);
+        }
+    }
+
+    let store = bench.kill(ALICE);
+    store
+        .write(|tx| crate::store::lines::forget_room(tx, &"dm:bob".parse().unwrap(), 2_000))
+        .unwrap();
+    bench.start(ALICE, store);
+    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines_terms"), 0);
 }

@@ -33,6 +33,8 @@ pub struct InjectedStoreFault {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FaultPlan {
     faults: Vec<InjectedStoreFault>,
+    /// The step from which each commit fails if it changes a row.
+    pub(crate) full_from: Option<u64>,
 }
 
 impl FaultPlan {
@@ -53,7 +55,7 @@ impl FaultPlan {
         })
     }
 
-    /// Every step fails from now on, as on a full disk.
+    /// Every step fails from now on.
     #[must_use]
     pub fn always(error: StoreError) -> Self {
         Self::none().with_fault(InjectedStoreFault {
@@ -62,6 +64,12 @@ impl FaultPlan {
             how: StoreFaultMode::Lost,
             error,
         })
+    }
+
+    /// From `step` on, statements succeed, but their commit fails. That is how SQLite meets a full disk.
+    #[must_use]
+    pub fn full_disk(step: u64) -> Self {
+        Self { full_from: Some(step), ..Self::none() }
     }
 
     /// Adds a fault to this plan. If two faults cover a step, the first one added applies.

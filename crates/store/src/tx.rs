@@ -283,6 +283,11 @@ impl TransactionState {
             Some((StoreFaultMode::AppliedButReportedLost, error)) => {
                 run(view, "COMMIT").and(Err(error))
             }
+            None if self.changed > 0
+                && self.faults.full_from.is_some_and(|from| from < self.steps) =>
+            {
+                Err(StoreError::Full)
+            }
             None => run(view, "COMMIT"),
         };
         if commit_result.is_err() {

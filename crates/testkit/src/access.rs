@@ -112,7 +112,8 @@ impl AccessSim {
             self.change_rules(message, limit, is_mixed);
         }
 
-        let enters_later = flow.is_incoming() && matches!(place, Place::Outbox | Place::Relay);
+        let enters_later =
+            flow.is_incoming() && matches!(place, Place::Outbox | Place::Relay | Place::FullDisk);
         if !enters_later {
             self.ledger.enter(message);
         }
@@ -144,7 +145,7 @@ impl AccessSim {
         match place {
             Place::Unwritten | Place::Read => {}
             Place::Outbox => self.set_offline(flow.from.device(), true),
-            Place::Relay => self.set_offline(DESK, true),
+            Place::Relay | Place::FullDisk => self.set_offline(DESK, true),
             Place::DeadLink => self.world.set_link_dead(DESK, true),
             Place::Held => self.set_limit(Limit::AskRequest),
             Place::AtJudge => self.is_judge_paused = true,
@@ -194,6 +195,13 @@ impl AccessSim {
         match place {
             Place::Outbox => self.set_offline(flow.from.device(), false),
             Place::Relay => self.set_offline(DESK, false),
+            Place::FullDisk => {
+                // A new connection writes before its mail arrives, so the disk fills at a random commit.
+                self.world.fill_disk(DESK, self.dice.below(30));
+                self.set_offline(DESK, false);
+                self.world.free_disk(DESK);
+                self.advance(35_000);
+            }
             Place::DeadLink => {
                 self.set_offline(DESK, true);
                 self.world.set_link_dead(DESK, false);

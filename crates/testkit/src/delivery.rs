@@ -116,6 +116,11 @@ impl DeliverySim {
                 6 => self.delete(device),
                 _ => self.post(device),
             }
+            if self.dice.chance(5)
+                && let Some(&device) = self.dice.pick(&self.team.running())
+            {
+                self.team.advance_with_full_disk(device, &mut self.dice);
+            }
             let wait = self.dice.tail(100, 15_000);
             self.team.advance(wait);
         }

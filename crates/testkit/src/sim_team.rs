@@ -6,6 +6,7 @@ use messaging_daemon_engine::{ClientProcessAncestry, ProcessId, SocketTier};
 use serde_json::{Value, json};
 
 use crate::network::SimLinkLatency;
+use crate::rng::SimRng;
 use crate::world::{RELAY_URL, SimClientId, SimCrashPlan, SimObservation, SimProcessId, SimWorld};
 
 pub(crate) const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
@@ -123,6 +124,14 @@ impl SimTeam {
         self.world.crash(process, SimCrashPlan { inputs: 0, effects: 0, silent: false });
         // A process with queued input dies only in its next turn.
         self.advance(20);
+    }
+
+    /// Lets time pass while a device's disk fills, and then until the device has had time to recover.
+    pub(crate) fn advance_with_full_disk(&mut self, device: usize, dice: &mut SimRng) {
+        self.world.fill_disk(device, dice.below(30));
+        self.advance(dice.below(90_000));
+        self.world.free_disk(device);
+        self.advance(35_000);
     }
 
     pub(crate) fn advance(&mut self, duration: u64) {

@@ -263,6 +263,17 @@ impl SimWorld {
         }
     }
 
+    /// Fills a daemon's disk after `steps` more writes and commits.
+    pub fn fill_disk(&mut self, machine: usize, steps: u64) {
+        self.watch.store_faults = true;
+        self.set_faults(SimProcessId::Daemon(machine), FaultPlan::full_disk(steps));
+    }
+
+    /// Ends a daemon's storage faults.
+    pub fn free_disk(&mut self, machine: usize) {
+        self.set_faults(SimProcessId::Daemon(machine), FaultPlan::none());
+    }
+
     /// Makes the next write of a daemon's key or configuration file fail.
     pub fn set_file_fault(&mut self, machine: usize, fault: Option<FileFault>) {
         if let Some(daemon) = self.daemons.get_mut(machine) {

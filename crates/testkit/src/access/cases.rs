@@ -19,6 +19,8 @@ pub(super) enum Place {
     DeadLink,
     /// The desk is offline.
     Relay,
+    /// The desk's disk is full when it arrives.
+    FullDisk,
     /// It waits for approval, because of `ask: request`.
     Held,
     AtJudge,
@@ -89,6 +91,9 @@ fn all() -> Vec<Case> {
         add(alice, kind, Shop, &[Outbox, Held, AtJudge, Queued], &[Blocked, Unlisted(Shop), OnlyOut]);
         add(alice, kind, Shop, &[Outbox], &[AskNo, AskRequest, Exposed, JudgeHolds, JudgeRefuses]);
         add(Shop, kind, alice, &[Unwritten, Outbox, AtJudge], &[Unlisted(Shop), OnlyIn]);
+    }
+    for (kind, to) in [(Mail, Shop), (Task, Shop), (Mail, Share), (Task, Offer)] {
+        add(alice, kind, to, &[FullDisk], &[Blocked, Untrusted]);
     }
     add(alice, Mail, Shop, &[HeldByJudge, Read], &[Blocked, Unlisted(Shop)]);
     add(alice, Mail, Shop, &[Queued], &[AskNo, OnlyIn]);

@@ -22,6 +22,11 @@ impl ExchangeSim {
     /// Runs a turn for each wake, until none is due.
     pub(super) fn run_agents(&mut self) {
         for _ in 0..20 {
+            if self.dice.chance(15)
+                && let Some(&device) = self.dice.pick(&[OWNER, ASKER])
+            {
+                self.team.advance_with_full_disk(device, &mut self.dice);
+            }
             self.team.advance(61_000);
             let Some(device) = [OWNER, ASKER].into_iter().find(|device| self.is_woken(*device))
             else {

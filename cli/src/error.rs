@@ -192,6 +192,9 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
         Some(Reason::KeysMissing) => {
             "restore identity.json from a backup, or run `messaging doctor`."
         }
+        Some(Reason::DiskFull) => {
+            "free some disk space and try again; `messaging doctor` checks the disk."
+        }
         Some(Reason::NoRelay) => ADD_A_RELAY,
         Some(Reason::TeamMoving) => FINISH_THE_MOVE,
         Some(Reason::AgentsShell) => OWN_TERMINAL,

@@ -266,7 +266,7 @@ impl DaemonEngine {
     /// Reloads the in-memory state from the database.
     fn reload(&mut self, view: &StoreReader<'_>, now: Ms) -> Result<(), StoreError> {
         self.home.machine = kv::machine(view)?;
-        self.consent.mark_due();
+
         if self.home.machine.is_some() || self.config.realm.is_some() {
             self.realm.reload(view, now)?;
         } else {
@@ -328,7 +328,8 @@ impl DaemonEngine {
             DaemonInput::FolderMissing(folder) => kept::on_folder_missing(self, cx, &folder),
             DaemonInput::KeeperLost { task } => workers::end_lost_worker(self, cx, &task),
             DaemonInput::UploadFailed { id, why } => {
-                notices::alert_upload_failed(self, cx, id, &why)
+                self.store_health.failed_uploads.insert(id, why);
+                notices::alert_failed_uploads(self, cx)
             }
             DaemonInput::FileKept(id, size) => {
                 self.kept_files.add(vec![(id, size)]);
@@ -497,7 +498,7 @@ impl StateMachine for DaemonEngine {
         );
         let failed_call = call.filter(|call| self.calls.drop_failed_call(call));
         for (conn, id) in failed_call.into_iter().chain(self.calls.take_orphaned()) {
-            out.push(ipc::internal_error_response(conn, &id));
+            out.push(ipc::internal_error_response(conn, &id, error));
         }
     }
 
@@ -509,6 +510,7 @@ impl StateMachine for DaemonEngine {
         match settled.outcome {
             BatchOutcome::Committed(commit) => {
                 self.calls.on_committed();
+                self.snapshot.on_committed();
                 if commit.changed > 0 && self.store_health.record_success() {
                     out.push(DaemonEffect::Log(LogEvent::StoreRecovered {}));
                 }
@@ -516,16 +518,19 @@ impl StateMachine for DaemonEngine {
                     timers::checkpoint(&mut self.timers, &settled.rows);
                 }
             }
-            BatchOutcome::Failed(_) => {
+            BatchOutcome::Failed(error) => {
                 self.store_health.mark_stale();
                 self.judging.store_failed();
                 for (conn, id) in self.calls.take_lost() {
-                    out.push(ipc::internal_error_response(conn, &id));
+                    out.push(ipc::internal_error_response(conn, &id, error));
                 }
             }
         }
 
         let committed = matches!(settled.outcome, BatchOutcome::Committed(_));
+        self.shares.after_batch(&settled.rows, out);
+        self.approvals.notify_due(settled.now.mono, &self.config.notify, out);
+        self.approvers.remote.notify_due(settled.now.mono, &self.config.notify, out);
         wake::dispatch_due_wakes(self, &settled.rows, settled.now, committed, out);
 
         let wrote =

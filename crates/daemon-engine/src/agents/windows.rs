@@ -102,6 +102,15 @@ impl AgentWindows {
         self.by_session.remove(&session);
     }
 
+    /// Announces the due lines and forms again, because their waiter may never have been told.
+    pub(crate) fn store_failed(&mut self) {
+        *self = Self { by_session: std::mem::take(&mut self.by_session), ..Self::default() };
+        for window in self.by_session.values_mut() {
+            window.requests.retain(|_, request| request.line != LineProgress::Due);
+            window.forms_paused_until.take_if(|_| window.is_form_due);
+        }
+    }
+
     /// Gives a sender their budgets back, because the person has welcomed a request of theirs.
     pub(crate) fn reset_budgets(&mut self, session: SessionId, sender: PersonId) {
         let key = (session, sender);

@@ -90,6 +90,12 @@ impl WorkerTracker {
         self.next_check.get_or_insert(now.plus(CHECK_MS));
     }
 
+    /// Checks the keepers and the waits again, because the end of a worker may have been undone.
+    pub(crate) fn store_failed(&mut self, retry_at: Mono) {
+        self.next_check.get_or_insert(retry_at);
+        self.waits.mark_changed();
+    }
+
     /// Returns the time of the next check or timeout.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.next_check.into_iter().chain(self.waits.deadline()).chain(self.rests.deadline()).min()

@@ -14,6 +14,7 @@ use messaging_ipc::params::activity::{Dialog, Digest};
 use messaging_ipc::results::activity::Decision;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Activity, ActivityState, Sample};
+use messaging_store::PendingEffects;
 
 use super::activity::ToolCall;
 use crate::clients::ipc::ReplyHandle;
@@ -234,15 +235,24 @@ impl PermissionPrompts {
         self.stop_waiting(cx, |prompt| !prompt.is_workers && prompt.dialog != Dialog::Meanwhile);
     }
 
-    /// Ends the waits that have timed out, and notifies the person once about each long wait.
-    pub(crate) fn run_due(&mut self, cx: &mut TurnContext<'_, '_>, notify: &NotifyConfig) {
+    /// Ends the waits that have timed out.
+    pub(crate) fn run_due(&mut self, cx: &mut TurnContext<'_, '_>) {
         let now = cx.mono();
         self.stop_waiting(cx, |prompt| {
             prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now)
         });
+    }
+
+    /// Notifies the person once about each long wait. Called after the batch, so that a failed write loses no notification.
+    pub(crate) fn notify_due(
+        &mut self,
+        now: Mono,
+        notify: &NotifyConfig,
+        out: &mut PendingEffects<DaemonEffect>,
+    ) {
         for prompt in &mut self.open {
             if prompt.notify_at.take_if(|at| *at <= now).is_some() {
-                cx.emit(notification(&prompt.view, notify));
+                out.push(notification(&prompt.view, notify));
             }
         }
     }

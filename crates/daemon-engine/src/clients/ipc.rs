@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Now;
+use messaging_ipc::error::Reason;
 use messaging_ipc::error::{Refusal, RpcError};
 use messaging_ipc::reply::{error_line, result_line};
 use messaging_ipc::request::RequestId;
@@ -450,7 +451,24 @@ pub(crate) fn on_connection_closed(
 
 /// Builds the `internal` response for a request whose write failed, and which therefore had no
 /// effect.
-pub(crate) fn internal_error_response(conn: ConnId, id: &RequestId) -> DaemonEffect {
-    let line = error_line(Some(id), Refusal::code(Code::Internal).into());
+pub(crate) fn internal_error_response(
+    conn: ConnId,
+    id: &RequestId,
+    error: StoreError,
+) -> DaemonEffect {
+    let refusal = match error {
+        StoreError::Full => {
+            Refusal::new(Code::Internal, "the disk is full, so nothing was saved or sent")
+                .because(Reason::DiskFull)
+        }
+        StoreError::Io => Refusal::new(
+            Code::Internal,
+            "the database could not be written; the disk may be full or failing",
+        )
+        .because(Reason::DiskFull),
+        StoreError::Busy => Refusal::new(Code::Internal, "another program has locked the database"),
+        _ => Refusal::code(Code::Internal),
+    };
+    let line = error_line(Some(id), refusal.into());
     DaemonEffect::IpcSend { conn, line, answers: true }
 }

@@ -24,7 +24,8 @@ pub(super) struct EngineComponent {
     /// Drops a call's pending work and its `Reply`, after the input that carried the call has
     /// failed.
     pub(super) forget: fn(&mut DaemonEngine, &CallKey),
-    /// Drops in-memory state that may be missing from the store because a write failed.
+    /// Drops in-memory state that may be missing from the store because a write failed. It must not make a write due before
+    /// the backoff ends, or calls that only read would fail too.
     pub(super) store_failed: fn(&mut DaemonEngine),
 }
 
@@ -33,7 +34,7 @@ pub(super) const PARTS: &[EngineComponent] = &[
         run_due: timers::run_due,
         deadline: |engine| engine.timers.deadline(),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: |engine| timers::store_failed(&mut engine.timers, &engine.store_health),
     },
     EngineComponent {
         run_due: |engine, cx| {
@@ -42,7 +43,7 @@ pub(super) const PARTS: &[EngineComponent] = &[
         },
         deadline: |engine| engine.snapshot.deadline(),
         forget: |engine, call| engine.snapshot.drop_failed_call(call),
-        store_failed: noop_on_store_failure,
+        store_failed: |engine| engine.snapshot.store_failed(),
     },
     EngineComponent {
         run_due: flows::run_due,
@@ -60,19 +61,19 @@ pub(super) const PARTS: &[EngineComponent] = &[
         run_due: link::run_due,
         deadline: |engine| engine.link.deadline(),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: reset_with_link,
     },
     EngineComponent {
         run_due: inbound::run_due,
         deadline: |engine| engine.inbound.deadline(),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: reset_with_link,
     },
     EngineComponent {
         run_due: inbound::catch_up::run_due,
         deadline: |engine| engine.link.catch_up.map(|state| state.until),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: reset_with_link,
     },
     EngineComponent {
         run_due: rotation::run_due,
@@ -84,13 +85,13 @@ pub(super) const PARTS: &[EngineComponent] = &[
         run_due: appends::run_due,
         deadline: |engine| engine.appends.deadline(),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: reset_with_link,
     },
     EngineComponent {
         run_due: consent::signers::run_due,
         deadline: |_| None,
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: |engine| engine.consent.mark_due(),
     },
     EngineComponent {
         run_due: judging::run_due,
@@ -102,7 +103,7 @@ pub(super) const PARTS: &[EngineComponent] = &[
         run_due: crate::handlers::share_queue::run_due,
         deadline: |engine| engine.shares.deadline(),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: |engine| engine.shares.store_failed(),
     },
     EngineComponent {
         run_due: workers::run_due,
@@ -111,28 +112,28 @@ pub(super) const PARTS: &[EngineComponent] = &[
             engine.workers.waits.drop_failed_call(call);
             engine.workers.rests.drop_failed_call(call);
         },
-        store_failed: noop_on_store_failure,
+        store_failed: |engine| engine.workers.store_failed(engine.store_health.backoff_until()),
     },
     EngineComponent {
         run_due: |engine, cx| {
-            engine.approvals.run_due(cx, &engine.config.notify);
+            engine.approvals.run_due(cx);
             Ok(())
         },
         deadline: |engine| engine.approvals.deadline(),
         forget: |engine, call| engine.approvals.drop_failed_call(call),
-        store_failed: noop_on_store_failure,
+        store_failed: acts_after_batch,
     },
     EngineComponent {
         run_due: approvers::run_due,
         deadline: |engine| engine.approvers.remote.deadline(),
         forget: |engine, call| engine.approvers.remote.drop_failed_call(call),
-        store_failed: noop_on_store_failure,
+        store_failed: reset_with_link,
     },
     EngineComponent {
         run_due: history::run_due,
         deadline: |engine| if can_send_mail(engine) { engine.history.deadline() } else { None },
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: rescheduled_by_sweep,
     },
     EngineComponent {
         run_due: resending::run_due,
@@ -140,45 +141,55 @@ pub(super) const PARTS: &[EngineComponent] = &[
             if resending::can_resend(engine) { engine.resends.deadline() } else { None }
         },
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: rescheduled_by_sweep,
     },
     EngineComponent {
         run_due: outbox::flush,
         deadline: |engine| if can_send_mail(engine) { engine.outbox.deadline() } else { None },
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: reset_with_link,
     },
     EngineComponent {
         run_due: waiters::run_due,
         deadline: |engine| engine.waiters.deadline(),
         forget: |engine, call| engine.waiters.drop_failed_call(call),
-        store_failed: noop_on_store_failure,
+        store_failed: |engine| {
+            engine.waiters.store_failed();
+            engine.windows.store_failed();
+        },
     },
     EngineComponent {
         run_due: presence::run_due,
         deadline: |engine| if can_send_mail(engine) { engine.presence.deadline() } else { None },
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: reset_with_link,
     },
     // Kept files follow the committed rows, in `settle`.
     EngineComponent {
         run_due: |_, _| Ok(()),
         deadline: |engine| engine.kept_files.deadline(),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: acts_after_batch,
     },
     // Wakes start in `settle`, after the commit.
     EngineComponent {
         run_due: |_, _| Ok(()),
         deadline: |engine| engine.wakes.deadline(),
         forget: noop_forget_reply,
-        store_failed: noop_on_store_failure,
+        store_failed: acts_after_batch,
     },
 ];
 
 fn noop_forget_reply(_: &mut DaemonEngine, _: &CallKey) {}
 
-fn noop_on_store_failure(_: &mut DaemonEngine) {}
+/// For state that belongs to the relay connection, which every failed write closes.
+fn reset_with_link(_: &mut DaemonEngine) {}
+
+/// For a schedule that the minute's sweep rebuilds from the rows. That sweep follows every failed write.
+fn rescheduled_by_sweep(_: &mut DaemonEngine) {}
+
+/// For a component that stores nothing, and whose effects are either answers or made after the batch has ended.
+fn acts_after_batch(_: &mut DaemonEngine) {}
 
 /// Whether mail can be sent. No send is due otherwise.
 fn can_send_mail(engine: &DaemonEngine) -> bool {

@@ -79,13 +79,13 @@ pub(crate) fn on_run_ended(
         return Ok(());
     };
     engine.shares.stop(cx, share);
+    engine.shares.results.insert(run.question, result.clone());
     let Some(item) = inbox::by_id(cx.tx, &run.question)? else { return Ok(()) };
     let question = ShareQuestion::load(cx.tx, item)?;
 
-    match (question.permit(engine, cx)?.err(), result) {
-        (Some(refusal), _) => question.refuse(engine, cx, refusal),
-        (None, Ok(answer)) => question.send_answer(engine, cx, &answer),
-        (None, Err(cause)) => question.fail(engine, cx, &cause.one_line(400)),
+    match question.permit(engine, cx)?.err() {
+        Some(refusal) => question.refuse(engine, cx, refusal),
+        None => question.finish(engine, cx, &result),
     }
 }
 
@@ -123,6 +123,10 @@ impl ShareQuestion {
         };
         if is_running {
             return Ok(true);
+        }
+
+        if let Some(result) = engine.shares.results.get(&self.item.id).cloned() {
+            return self.finish(engine, cx, &result).map(|()| false);
         }
 
         let run_count = match shares::run_count(cx.tx, &self.item)? {
@@ -213,11 +217,27 @@ impl ShareQuestion {
         };
         self.mark(engine, cx, ReceiptStage::HandedToAgent)?;
 
-        let run =
-            ShareRun { id: cx.ulid(), question: self.item.id, deadline: cx.mono().plus(RUN_MS) };
+        let run = ShareRun {
+            id: cx.ulid(),
+            question: self.item.id,
+            deadline: cx.mono().plus(RUN_MS),
+            is_committed: false,
+        };
         engine.shares.running.insert(self.share.id, run);
         cx.emit(DaemonEffect::StartShareRun(run.id, Box::new(job)));
         Ok(())
+    }
+
+    fn finish(
+        &self,
+        engine: &mut DaemonEngine,
+        cx: &mut TurnContext<'_, '_>,
+        result: &ShareJobResult,
+    ) -> Result<(), StoreError> {
+        match result {
+            Ok(answer) => self.send_answer(engine, cx, answer),
+            Err(cause) => self.fail(engine, cx, &cause.one_line(400)),
+        }
     }
 
     fn send_answer(

@@ -191,17 +191,22 @@ pub(crate) fn alert(
     record_notice(engine, cx, row)
 }
 
-/// Records that this device has given up uploading a file.
-pub(crate) fn alert_upload_failed(
-    engine: &DaemonEngine,
+/// Raises an alert for each upload that this device has given up. One is forgotten only when a later call finds its alert.
+pub(crate) fn alert_failed_uploads(
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    file: FileId,
-    why: &str,
 ) -> Result<(), StoreError> {
-    let text = format!(
-        "A file that you or your agent sent could not be uploaded, so its recipient cannot save it: {why}."
-    );
-    alert(engine, cx, NewAlert::new(format!("file_{file}"), text, cx.wall()))
+    for (file, why) in engine.store_health.failed_uploads.clone() {
+        if !engine.store_health.is_failing() && has_upload_failed(cx.tx, file)? {
+            engine.store_health.failed_uploads.remove(&file);
+            continue;
+        }
+        let text = format!(
+            "A file that you or your agent sent could not be uploaded, so its recipient cannot save it: {why}."
+        );
+        alert(engine, cx, NewAlert::new(format!("file_{file}"), text, cx.wall()))?;
+    }
+    Ok(())
 }
 
 /// Whether a file has that alert, acknowledged or not. By default the alert outlives the file's seven days at the relay.

@@ -25,7 +25,7 @@ use crate::turn::input::DaemonEffect;
 pub(crate) struct DaemonLifecycle {
     stage: DaemonLifecycleStage,
     unknown_keys: Vec<ConfigKey>,
-    offers: Option<OfferKeys>,
+    pub(super) offers: Option<OfferKeys>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

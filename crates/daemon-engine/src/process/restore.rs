@@ -145,6 +145,18 @@ pub(crate) fn run(
     end_missing_offers(engine, cx, stored_offer_keys)
 }
 
+/// Takes over a snapshot, if the commit of the daemon's start failed.
+pub(crate) fn finish_interrupted(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
+    if kv::get(cx.tx, kv::SNAPSHOT)?.is_none() {
+        return Ok(());
+    }
+    let offers = engine.lifecycle.offers.clone();
+    run(engine, cx, offers.as_ref())
+}
+
 /// Ends each offer whose key is not stored. No server could attach to it, so its tasks would wait
 /// for ever. `offer add` makes a new key each time, so an equal key means equal settings.
 fn end_missing_offers(

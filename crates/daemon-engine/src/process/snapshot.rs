@@ -23,6 +23,10 @@ pub(crate) struct HomeSnapshotState {
     held: Option<ActiveHomeSnapshot>,
     /// The caller waiting for the snapshot's deletion.
     leaving: Option<(SaveToken, ReplyHandle)>,
+    /// Whether the open batch hands over or deletes a snapshot.
+    is_changing: bool,
+    /// Whether a snapshot may be on disk that no caller knows of.
+    is_orphaned: bool,
 }
 
 #[derive(Debug)]
@@ -37,7 +41,16 @@ struct ActiveHomeSnapshot {
 impl HomeSnapshotState {
     /// Returns the time at which the snapshot is released.
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        self.held.as_ref().map(|held| held.until)
+        if self.is_orphaned { Some(Mono(0)) } else { self.held.as_ref().map(|held| held.until) }
+    }
+
+    pub(crate) fn on_committed(&mut self) {
+        self.is_changing = false;
+    }
+
+    /// Schedules the deletion of a snapshot whose handover or deletion was lost. It may be what filled the disk.
+    pub(crate) fn store_failed(&mut self) {
+        self.is_orphaned |= self.is_changing;
     }
 
     /// Forgets a call whose input failed, and whose effects were therefore dropped.
@@ -62,6 +75,8 @@ pub(crate) fn take(
     }
     let save_token = engine.save_tokens.next();
     let at = cx.wall();
+    // The new snapshot replaces any other.
+    engine.snapshot.is_orphaned = false;
     cx.emit(DaemonEffect::TakeSnapshot { token: save_token, at });
     let until = cx.mono().plus(HOLD_MS);
     engine.snapshot.held =
@@ -85,7 +100,7 @@ pub(crate) fn release_and_reply(
     if engine.snapshot.held.take().is_none() {
         return Ok(false);
     }
-    let token = drop_it(&mut engine.save_tokens, cx);
+    let token = delete(&mut engine.snapshot, &mut engine.save_tokens, cx);
     engine.snapshot.leaving = Some((token, reply));
     Ok(true)
 }
@@ -100,6 +115,7 @@ pub(crate) fn on_snapshot_taken(
     let Some(held_snapshot) = snapshot.held.as_mut().filter(|held| held.token == token) else {
         return;
     };
+    snapshot.is_changing = true;
     let pending_reply = held_snapshot.asked.take();
     let at = held_snapshot.at;
     let Some(CompletedSnapshot { folder, files }) = copied else {
@@ -150,16 +166,23 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
 
 /// Releases the snapshot, complete or not, and fails a call that waits for it.
 pub(crate) fn release(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
-    if let Some(held) = engine.snapshot.held.take() {
-        if let Some(reply) = held.asked {
+    let held = engine.snapshot.held.take();
+    if held.is_some() || engine.snapshot.is_orphaned {
+        if let Some(reply) = held.and_then(|held| held.asked) {
             let error_message = "the snapshot was released before it was complete";
             reply.refuse(cx, Refusal::new(Code::DaemonUnavailable, error_message));
         }
-        drop_it(&mut engine.save_tokens, cx);
+        delete(&mut engine.snapshot, &mut engine.save_tokens, cx);
     }
 }
 
-fn drop_it(save_tokens: &mut SaveTokens, cx: &mut TurnContext<'_, '_>) -> SaveToken {
+fn delete(
+    snapshot: &mut HomeSnapshotState,
+    save_tokens: &mut SaveTokens,
+    cx: &mut TurnContext<'_, '_>,
+) -> SaveToken {
+    snapshot.is_changing = true;
+    snapshot.is_orphaned = false;
     let save_token = save_tokens.next();
     cx.log(LogEvent::SnapshotReleased {});
     cx.emit(DaemonEffect::DropSnapshot { token: save_token });

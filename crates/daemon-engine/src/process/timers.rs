@@ -15,6 +15,7 @@ use crate::people::{chats, history, notices};
 use crate::store::{kv, mail_index, seen, suggestions, sweep};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
+use crate::turn::store_health::StoreHealth;
 
 /// The schedule of the periodic sweeps.
 #[derive(Debug)]
@@ -76,6 +77,14 @@ impl SweepTimers {
     }
 }
 
+/// Brings the sweeps forward, because they find the work that a failed write has left. Damage would only fail them again.
+pub(crate) fn store_failed(timers: &mut SweepTimers, health: &StoreHealth) {
+    if !health.is_damaged() {
+        timers.minute = timers.minute.min(health.backoff_until());
+        timers.retention = timers.retention.min(health.backoff_until().plus(MINUTE_MS));
+    }
+}
+
 /// Runs the sweeps that are due.
 pub(crate) fn run_due(
     engine: &mut DaemonEngine,
@@ -97,6 +106,8 @@ pub(crate) fn run_due(
         // This finds the questions that a restart, a failed write or a full outbox has left.
         engine.shares.is_due = true;
         engine.timers.postponed |= !may_expire;
+        super::restore::finish_interrupted(engine, cx)?;
+        notices::alert_failed_uploads(engine, cx)?;
         outbox::release_future_retries(&mut engine.outbox, cx)?;
         kept::expire_sessions(engine, cx)?;
         history::schedule_if_linked(&mut engine.history, cx)?;

@@ -5,6 +5,7 @@ use messaging_core::jcs;
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL, ask, decision};
+use super::faults::for_each_fault;
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::forge::{self, ForgedEnvelope};
 use crate::people::approvers::EXTENSION;
@@ -302,4 +303,30 @@ fn a_restore_turns_an_approver_off_until_it_is_added_again_and_a_restart_does_no
     set(&mut bench, LAPTOP, true).unwrap();
     bench.configure(SERVER, |_| ());
     assert_eq!((approvers(&mut bench), bench.turned_off(SERVER)), (1, vec![]));
+}
+
+#[test]
+fn no_failed_write_loses_a_prompt_or_its_notification() {
+    for_each_fault(|faults| {
+        let (mut bench, agent) = devices();
+        let call = ask(&mut bench, &agent, json!({}));
+        bench.settle();
+        bench.set_faults(SERVER, faults.clone());
+        // The notification shares its turn with a message.
+        bench.skip(6_000);
+        let mail = json!({"key": agent.key, "to": "bob", "parts": [{"text": "Hi."}]});
+        bench.begin(SERVER, agent.conn, "msg.send", mail);
+        let steps = bench.heal_store(SERVER);
+
+        let notified = bench.daemons[SERVER].notified.iter();
+        assert_eq!(
+            notified.filter(|shown| shown.title.contains("approval")).count(),
+            1,
+            "{faults:?}"
+        );
+        let prompt = listed(&mut bench, LAPTOP).remove(0);
+        answer(&mut bench, &prompt, true).unwrap();
+        assert_eq!(decision(&mut bench, &call).unwrap(), "allow");
+        steps
+    });
 }

@@ -2,11 +2,13 @@
 //! reported as lost. The outcome must equal that of a run without faults.
 //! Spec: §7 "Store failures", §8.8
 
+use messaging_core::file::FileId;
 use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use serde_json::json;
 
 use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use crate::events::LogEvent;
+use crate::turn::input::DaemonInput;
 
 struct WriteFailureFixture {
     bench: DaemonEngineFixture,
@@ -233,4 +235,55 @@ fn health_busy_flag_matches_the_stored_inbox_after_any_failed_write() {
             assert_eq!(bench.engine(1).health().busy, waits, "{how:?} at {step}");
         }
     }
+}
+
+/// Plays a scene with each of the next writes failing in turn, in each way, and once with a disk that stays full.
+/// `play` sets the plan, and returns what [`DaemonEngineFixture::heal_store`] did.
+pub(super) fn for_each_fault(play: impl Fn(FaultPlan) -> u64) {
+    let steps = play(FaultPlan::none());
+    assert!(steps > 0, "the scene writes nothing");
+    play(FaultPlan::full_disk(0));
+    for step in 0..steps {
+        for how in [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost] {
+            play(FaultPlan::nth(step, how, StoreError::Full));
+        }
+    }
+}
+
+impl DaemonEngineFixture {
+    /// Ends the faults, and lets the longest backoff pass. Returns the number of writes and commits since they began.
+    pub(super) fn heal_store(&mut self, at: usize) -> u64 {
+        let steps = self.daemons[at].running.as_ref().unwrap().write_step_count();
+        self.set_faults(at, FaultPlan::none());
+        self.advance(32_000);
+        steps
+    }
+}
+
+#[test]
+fn a_full_disk_is_named_and_calls_that_only_read_still_work() {
+    let WriteFailureFixture { mut bench, alice, .. } = scene();
+    bench.set_faults(0, FaultPlan::full_disk(0));
+    let mail = json!({"key": alice.key, "to": "bob/web", "parts": [{"text": "ping"}]});
+    let call = bench.begin(0, alice.conn, "msg.send", mail);
+    bench.settle();
+    assert!(bench.error(0, &call).to_string().contains("disk_full"));
+
+    for _ in 0..20 {
+        bench.ask(&alice, "inbox.list", json!({})).unwrap();
+        bench.advance(7_000);
+    }
+}
+
+#[test]
+fn no_failed_write_loses_the_alert_about_an_upload() {
+    for_each_fault(|faults| {
+        let mut bench = scene().bench;
+        bench.set_faults(0, faults);
+        let id = FileId::parse(&"1".repeat(32)).unwrap();
+        bench.input(0, DaemonInput::UploadFailed { id, why: "too large".to_owned() });
+        let steps = bench.heal_store(0);
+        assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id LIKE 'a_file_%'"), 1);
+        steps
+    });
 }

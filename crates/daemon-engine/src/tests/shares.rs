@@ -6,6 +6,7 @@ use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
 use super::approvals::{PERSON, SHELL};
+use super::faults::for_each_fault;
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::roster::entry;
 use crate::config::DaemonConfig;
@@ -484,4 +485,22 @@ fn empty_or_oversized_question_starts_no_run() {
         team.replies(ADA),
         ["The question is empty.", "A question can have at most 64 KiB."]
     );
+}
+
+#[test]
+fn no_failed_write_stalls_a_share_or_loses_its_answer() {
+    for_each_fault(|faults| {
+        let mut team = ShareFixture::new(json!({}));
+        team.bench.set_faults(BOB, faults.clone());
+        team.ask(ADA, "Which port?");
+        let asking_steps = team.bench.heal_store(BOB);
+        assert_eq!(team.running(), ["Which port?"], "{faults:?}");
+
+        team.bench.set_faults(BOB, faults.clone());
+        team.finish(Ok("8080"));
+        let answering_steps = team.bench.heal_store(BOB);
+        assert_eq!(team.replies(ADA), ["8080"], "{faults:?}");
+        assert!(team.running().is_empty() && team.bench.engine(BOB).shares.results.is_empty());
+        asking_steps.max(answering_steps)
+    });
 }

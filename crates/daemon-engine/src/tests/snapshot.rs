@@ -6,6 +6,7 @@ use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
+use super::faults::for_each_fault;
 use super::fixture::{CONN, DaemonEngineFixture};
 use crate::turn::input::{CompletedSnapshot, DaemonInput};
 
@@ -113,4 +114,29 @@ fn lost_transaction_leaves_no_snapshot_blocking_the_next() {
     bench.advance(120_000);
     ask(&mut bench, json!({}));
     assert!(bench.daemons[0].copying.is_some());
+}
+
+#[test]
+fn no_failed_write_leaves_a_snapshot_that_nobody_knows_of() {
+    for expires in [false, true] {
+        for_each_fault(|faults| {
+            let mut bench = bench();
+            let id = ask(&mut bench, json!({}));
+            if expires {
+                ends(&mut bench, true);
+            }
+            bench.skip(if expires { HOUR_MS } else { 61_000 });
+            bench.set_faults(0, faults.clone());
+            if expires {
+                bench.input(0, DaemonInput::Tick);
+            } else {
+                ends(&mut bench, true);
+            }
+
+            let steps = bench.heal_store(0);
+            let is_held = bench.answer(0, &id).unwrap().is_ok() && !expires;
+            assert_eq!(bench.daemons[0].copying.is_some(), is_held, "{faults:?}");
+            steps
+        });
+    }
 }

@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 
+use super::faults::for_each_fault;
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use crate::turn::input::DaemonInput;
 
@@ -420,4 +421,21 @@ fn subagents_that_left_with_unread_mail_make_room_for_a_new_agent() {
     }
     let agent = bench.session(0, "new", json!({}));
     write(&mut bench, &agent, "alice/lead", json!({})).unwrap();
+}
+
+#[test]
+fn no_failed_write_ends_the_checks_of_a_worker_that_still_runs() {
+    for_each_fault(|faults| {
+        let (mut bench, lead) = team();
+        spawn(&mut bench, &lead, "w", None).unwrap();
+        let task = show(&mut bench, &lead, "w").unwrap()["task"].as_str().unwrap().parse().unwrap();
+        bench.input(0, DaemonInput::IpcClosed { conn: crate::turn::input::ConnId(CONN) });
+
+        bench.skip(1_000);
+        bench.set_faults(0, faults.clone());
+        bench.input(0, DaemonInput::KeeperLost { task });
+        let steps = bench.heal_store(0);
+        assert_eq!(show(&mut bench, &lead, "w").unwrap()["state"], "ended", "{faults:?}");
+        steps
+    });
 }

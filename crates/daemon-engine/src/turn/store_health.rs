@@ -1,9 +1,10 @@
 //! Tracks store failures: the engine reloads its caches, backs off and retries.
 //! Spec: §7 "Store failures" (the relay's rules, followed here)
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::backoff::Backoff;
+use messaging_core::file::FileId;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Mono;
 use messaging_store::StoreError;
@@ -15,6 +16,8 @@ pub(crate) struct StoreHealth {
     pub(crate) has_erased: bool,
     /// The inbox items that an agent fetched while that could not be written down.
     pub(crate) unrecorded_fetches: BTreeSet<Ulid>,
+    /// The uploads whose alert may not be stored yet, each with the cause.
+    pub(crate) failed_uploads: BTreeMap<FileId, String>,
     /// Whether the in-memory state may differ from the database.
     stale: bool,
     /// Whether part of the database is unreadable, which needs a repair.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
+use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_ipc::current::call::NewsWait;
 use messaging_ipc::latest;
@@ -114,6 +115,8 @@ fn call_daemon(
     params.lines = lines;
     params.forms = window.is_some_and(Harness::has_form);
     match daemon.call::<NewsWait>(&params) {
+        // After a failed write, the next call must still ask for lines and forms.
+        Err(error) if error.code() == Code::Internal => Err(error),
         // An older daemon refuses those two members.
         Err(ClientError::Refused(_) | ClientError::Mismatch(_)) => {
             daemon.call::<NewsWait>(&released.into())

@@ -85,6 +85,8 @@ reasons! {
     NotOnAgentList "not_on_agent_list" "your user has not allowed this agent to write to that person; tell your user, and do not send it through another agent";
     /// A roster change waits until every member has moved to the team's new relay.
     TeamMoving "team_moving" "some members have not moved to the new relay yet";
+    /// The disk did not take a write to the database.
+    DiskFull "disk_full" "the disk is full";
 }
 
 impl Reason {

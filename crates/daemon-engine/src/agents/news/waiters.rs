@@ -165,6 +165,11 @@ impl NewsWaiters {
         self.by_session.retain(|_, waiter| !waiter.reply.is_for_call(call));
     }
 
+    /// Refills the wake budgets, as a restart does. Each retry of a failed delivery has paid for a wake that never happened.
+    pub(crate) fn store_failed(&mut self) {
+        self.budget = Windows::new(WAKES, WITHIN_MS);
+    }
+
     /// Returns the earliest time at which an exhausted budget allows a wake or a started wake times
     /// out.
     pub(crate) fn deadline(&self) -> Option<Mono> {

@@ -13,16 +13,19 @@ use messaging_ipc::latest::{AnswerApproval, Approval};
 use messaging_ipc::params::activity::{INPUT_BYTES, MOST_WAIT_SECONDS};
 use messaging_ipc::results::Done;
 use messaging_ipc::scalars::Str;
+use messaging_store::PendingEffects;
 
 use super::other_own_device;
 use super::signal::{self, ApproverMessage, RemotePromptAnswer, RemotePromptOutcome};
 use crate::clients::approvals::{ENDED, NOTIFY_MS, notification};
 use crate::clients::ipc::ReplyHandle;
+use crate::config::NotifyConfig;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::realm::RealmDevice;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::DaemonEffect;
 
 /// The maximum number of listed prompts of one device.
 const PER_DEVICE: usize = 64;
@@ -89,6 +92,20 @@ impl RemotePrompts {
             ]
         };
         self.open.iter().flat_map(prompt_deadlines).flatten().min()
+    }
+
+    /// Notifies the person once about each long wait.
+    pub(crate) fn notify_due(
+        &mut self,
+        now: Mono,
+        notify: &NotifyConfig,
+        out: &mut PendingEffects<DaemonEffect>,
+    ) {
+        let due = self
+            .open
+            .iter_mut()
+            .filter_map(|prompt| prompt.notify_at.take_if(|at| *at <= now).and(Some(&prompt.view)));
+        due.for_each(|view| out.push(notification(view, notify)));
     }
 
     /// Drops a call that was answered `internal`.
@@ -240,7 +257,7 @@ pub(crate) fn answer(
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let now = cx.mono();
     let realm = &engine.realm;
-    let notify_config = &engine.config.notify;
+
     // Without a link every device looks offline. One that really was sends its prompts again when it reconnects.
     let is_relay_connected = engine.link.accepts_mail();
     let is_device_gone = |prompt: &RemotePrompt| {
@@ -259,9 +276,6 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
         prompt.was_online = is_relay_connected && realm.is_online(&prompt.device);
         if prompt.caller.as_ref().is_some_and(|(_, until)| *until <= now) {
             prompt.refuse(cx, Code::RelayUnavailable, UNCONFIRMED);
-        }
-        if prompt.notify_at.take_if(|at| *at <= now).is_some() {
-            cx.emit(notification(&prompt.view, notify_config));
         }
     }
 }

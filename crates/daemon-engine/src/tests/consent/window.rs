@@ -212,3 +212,23 @@ fn settings_turn_off_the_line_and_the_form_separately() {
         assert_eq!(town.next_form().is_object(), forms && guard);
     }
 }
+
+#[test]
+fn no_failed_write_keeps_a_request_out_of_the_window() {
+    for wanted in [json!({"lines": "idle"}), json!({"forms": true})] {
+        crate::tests::faults::for_each_fault(|faults| {
+            let mut town = ConsentFixture::in_window();
+            let mut params = wanted.clone();
+            params["key"] = json!(town.bob.key);
+            let call = town.bench.begin(1, HOOK, "news.wait", params);
+            town.bench.set_faults(1, faults.clone());
+            town.writes("Which port?");
+
+            let steps = town.bench.heal_store(1);
+            let first = town.bench.answer(1, &call).unwrap();
+            let outcome = first.unwrap_or_else(|_| town.wait_in_window(wanted.clone(), 1));
+            assert!(outcome["show"].is_string(), "{faults:?}");
+            steps
+        });
+    }
+}

@@ -254,8 +254,13 @@ impl DirectoryAuditor {
             {
                 self.verify_latest_head(answer, now, &mut step_output)
             }
+            // An epoch under a head that is not stored would count as read, and never be audited.
             (AuditStage::Epoch(index), AuditResponse::Head { sth, epoch: Some(epoch), .. })
-                if epoch.index == index =>
+                if epoch.index == index
+                    && self
+                        .history
+                        .latest_head()
+                        .is_some_and(|(held, _)| held.size == sth.size) =>
             {
                 self.verify_epoch(&sth, epoch, &mut step_output)
             }

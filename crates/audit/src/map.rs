@@ -22,7 +22,7 @@ pub(crate) type PersonStates = BTreeMap<HostedPerson, FeedPersonState>;
 /// A map whose root the auditor recomputed, with the tree head that signs it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SignedMap {
-    sth: TreeHead,
+    pub(crate) sth: TreeHead,
     head: EpochProof,
     #[serde(skip)]
     pub(crate) tree: PersonMap,

@@ -45,6 +45,15 @@ impl DirectoryAuditor {
             _ => {}
         }
 
+        // A new audit file knows no earlier head, but the saved map does.
+        if let Some(map) = self.map.as_mut().filter(|map| sth.size.get() < map.next_epoch) {
+            let held = map.signed.sth.clone();
+            if sth.size < held.size {
+                return Err(Box::new(DirectoryMisbehavior::Old { held, served: sth }));
+            }
+            map.next_epoch = held.size.get();
+        }
+
         heard.implausible_time = (!has_plausible_timestamp(&sth, now)).then_some(sth.ts);
         if self.history.latest_head().is_none_or(|(stored_head, _)| stored_head.size < sth.size) {
             self.store_record(AuditRecord::Head { sth, last: head }, heard);

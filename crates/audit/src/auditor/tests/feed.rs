@@ -112,6 +112,48 @@ fn rollback_of_one_epoch_between_two_checks_is_proven() {
 }
 
 #[test]
+fn epoch_served_under_another_head_does_not_stall_the_audit() {
+    for is_later_head in [false, true] {
+        let mut fixture = FeedFixture::new();
+        fixture.roll_back();
+        let earlier = fixture.realm.clone();
+        fixture.commit(|_| ());
+        let mut later = fixture.realm.clone();
+        later.epoch();
+
+        fixture.auditor.start_check();
+        let accepted =
+            [&fixture.realm, if is_later_head { &later } else { &earlier }].map(|realm| {
+                let request = fixture.auditor.next_request().unwrap();
+                let response = dishonest_directory::answer(realm, &request);
+                fixture.auditor.on_response(response, realm.clock).is_ok()
+            });
+        fixture.assert_proven("keys");
+        assert_eq!(accepted, [true, false]);
+    }
+}
+
+#[test]
+fn new_audit_file_does_not_hide_a_shorter_history() {
+    for has_changed in [true, false] {
+        let mut fixture = FeedFixture::new();
+        let backup = fixture.realm.clone();
+        fixture.commit(|_| ());
+        if has_changed {
+            fixture.realm.publish("bob", 1);
+        }
+        fixture.commit(|_| ());
+        fixture.assert_unaudited(&[]);
+
+        fixture.auditor.history = AuditHistory::new(pin(&backup)).unwrap();
+        fixture.realm = backup;
+        fixture.pages.truncate(1);
+        fixture.roll_back();
+        assert_eq!(fixture.check().unwrap().lie.kind(), if has_changed { "old" } else { "keys" });
+    }
+}
+
+#[test]
 fn reused_number_lost_statement_and_shorter_log_are_proven() {
     let mut fixture = FeedFixture::new();
     fixture.commit(|state| state.keys.get_mut(&device(1)).unwrap().ts = START);

@@ -62,7 +62,7 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
                     // A script must not mistake this for agreement.
                     return Ok(FAILED);
                 }
-                save_and_report_evidence(comparison.evidence.as_ref(), &evidence, printer)
+                Ok(save_and_report_evidence(comparison.evidence.as_ref(), &evidence, printer))
             }),
         AuditCommand::Acknowledge { first, last, file } => {
             let gaps = GapFolder::beside(&file);
@@ -96,9 +96,15 @@ fn save_and_report_evidence(
     found: Option<&MisbehaviorEvidence>,
     path: &std::path::Path,
     printer: AuditPrinter,
-) -> Result<u8, AuditError> {
-    let Some(evidence) = found else { return Ok(GOOD) };
-    let path = files::save_evidence(path, evidence)?;
-    printer.report_misbehavior(evidence, &path);
-    Ok(if evidence.lie.strength() == EvidenceStrength::Proven { LIED } else { DOUBTED })
+) -> u8 {
+    let Some(evidence) = found else { return GOOD };
+    match files::save_evidence(path, evidence) {
+        Ok(path) => printer.report_misbehavior(evidence, &path),
+        // The directory may never repeat its lie, so a failed write must not hide it.
+        Err(error) => {
+            printer.report_error(&error);
+            printer.report_unsaved_evidence(evidence);
+        }
+    }
+    if evidence.lie.strength() == EvidenceStrength::Proven { LIED } else { DOUBTED }
 }

@@ -192,6 +192,29 @@ async fn a_directory_is_followed_until_it_lies_and_a_stranger_can_check_it() {
 }
 
 #[tokio::test]
+async fn a_passing_lie_survives_a_failed_write_and_the_next_run() {
+    let (url, realm) = serve().await;
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let follow = ["follow", &url, "--once", "--metrics-file", "audit.prom"];
+    let is_stopped =
+        || std::fs::read_to_string(folder.join("audit.prom")).unwrap().contains("audit_stopped 1");
+    let backup = realm.lock().unwrap().clone();
+    realm.lock().unwrap().epoch();
+    assert_eq!((run(folder, &follow).await.0, is_stopped()), (0, false));
+
+    let honest = std::mem::replace(&mut *realm.lock().unwrap(), backup);
+    let (status, said) = run(folder, &[&follow[..], &["--evidence", "no/file"]].concat()).await;
+    assert_eq!((status, is_stopped()), (4, true), "{said}");
+    let printed = said.lines().find(|line| line.starts_with('{')).unwrap();
+    std::fs::write(folder.join("evidence.json"), printed).unwrap();
+    assert_eq!(run(folder, &["verify", "evidence.json"]).await.0, 4);
+
+    *realm.lock().unwrap() = honest;
+    assert_eq!((run(folder, &follow).await.0, is_stopped()), (0, true));
+}
+
+#[tokio::test]
 async fn audit_errors_report_a_cause_a_remedy_and_an_exit_status() {
     let (url, realm) = serve().await;
     let folder = tempfile::tempdir().unwrap();

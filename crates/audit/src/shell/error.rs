@@ -78,7 +78,7 @@ impl AuditError {
     pub(super) fn remedy(&self) -> &'static str {
         match self {
             Self::File(..) => "check the path and its permissions",
-            Self::Torn(..) => "restore the file from a backup, or start a new one with --file",
+            Self::Torn(..) => "restore the file from a backup, or move it away to start a new one",
             Self::NoEvidence(..) => "give an evidence file written by messaging-audit",
             Self::OtherDirectory => {
                 "give an audit file for this directory, or start a new one with --file"

@@ -68,7 +68,7 @@ async fn run_checks(
         match outcome {
             Ok(None) => printer.report_check(&auditor, &progress.gaps.list()?),
             Ok(found) => {
-                return save_and_report_evidence(found.as_ref(), &follow.evidence, printer);
+                return Ok(save_and_report_evidence(found.as_ref(), &follow.evidence, printer));
             }
             // A missing answer proves nothing, and the next check asks again.
             Err(error) if error.is_transient() && !follow.once => printer.report_error(&error),
@@ -126,10 +126,11 @@ async fn run_check(
             (AuditRequest::Changes { .. }, Code::Forbidden | Code::Expired) => AuditError::NoFeed,
             (_, code) => AuditError::Refused(code),
         })?;
-        lines.append_records(&audit_outcome.records)?;
+        let appended = lines.append_records(&audit_outcome.records);
         if audit_outcome.evidence.is_some() {
             return Ok(audit_outcome.evidence);
         }
+        appended?;
 
         progress.record_gaps(auditor, printer)?;
         if let Some(signed_at) = audit_outcome.implausible_time {

@@ -160,6 +160,17 @@ impl AuditPrinter {
         self.print(&message, &event_json);
     }
 
+    /// Prints evidence that could not be written to a file.
+    pub(super) fn report_unsaved_evidence(self, evidence: &MisbehaviorEvidence) {
+        let content = evidence.to_value();
+        let message = format!(
+            "{}\nThe evidence could not be saved.\nNext: copy this line to a file, and run: \
+             messaging-audit verify FILE\n{content}",
+            evidence.lie.description(),
+        );
+        self.print(&message, &json!({"event": "unsaved", "content": content}));
+    }
+
     /// Reports that the evidence is valid.
     pub(super) fn report_valid_evidence(
         self,

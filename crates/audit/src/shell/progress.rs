@@ -37,7 +37,8 @@ impl AuditProgress {
             completed_at: Ms(0),
             reported_gaps: 0,
             gaps: GapFolder::beside(&follow.file),
-            is_stopped: false,
+            // A timer's next run must not end the alert about evidence.
+            is_stopped: follow.once && follow.evidence.exists(),
         }
     }
 

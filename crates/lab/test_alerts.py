@@ -232,6 +232,33 @@ def test_an_issuer_pages_without_its_provider_or_its_directory(lab: Lab, prometh
     prometheus.assert_fires("IssuerNotReady")
 
 
+@pytest.mark.long
+def test_an_issuer_is_not_ready_while_its_disk_is_full(lab: Lab) -> None:
+    port, disk = free_port(), lab.dir.resolve() / "disk"
+    disk.mkdir()
+    url = f"http://127.0.0.1:{port}"
+    flags = [f"--listen=127.0.0.1:{port}", f"--url={url}", f"--relay=ws://127.0.0.1:{lab.port}"]
+    flags += [f"--oidc-issuer=http://localhost:{free_port()}", "--oidc-client-id=messaging"]
+    flags += ["--allowed-domains=example.org"]
+    script = 'mount -t tmpfs -o size=4m tmpfs "$0" && cd "$0" && exec "$@"'
+    command = ["unshare", "-m", "sh", "-c", script, disk, BIN / "messaging-relay", "issuer", *flags]
+    issuer = subprocess.Popen(command, env={"PATH": "/usr/bin:/bin"})
+
+    def reasons() -> list[str]:
+        return json.loads(get(f"{url}/readyz")[1])["why"]
+
+    assert until(lambda: listens(port))
+    assert reasons() == ["provider_unreachable"]
+
+    filler = pathlib.Path(f"/proc/{issuer.pid}/cwd/filler")
+    with pytest.raises(OSError, match="No space"):
+        filler.write_bytes(bytes(5 << 20))
+    assert until(lambda: "store_failing" in reasons(), 90, pause=1)
+
+    filler.unlink()
+    assert until(lambda: "store_failing" not in reasons())
+
+
 class Auditor:
     """An auditor of every person, whose metrics file a real node exporter serves."""
 

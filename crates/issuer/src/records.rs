@@ -40,6 +40,9 @@ const LAYOUT: StoreLayout = StoreLayout {
 /// command replaces it.
 const GRACE_S: u64 = 60;
 
+/// The size of a test write. It exceeds a sign-in, so that a disk which passes has room for one.
+const PROBE_BYTES: usize = 64 * 1_024;
+
 const SUSPENDED: &str = "account.suspended";
 
 /// An open database.
@@ -155,6 +158,15 @@ impl IssuerDatabase {
         files::sync(&partial_path)
             .and_then(|()| files::rename(&partial_path, to))
             .map_err(|_| StoreError::Io)
+    }
+
+    /// Writes and deletes [`PROBE_BYTES`], which fails on a full or read-only disk.
+    pub(crate) fn write_probe(&self) -> Result<(), StoreError> {
+        let filler = "x".repeat(PROBE_BYTES);
+        self.0.write(|tx| {
+            tx.execute("INSERT INTO meta VALUES ('probe_filler', ?1)", [filler.as_str()])?;
+            tx.execute("DELETE FROM meta WHERE key = 'probe_filler'", ()).map(drop)
+        })
     }
 
     fn record_suspension(&self, subject: &str, kind: &str, now: Ms) -> Result<(), StoreError> {

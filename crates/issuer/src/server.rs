@@ -141,6 +141,7 @@ impl IssuerServer {
                 never = http::serve(listener, move |request| Arc::clone(&handler_issuer).handle_request(request)) => never,
                 never = Arc::clone(&issuer).serve_metrics(metrics) => never,
                 never = issuer.watch_provider() => never,
+                never = issuer.watch_store() => never,
                 never = issuer.back_up_on_change() => never,
             }
         })

@@ -17,10 +17,9 @@ use super::{IssuerServer, IssuerServerState, callback_url, with_header};
 use crate::oidc::OidcProvider;
 use crate::{IssuerServiceResponse, http};
 
-/// The interval between checks of a reachable provider.
-const PROVIDER_UP: Duration = Duration::from_secs(60);
-/// The interval between checks of an unreachable provider, and between checks for changes to back
-/// up.
+/// The interval between checks of a provider or a database that works.
+const WHILE_HEALTHY: Duration = Duration::from_secs(60);
+/// The interval between checks of one that fails, and between checks for changes to back up.
 const SOON: Duration = Duration::from_secs(2);
 
 /// Counters and status since startup.
@@ -29,6 +28,7 @@ pub(super) struct IssuerCounters {
     pub(super) signed_in: u64,
     pub(super) refused: u64,
     pub(super) feed_read_at: Ms,
+    is_write_failing: bool,
     is_backup_failing: bool,
 }
 
@@ -40,7 +40,7 @@ impl IssuerServer {
     pub(super) async fn watch_provider(&self) -> Infallible {
         loop {
             let was_up = self.state().provider.is_some();
-            sleep(if was_up { PROVIDER_UP } else { SOON }).await;
+            sleep(if was_up { WHILE_HEALTHY } else { SOON }).await;
             let discovery_result = OidcProvider::discover(
                 &self.config.provider,
                 callback_url(&self.config),
@@ -51,6 +51,21 @@ impl IssuerServer {
                 log_provider_down(&self.log, why);
             }
             self.state().provider = discovery_result.ok();
+        }
+    }
+
+    /// Tests that the database accepts writes. It runs on a timer, because anybody can ask `/readyz`.
+    pub(super) async fn watch_store(&self) -> Infallible {
+        loop {
+            let result = self.state().records.write_probe();
+            let was_failing =
+                std::mem::replace(&mut self.state().counts.is_write_failing, result.is_err());
+            if !was_failing && let Err(error) = &result {
+                let fields = [("error", error.name().into())];
+                self.log.write(LogSeverity::Error, "issuer.store_failed", &fields);
+            }
+
+            sleep(if result.is_ok() { WHILE_HEALTHY } else { SOON }).await;
         }
     }
 
@@ -113,7 +128,7 @@ impl IssuerServerState {
 
     fn not_ready_reasons(&self) -> Vec<&'static str> {
         let conditions = [
-            ("store_failing", self.records.keys().is_err()),
+            ("store_failing", self.counts.is_write_failing || self.records.keys().is_err()),
             ("provider_unreachable", self.provider.is_none()),
             ("backup_failing", self.counts.is_backup_failing),
         ];

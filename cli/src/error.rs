@@ -233,9 +233,7 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
         _ if code == Code::RelayUnavailable => {
             remedy::explain_relay_failure(relay_failure_cause(error)?).2
         }
-        _ if code == Code::Internal => {
-            "run `messaging doctor` to check for a full disk, then `messaging daemon logs`."
-        }
+        _ if code == Code::Internal => "run `messaging doctor`, then `messaging daemon logs`.",
         _ => return None,
     })
 }

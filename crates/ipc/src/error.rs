@@ -215,7 +215,12 @@ impl From<Refusal> for RpcError {
                 None,
                 None,
             ),
-            // Clients get no details of internal errors. Those stay in local logs.
+            Refusal::Call { code: Code::Internal, kind: Some(kind), .. }
+                if kind == Reason::DiskFull.as_str() =>
+            {
+                (-32_603, Reason::DiskFull.message().to_owned(), None, None, Some(kind.to_owned()))
+            }
+            // Clients get no details of other internal errors. Those stay in local logs.
             Refusal::Call { code: Code::Internal, .. } => plain_error(-32_603, "internal error"),
             Refusal::Call { code, message, field, retry_after_ms, kind } => {
                 let message = if message.is_empty() { code.meaning().into() } else { message };

@@ -457,16 +457,9 @@ pub(crate) fn internal_error_response(
     error: StoreError,
 ) -> DaemonEffect {
     let refusal = match error {
-        StoreError::Full => {
-            Refusal::new(Code::Internal, "the disk is full, so nothing was saved or sent")
-                .because(Reason::DiskFull)
+        StoreError::Full | StoreError::Io => {
+            Refusal::code(Code::Internal).because(Reason::DiskFull)
         }
-        StoreError::Io => Refusal::new(
-            Code::Internal,
-            "the database could not be written; the disk may be full or failing",
-        )
-        .because(Reason::DiskFull),
-        StoreError::Busy => Refusal::new(Code::Internal, "another program has locked the database"),
         _ => Refusal::code(Code::Internal),
     };
     let line = error_line(Some(id), refusal.into());

@@ -86,7 +86,7 @@ reasons! {
     /// A roster change waits until every member has moved to the team's new relay.
     TeamMoving "team_moving" "some members have not moved to the new relay yet";
     /// The disk did not take a write to the database.
-    DiskFull "disk_full" "the disk is full";
+    DiskFull "disk_full" "the daemon cannot write to its database, because the disk is full or failing";
 }
 
 impl Reason {

@@ -1,6 +1,6 @@
 //! What all connections share: the endpoints with their presence, and the connection to the daemon.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::rc::{Rc, Weak};
 
@@ -36,8 +36,7 @@ pub(crate) struct ScpBroker {
     pub(crate) about: ScpBrokerInfo,
     pub(crate) db: ScpDatabase,
     pub(crate) policy: ScpPolicyFile,
-    /// Whether unread mail waits in the daemon for a decision by the rules.
-    pub(crate) has_deferred_mail: Cell<bool>,
+
     pub(crate) link: RefCell<Option<Rc<ScpDaemonLink>>>,
     endpoints: RefCell<BTreeMap<String, ScpParticipant>>,
     live: RefCell<HashMap<String, ScpEndpointLiveState>>,
@@ -90,6 +89,8 @@ pub(crate) enum ScpPresence {
 #[derive(Default)]
 pub(crate) struct ScpEndpointLiveState {
     pub(crate) connections: u32,
+    /// Whether all its unread mail in the daemon is recorded, so that new mail overtakes none.
+    pub(crate) is_caught_up: bool,
     /// The time until which the endpoint counts as present after a server restart.
     pub(crate) grace: Ms,
     pub(crate) ended_at: Option<Ms>,
@@ -157,7 +158,7 @@ impl ScpBroker {
             .collect();
         Ok(Self {
             policy: ScpPolicyFile::load(policy::watched_file(&options)),
-            has_deferred_mail: Cell::default(),
+
             options,
             about,
             db,

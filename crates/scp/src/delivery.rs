@@ -20,7 +20,7 @@ use crate::envelope::{
 use crate::error::{ScpResult, not_found_as_none};
 use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
 use crate::protocol::{ScpTimestamp, derived_id, is_message_id, new_id};
-use crate::rules::native;
+use crate::rules::native::{self, Admission};
 use crate::store::{self, SYSTEM, ScpDelivery, ScpParticipant, ScpSentCopy};
 use crate::watch::{self, ScpWatchEvent};
 
@@ -41,12 +41,55 @@ pub(crate) struct ScpIncomingMail<'a> {
     pub(crate) expires: Ms,
 }
 
-/// Records an item that has reached an endpoint's session as a delivery with a sequence number.
+/// Records an item that has reached an endpoint's session, after any that are still waiting.
 pub(crate) async fn record_arrival(
     broker: &ScpBroker,
     row: &ScpParticipant,
     item: &InboxItem,
 ) -> ScpResult<()> {
+    if !is_caught_up(broker, row) {
+        // The periodic work looks again once the policy is valid.
+        broker.policy.reload();
+        if broker.policy.check().is_err() && !row.is_human() {
+            return Ok(());
+        }
+        return crate::link::catch_up(broker, row).await;
+    }
+    if record_item(broker, row, item).await? == Admission::Deferred {
+        broker.with_live_state(&row.id, |live| live.is_caught_up = false);
+    }
+    Ok(())
+}
+
+pub(crate) fn is_caught_up(broker: &ScpBroker, row: &ScpParticipant) -> bool {
+    broker.with_live_state(&row.id, |live| live.is_caught_up)
+}
+
+/// Records an endpoint's unread items, which come oldest first. One that must wait holds back its sender's later ones.
+pub(crate) async fn record_backlog(
+    broker: &ScpBroker,
+    row: &ScpParticipant,
+    items: impl Iterator<Item = &InboxItem>,
+) -> ScpResult<()> {
+    let mut waiting_senders = Vec::new();
+    for item in items {
+        let sender = (&item.from.person, &item.from.label, &item.from.agent);
+        if !waiting_senders.contains(&sender)
+            && record_item(broker, row, item).await? == Admission::Deferred
+        {
+            waiting_senders.push(sender);
+        }
+    }
+    broker.with_live_state(&row.id, |live| live.is_caught_up = waiting_senders.is_empty());
+    Ok(())
+}
+
+/// Records an item as a delivery with a sequence number.
+async fn record_item(
+    broker: &ScpBroker,
+    row: &ScpParticipant,
+    item: &InboxItem,
+) -> ScpResult<Admission> {
     let agent = item.from.agent.clone().map_or_else(|| MAILBOX.parse(), Ok)?;
     let from = broker.daemon_link()?.device.address(
         item.from.person.clone(),
@@ -56,19 +99,20 @@ pub(crate) async fn record_arrival(
     let message_id = item.message_id.as_untrusted();
     let is_being_sent = from.is_local() && broker.sending.borrow().contains(message_id);
     if is_being_sent || broker.db.delivery_by_envelope(&row.id, &item.id)?.is_some() {
-        return Ok(());
+        return Ok(Admission::Admitted);
     }
 
     let get_params = GetItem { key: row.key.clone(), id: item.id, message: true };
     let Some(entry) = not_found_as_none(broker.call::<ipc::InboxGet>(&get_params).await)? else {
-        return Ok(());
+        return Ok(Admission::Refused);
     };
 
     let metadata = entry.message.as_ref().and_then(|message| message.members().get("metadata"));
     let is_automatic =
         metadata.is_some_and(|metadata| metadata[REPLY_EXTENSION]["automatic"] == true);
-    if !native::admit_arrival(broker, row, &from, item, is_automatic).await? {
-        return Ok(());
+    let admission = native::admit_arrival(broker, row, &from, item, is_automatic).await?;
+    if admission != Admission::Admitted {
+        return Ok(admission);
     }
 
     let is_task = item.kind == TaskOrMessage::Task;
@@ -104,7 +148,7 @@ pub(crate) async fn record_arrival(
     if is_new {
         announce(broker, &delivery).await;
     }
-    Ok(())
+    Ok(admission)
 }
 
 pub(crate) fn build_delivery(

@@ -50,4 +50,4 @@ pub use frame::check_line;
 pub use program::{ScpServerOptions, ScpStartError, main};
 pub use protocol::ScpProtocolRevision;
 pub use rules::note_persons_scope;
-pub use status::servers;
+pub use status::{policy_error, servers};

@@ -125,6 +125,7 @@ pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpParti
     }
     let row = broker.endpoint(id)?;
     create_session_file(broker, &row);
+    broker.with_live_state(id, |live| live.is_caught_up = false);
     broker.call::<ipc::EventsSubscribe>(&KeyOnly { key: row.key.clone() }).await?;
     catch_up(broker, &row).await?;
     link.held.borrow_mut().insert(id.to_owned());
@@ -254,9 +255,7 @@ pub(crate) async fn catch_up(broker: &ScpBroker, row: &ScpParticipant) -> ScpRes
             break;
         }
     }
-    for item in unread.iter().rev() {
-        delivery::record_arrival(broker, row, item).await?;
-    }
+    delivery::record_backlog(broker, row, unread.iter().rev()).await?;
     for sent in broker.db.pending_copies(&row.id)? {
         if let Ok(progress) = ask::fetch_delivery_progress(broker, row, &sent).await {
             delivery::record_stage(broker, sent, progress.stage, progress.code)?;
@@ -327,11 +326,9 @@ pub(crate) async fn run_periodic_work(broker: &Rc<ScpBroker>) -> Infallible {
         let _ = persistent_selectors::prune(broker).await;
         broker.policy.reload();
         let _ = native::sync_session_files(broker).await;
-        if broker.policy.check().is_ok() && broker.has_deferred_mail.take() {
-            for row in broker.endpoints(|row| row.is_present) {
-                if catch_up(broker, &row).await.is_err() {
-                    broker.has_deferred_mail.set(true);
-                }
+        for row in broker.endpoints(|row| row.is_present) {
+            if broker.policy.check().is_ok() && !delivery::is_caught_up(broker, &row) {
+                let _ = catch_up(broker, &row).await;
             }
         }
         drop(claim_lock);

@@ -371,6 +371,12 @@ impl ScpOutgoingMessage<'_> {
             delivery::build_delivery(broker, &row, &mail, &draft.extension)
         };
         let receiver = if is_pending { None } else { broker.endpoint_at(to) };
+        if let Some(row) = &receiver
+            && broker.daemon_link()?.held.borrow().contains(&row.id)
+            && !delivery::is_caught_up(broker, row)
+        {
+            crate::link::catch_up(broker, row).await?;
+        }
         let delivery = receiver.map(delivery_for).transpose()?;
 
         let detail = ScpAuditDetail {

@@ -105,3 +105,10 @@ pub fn servers(home: &Path) -> Vec<Value> {
     };
     ScpProtocolRevision::ALL.into_iter().filter_map(describe).collect()
 }
+
+/// Says why the policy file of the protocol with this name is invalid.
+#[must_use]
+pub fn policy_error(protocol: &str) -> Option<String> {
+    let protocol = ScpProtocolRevision::ALL.into_iter().find(|known| known.name() == protocol)?;
+    ScpPolicyFile::load(protocol.policy_file()).error()
+}

@@ -19,22 +19,29 @@ use crate::{audit, inbox, link};
 
 const REFUSAL_TEXT: &str = "[automatic] The agent did not get your message: its SCP rules exclude you. Do not send it again.";
 
-/// Whether an endpoint may have an item. The sender of a refused one is told. While the policy file
-/// is invalid, the item stays unread in the daemon.
+/// What the rules say about an item.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Admission {
+    Admitted,
+    Refused,
+    /// It stays unread in the daemon, because the policy is invalid or its sender cannot be told yet.
+    Deferred,
+}
+
+/// Decides whether an endpoint may have an item. The sender of a refused one is told.
 pub(crate) async fn admit_arrival(
     broker: &ScpBroker,
     row: &ScpParticipant,
     from: &ScpAddress,
     item: &InboxItem,
     is_automatic: bool,
-) -> ScpResult<bool> {
+) -> ScpResult<Admission> {
     broker.policy.reload();
     if row.is_human() || !broker.has_rules() {
-        return Ok(true);
+        return Ok(Admission::Admitted);
     }
     if broker.policy.check().is_err() {
-        broker.has_deferred_mail.set(true);
-        return Ok(false);
+        return Ok(Admission::Deferred);
     }
 
     let answered = item.reply_to.map(|id| broker.db.sent_copy(&row.id, &id)).transpose()?.flatten();
@@ -46,7 +53,7 @@ pub(crate) async fn admit_arrival(
     let Err(error) =
         fleet.check_rules(&fleet.node_or_unlisted(from), fleet.node(&row.handle)?, is_reply)
     else {
-        return Ok(true);
+        return Ok(Admission::Admitted);
     };
 
     // Two servers must not keep refusing each other's refusals.
@@ -55,11 +62,12 @@ pub(crate) async fn admit_arrival(
             .await
             .is_err_and(|error| error.retry_after.is_some())
     {
-        broker.has_deferred_mail.set(true);
-        return Ok(false);
+        return Ok(Admission::Deferred);
     }
     audit::record_refusal(broker, Some(row.clone()), "receive", &error);
-    inbox::report_mail_stage(broker, row, &[item.id], AckStage::Read).await.map(|()| false)
+    inbox::report_mail_stage(broker, row, &[item.id], AckStage::Read)
+        .await
+        .map(|()| Admission::Refused)
 }
 
 async fn tell_sender(

@@ -37,5 +37,6 @@ pub use error::TauHubError;
 pub use node::{TauEnvironment, TauNode};
 pub use peers::fetch_card;
 pub use program::{TauHubOptions, main};
+pub use store::LAYOUT as TAU_LAYOUT;
 pub use store::contacts::TauContact;
 pub use store::log::{TauEnvelopeDirection, TauLogEntry};

@@ -35,7 +35,8 @@ struct TauSpineMailListener<'a> {
     spine: TauSpineClient,
     settings: TauSettings,
     status: TauHubStatus,
-    is_published: bool,
+    /// When the spine last had the card. `None` until it is published.
+    card_seen_at: Option<Instant>,
 }
 
 /// Fetches envelopes until the spine refuses the token. The hub then stays `failed` until it is started again.
@@ -45,7 +46,7 @@ pub(crate) async fn serve(hub: &TauHub, spine: TauSpineClient, settings: TauSett
         spine,
         status: TauHubStatus::starting(settings.link),
         settings,
-        is_published: false,
+        card_seen_at: None,
     };
     listener.write_status();
     let Err(error) = listener.run().await;
@@ -117,6 +118,11 @@ impl TauSpineMailListener<'_> {
         self.status.doorbell.reconnects = self.status.doorbell.connects;
         self.status.doorbell.connects += 1;
         self.write_status();
+        // A spine that restarts quickly fails no fetch.
+        if let Err(error) = self.ensure_card().await {
+            return error;
+        }
+
         let now = Instant::now();
         let mut last_heard_at = now;
         let mut last_fetch_at = now;
@@ -142,7 +148,11 @@ impl TauSpineMailListener<'_> {
                     continue;
                 }
                 () = sleep_until(last_heard_at + SILENCE) => return disconnect_error("fell silent"),
-                () = sleep_until(last_fetch_at + SAFETY_NET) => {}
+                () = sleep_until(last_fetch_at + SAFETY_NET) => {
+                    if let Err(error) = self.ensure_card().await {
+                        return error;
+                    }
+                }
             }
             if let Err(error) = self.drain_mailbox(0).await {
                 return error;
@@ -151,16 +161,27 @@ impl TauSpineMailListener<'_> {
         }
     }
 
-    /// Fetches, and backs off until that works. The card is published at the start, and again if the spine has lost it.
+    /// Publishes the card at the start, and again if the spine has lost it.
+    async fn ensure_card(&mut self) -> Result<(), TauHubError> {
+        if self.card_seen_at.is_none() || !self.spine.health().await?.card {
+            self.spine
+                .publish_card(&self.hub.node, &self.settings.name, &self.hub.identity)
+                .await?;
+        }
+        self.card_seen_at = Some(Instant::now());
+        Ok(())
+    }
+
+    /// Fetches, and backs off until that works.
     async fn fetch_until_done(&mut self, seconds: u8) -> Result<usize, TauHubError> {
         let mut failures = 0;
         loop {
             let attempt = async {
-                if !self.is_published || (failures > 0 && !self.spine.health().await?.card) {
-                    self.spine
-                        .publish_card(&self.hub.node, &self.settings.name, &self.hub.identity)
-                        .await?;
-                    self.is_published = true;
+                if failures > 0
+                    || seconds == 0
+                    || self.card_seen_at.is_none_or(|at| at.elapsed() >= STABLE)
+                {
+                    self.ensure_card().await?;
                 }
                 // After a failure, do not long poll, so that the status recovers quickly.
                 self.drain_mailbox(if failures > 0 { 0 } else { seconds }).await

@@ -11,6 +11,7 @@ use messaging_runtime::files;
 use messaging_runtime::network::{self, NetworkVariables};
 use messaging_runtime::variables::variable;
 use messaging_store::{SqlStore, StoreError, StoreReader, StoreTx};
+use messaging_tau::contact::TauContactState;
 use messaging_tau::{Address, TauIdentity};
 
 use crate::settings::TauSettings;
@@ -73,8 +74,12 @@ impl TauNode {
         files::create_private_folders(&folder)
             .map_err(|why| TauHubError::file_error(&folder, why))?;
         let path = folder.join(DATABASE);
+        let is_replaced = !path.exists() && folder.join(IDENTITY).exists();
         let store = SqlStore::open(&path, &store::LAYOUT, &[])
             .map_err(|why| TauHubError::file_error(&path, why))?;
+        if is_replaced {
+            store.write(store::mark_replaced)?;
+        }
 
         let network_variables = NetworkVariables::in_effect(home)
             .map_err(|why| TauHubError::file_error(&home.join(network::FILE), why))?;
@@ -93,6 +98,12 @@ impl TauNode {
     pub fn not_set_up_error() -> TauHubError {
         TauHubError::new(Code::NoIdentity, "this home has no tau address")
             .with_remedy("run `messaging tau init --name NAME --spine URL --token-file FILE`.")
+    }
+
+    /// Whether the database was lost, and no contact has been accepted since.
+    pub fn has_lost_contacts(&self) -> Result<bool, TauHubError> {
+        let is_accepted = |contact: &TauContact| contact.state == TauContactState::Accepted;
+        Ok(store::was_replaced(&self.view())? && !self.contacts()?.iter().any(is_accepted))
     }
 
     /// Reads the settings.

@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 /// A row's `data` is its JSON. Other columns repeat what queries select by.
-pub(crate) const LAYOUT: StoreLayout = StoreLayout {
+pub const LAYOUT: StoreLayout = StoreLayout {
     records: "meta",
     schema_at: SchemaVersionLocation::Record,
     generation: 1,
@@ -79,6 +79,15 @@ pub(crate) fn address(view: &StoreReader<'_>) -> Result<Option<Address>, StoreEr
 
 pub(crate) fn set_address(tx: &mut StoreTx<'_>, address: &Address) -> Result<(), StoreError> {
     tx.execute("REPLACE INTO meta VALUES ('address', ?1)", [address.as_str()]).map(drop)
+}
+
+/// Records that the keys are older than this database, so that the contacts were lost.
+pub(crate) fn mark_replaced(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
+    tx.execute("REPLACE INTO meta VALUES ('replaced', '')", ()).map(drop)
+}
+
+pub(crate) fn was_replaced(view: &StoreReader<'_>) -> Result<bool, StoreError> {
+    Ok(view.row("SELECT 1 FROM meta WHERE key = 'replaced'", (), |_| Ok(()))?.is_some())
 }
 
 /// Returns a number that changes when another process commits.

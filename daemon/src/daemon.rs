@@ -22,7 +22,7 @@ use messaging_ipc::hello::{Deployment, Hello, release};
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::hosting::HostedRelayConfig;
+
 use messaging_runtime::local::{self, LocalListener};
 use messaging_runtime::log::JsonLogger;
 use messaging_store::{SqlStore, StoreOpenError};
@@ -165,7 +165,8 @@ impl DaemonInstance {
             identity,
             pairing,
             offers: offers::keys(&home),
-            hosts_relay: HostedRelayConfig::certificate(home.root()).exists(),
+            feature_files: snapshot::feature_files(&home),
+            is_running: crate::keepers::is_running,
             pid: std::process::id(),
             version: release(),
         };

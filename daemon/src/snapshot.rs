@@ -12,7 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use messaging_core::time::Ms;
-use messaging_daemon_engine::{CompletedSnapshot, DaemonInput, LAYOUT, SNAPSHOT_EDITS, SaveToken};
+use messaging_daemon_engine::{
+    CompletedSnapshot, DaemonInput, FEATURE_FILES, LAYOUT, SNAPSHOT_EDITS, SaveToken,
+};
 use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_runtime::access;
 use messaging_runtime::files as disk;
@@ -145,6 +147,15 @@ pub(crate) fn clear_leftovers(home: &DaemonHome) -> Result<(), DaemonStartError>
     clear(home).map_err(|error| DaemonStartError::System { what: "run/snapshot", error })
 }
 
+/// Lists the [`FEATURE_FILES`] that the home has. An empty folder does not count.
+pub(crate) fn feature_files(home: &DaemonHome) -> Vec<&'static str> {
+    let is_present = |name: &&str| {
+        let path = home.root().join(name);
+        path.is_file() || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_some())
+    };
+    FEATURE_FILES.into_iter().map(|(name, _)| name).filter(is_present).collect()
+}
+
 fn write_snapshot(
     home: &DaemonHome,
     at: Ms,
@@ -159,7 +170,10 @@ fn write_snapshot(
         move || cancel_flag.load(Ordering::Relaxed)
     };
     let store = staged.join(STORE);
-    SqlStore::copy(&home.store_path(), &store, &LAYOUT, &SNAPSHOT_EDITS, is_cancelled)
+    let record_files =
+        format!("UPDATE kv SET value = '{}' WHERE key = 'snapshot'", feature_files(home).join(" "));
+    let edits = [&SNAPSHOT_EDITS[..], &[&record_files]].concat();
+    SqlStore::copy(&home.store_path(), &store, &LAYOUT, &edits, is_cancelled)
         .map_err(io::Error::other)?;
     let mut files = vec![manifest_entry(STORE, &store, gives_up)?];
     if let Some((bytes, _)) = private_file::read_private(&home.config_path(), CONFIG_BYTES)? {

@@ -149,7 +149,8 @@ fn daemon(path: &Path, lines: u64) -> TurnLoop<DaemonEngine> {
         pairing: None,
         host: None,
         offers: None,
-        hosts_relay: false,
+        feature_files: Vec::new(),
+        is_running: |_| false,
         pid: 1,
         version: "0.0.0",
     };

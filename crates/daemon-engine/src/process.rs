@@ -2,6 +2,7 @@
 //!
 //! Owns `lifecycle`, `timers`, `health_cache` and `snapshot`.
 
+pub(crate) mod feature_files;
 pub(crate) mod lifecycle;
 pub(crate) mod restore;
 pub(crate) mod snapshot;

@@ -35,6 +35,7 @@ mod realm;
 pub(crate) mod relay;
 mod released;
 mod reminders;
+mod restarted_names;
 mod roster;
 mod rotation;
 mod sent;

@@ -30,10 +30,11 @@ use crate::clients::causal_budget;
 use crate::events::LogEvent;
 use crate::realm::host;
 use crate::store::session_kind::SessionKind;
-use crate::store::session_origins::SessionOrigin;
+use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
 use crate::store::{exposures, follow_ups, groups, inbox, news, notes};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::ProcessId;
 use names::{choose_name, evict_if_at_limit, first_available_name};
 
 /// The properties that a client requests for a session.
@@ -61,6 +62,7 @@ pub(crate) struct NewSessionOptions {
     /// A new session's position in the worker tree, if its client runs under a worker.
     pub(crate) tree: WorkerTreePosition,
     pub(crate) origin: SessionOrigin,
+    pub(crate) is_running: fn(ProcessId) -> bool,
 }
 
 impl NewSessionOptions {
@@ -83,6 +85,7 @@ impl NewSessionOptions {
             hooks: None,
             tree: WorkerTreePosition::default(),
             origin: SessionOrigin::default(),
+            is_running: |_| false,
         }
     }
 }
@@ -456,6 +459,12 @@ fn close(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreErro
 
 /// Marks every live session as kept at startup, because no connection holds a key yet.
 pub(crate) fn mark_all_kept(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+    for row in sessions::open(cx.tx)? {
+        if row.kept_at.is_none() && row.kind().is_kept() {
+            let origin = session_origins::get(cx.tx, row.id)?;
+            session_origins::set(cx.tx, row.id, &SessionOrigin { is_interrupted: true, ..origin })?;
+        }
+    }
     sessions::mark_live_as_kept(cx.tx, cx.now.wall)?;
     crate::store::shares::mark_live(cx.tx)
 }

@@ -9,6 +9,7 @@ use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
 use crate::process::restore::OfferKeys;
 use crate::realm::host::SupervisingHost;
+use crate::turn::input::ProcessId;
 
 /// The values that the daemon's I/O layer passes to the engine at startup.
 pub struct EngineStartParams {
@@ -22,8 +23,10 @@ pub struct EngineStartParams {
     pub pairing: Option<PairingFile>,
     /// The offers in `offers.json`, or `None` if that file is unreadable.
     pub offers: Option<OfferKeys>,
-    /// Whether this home hosts its team's relay.
-    pub hosts_relay: bool,
+    /// The paths of the [`crate::FEATURE_FILES`] that the home has.
+    pub feature_files: Vec<&'static str>,
+    /// Tells whether a process still runs.
+    pub is_running: fn(ProcessId) -> bool,
     /// The host that runs the daemon on the person's behalf, if any.
     pub host: Option<SupervisingHost>,
     /// The process id.

@@ -90,6 +90,8 @@ pub(super) fn register(
         options.lease = Some(lease);
     }
 
+    options.is_running = engine.facts.is_running;
+    options.origin.is_interrupted = false;
     let origin = options.origin.clone();
     let registered = sessions::register(cx, options)?;
     let row = registered.row;
@@ -366,6 +368,7 @@ fn session_options(params: Register) -> CallResult<NewSessionOptions> {
         hooks: params.hooks,
         tree: WorkerTreePosition::default(),
         origin: SessionOrigin::default(),
+        is_running: |_| false,
     })
 }
 

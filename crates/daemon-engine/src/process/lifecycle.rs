@@ -26,6 +26,7 @@ pub(crate) struct DaemonLifecycle {
     stage: DaemonLifecycleStage,
     unknown_keys: Vec<ConfigKey>,
     pub(super) offers: Option<OfferKeys>,
+    pub(super) feature_files: Vec<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,8 +41,12 @@ enum DaemonLifecycleStage {
 }
 
 impl DaemonLifecycle {
-    pub(crate) fn new(unknown_keys: Vec<ConfigKey>, offers: Option<OfferKeys>) -> Self {
-        Self { stage: DaemonLifecycleStage::Starting, unknown_keys, offers }
+    pub(crate) fn new(
+        unknown_keys: Vec<ConfigKey>,
+        offers: Option<OfferKeys>,
+        feature_files: Vec<&'static str>,
+    ) -> Self {
+        Self { feature_files, stage: DaemonLifecycleStage::Starting, unknown_keys, offers }
     }
 
     /// Whether a stop was requested.

@@ -13,6 +13,7 @@ use messaging_store::{StoreError, StoreTx};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
+use super::feature_files::{FEATURE_FILES, RELAY_KEY, TAU_CONTACTS};
 use crate::agents::offers;
 use crate::agents::tasks::requester;
 use crate::clients::sessions::key_hash;
@@ -35,6 +36,7 @@ pub(crate) enum RestoredAccess<'a> {
     Browser(&'a SessionName),
     Offer(&'a SessionName),
     Share(&'a SessionName),
+    FeatureFile(&'a str),
 }
 
 impl RestoredAccess<'_> {
@@ -64,6 +66,7 @@ impl RestoredAccess<'_> {
             Self::Browser(name) => json!({"browser": name}),
             Self::Offer(name) => json!({"offer": name}),
             Self::Share(name) => json!({"share": name}),
+            Self::FeatureFile(path) => json!({"file": path}),
         };
         let hash = jcs::canonical(&subject_json).map_err(|_| StoreError::Other)?.hash();
         Ok(format!("off_{}", hash.as_str()))
@@ -78,13 +81,26 @@ pub(crate) fn run(
     stored: Option<&OfferKeys>,
 ) -> Result<(), StoreError> {
     unconfirmed::adopt_older(cx.tx)?;
-    if kv::take(cx.tx, kv::SNAPSHOT)?.is_none() {
-        // The person may still repair an unreadable file, so its offers stay.
-        return stored.map_or(Ok(()), |stored| end_missing_offers(engine, cx, stored));
+    // Other files come back by themselves, but empty, so only the person dismisses their alerts.
+    for path in engine
+        .lifecycle
+        .feature_files
+        .iter()
+        .filter(|path| path.ends_with(".json") || **path == RELAY_KEY)
+    {
+        RestoredAccess::FeatureFile(path).clear_alert(cx.tx)?;
     }
 
+    let Some(earlier_files) = kv::take(cx.tx, kv::SNAPSHOT)? else {
+        // The person may still repair an unreadable file, so its offers stay.
+        return stored.map_or(Ok(()), |stored| end_missing_offers(engine, cx, stored));
+    };
+    alert_missing_files(engine, cx, &earlier_files)?;
+
     // The relay's roster is then as old as this device's.
-    if let Some(own) = engine.home.machine.filter(|_| engine.facts.hosts_relay) {
+    if let Some(own) = engine.home.machine
+        && engine.lifecycle.feature_files.contains(&RELAY_KEY)
+    {
         team_move::start(cx, own, cx.wall())?;
         rotation::postpone(engine, cx)?;
     }
@@ -143,6 +159,23 @@ pub(crate) fn run(
         }
     }
     end_missing_offers(engine, cx, stored_offer_keys)
+}
+
+fn alert_missing_files(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    earlier_files: &str,
+) -> Result<(), StoreError> {
+    // An older version's snapshot lists no files, but its guests show that it had tau contacts.
+    let has_guests = sessions::count_open(cx.tx, true)? > 0;
+    for (path, text) in FEATURE_FILES {
+        let had_file = earlier_files.split(' ').any(|earlier| earlier == path)
+            || (path == TAU_CONTACTS && has_guests);
+        if had_file && !engine.lifecycle.feature_files.contains(&path) {
+            RestoredAccess::FeatureFile(path).alert(engine, cx, text.to_owned())?;
+        }
+    }
+    Ok(())
 }
 
 /// Takes over a snapshot, if the commit of the daemon's start failed.

@@ -29,7 +29,7 @@ pub(crate) const OFFER: &str = "offer.";
 pub(crate) const AGENT_LIST: &str = "grant.agents.";
 /// The prefix of a session's exposure, which is JSON. The session's id follows.
 pub(crate) const EXPOSURE: &str = "guard.exposure.";
-/// Set only in a snapshot, until a daemon opens it.
+/// Set only in a snapshot, until a daemon opens it. Lists the home's feature files, separated by spaces.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 /// A snapshot's [`APPROVERS`].
 pub(crate) const SNAPSHOT_APPROVERS: &str = "snapshot.approvals.approvers";

@@ -29,6 +29,8 @@ pub(crate) struct SessionOrigin {
     pub(crate) shares_hosts_session: bool,
     /// Whether a hook registered it under a name that no server of the harness has asked for yet.
     pub(crate) awaits_server: bool,
+    /// Whether it was connected when the daemon stopped, and has not registered since.
+    pub(crate) is_interrupted: bool,
     /// Its client's process and that one's ancestors.
     pub(crate) ancestry: Vec<StoredProcess>,
     /// The widest scope for the other sessions of its process, by its proxy's last report.

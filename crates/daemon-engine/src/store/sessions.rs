@@ -218,17 +218,16 @@ pub(crate) fn unfinished(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, Stor
     view.rows(&sql, (), read)
 }
 
-/// Returns the kept session that requested this name in this folder. If there are several, returns
-/// the first by name.
-pub(crate) fn find_kept_in_folder(
+/// Lists the kept sessions that requested this name in this folder, by name.
+pub(crate) fn kept_in_folder(
     view: &StoreReader<'_>,
     folder: &str,
     wished: &SessionName,
-) -> Result<Option<SessionRow>, StoreError> {
-    view.row(
+) -> Result<Vec<SessionRow>, StoreError> {
+    view.rows(
         &format!(
             "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND kept_at IS NOT NULL
-               AND folder = ?1 AND ?2 IN (wished, name) ORDER BY length(name), name LIMIT 1"
+               AND folder = ?1 AND ?2 IN (wished, name) ORDER BY length(name), name"
         ),
         params![folder, wished.as_str()],
         read,

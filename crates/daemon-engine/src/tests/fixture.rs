@@ -35,6 +35,9 @@ pub(crate) const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(1_00
 /// The relay that every test uses.
 pub(crate) const URL: &str = "ws://127.0.0.1:8080/v1/connect";
 
+/// The id of the only processes that count as running.
+pub(crate) const RUNNING_PID: u32 = 4_000;
+
 /// The connection for calls that belong to no session.
 pub(crate) const CONN: u64 = 5_000_000;
 
@@ -232,7 +235,8 @@ impl DaemonEngineFixture {
             pairing: daemon.pairing.clone(),
             host: daemon.host.clone(),
             offers: daemon.offers.clone(),
-            hosts_relay: false,
+            feature_files: Vec::new(),
+            is_running: |process| process.pid == RUNNING_PID,
             pid: 7,
             version: "0.0.0",
         };

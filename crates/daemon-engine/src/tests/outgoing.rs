@@ -109,7 +109,8 @@ fn home_without_keys_cannot_create_join_send_or_decrypt() {
         pairing: None,
         host: None,
         offers: None,
-        hosts_relay: false,
+        feature_files: Vec::new(),
+        is_running: |_| false,
         pid: 7,
         version: "0.0.0",
     };

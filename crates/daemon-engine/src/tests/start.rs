@@ -29,7 +29,8 @@ fn start(
         pairing: None,
         host: None,
         offers: None,
-        hosts_relay: false,
+        feature_files: Vec::new(),
+        is_running: |_| false,
         pid: 7,
         version: "0.0.0",
     };
@@ -219,7 +220,8 @@ fn failed_startup_writes_are_retried_later() {
         pairing: None,
         host: None,
         offers: None,
-        hosts_relay: false,
+        feature_files: Vec::new(),
+        is_running: |_| false,
         pid: 7,
         version: "0.0.0",
     };

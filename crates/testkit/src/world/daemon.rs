@@ -168,7 +168,8 @@ impl SimWorld {
             pairing: daemon.files.pairing(),
             host: None,
             offers: None,
-            hosts_relay: false,
+            feature_files: Vec::new(),
+            is_running: |_| false,
             pid: 1_000 * daemon.host.life + u32::try_from(machine).unwrap_or_default(),
             version: "0.0.0",
         };

@@ -3,11 +3,13 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
+use messaging_store::{StoreError, StoreReader};
 
 use super::{NewSessionOptions, expire, mailbox};
-use crate::store::agent_lists;
 use crate::store::sessions::{self, SessionRow};
+use crate::store::{agent_lists, session_origins};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::input::ProcessId;
 
 /// Returns a new session's name, and the session that it replaces.
 ///
@@ -29,18 +31,19 @@ pub(super) fn choose_name(
         })
     };
 
-    if may_take_over
-        && let Some(folder) = folder.as_ref()
-        && let Some(kept) = sessions::find_kept_in_folder(cx.tx, folder, wished)?
-        && !is_protected(&kept)
-    {
-        return Ok((kept.name.clone(), Some(kept)));
+    if may_take_over && let Some(folder) = folder.as_ref() {
+        for kept in sessions::kept_in_folder(cx.tx, folder, wished)? {
+            if !is_protected(&kept) && !is_reconnecting(cx.tx, &kept, options)? {
+                return Ok((kept.name.clone(), Some(kept)));
+            }
+        }
     }
     if let Some(holder) = sessions::by_name(cx.tx, wished)?
         && may_take_over
         && (holder.kept_at.is_some() || mailbox::is_reserved(&holder))
         && holder.agent == *agent
         && holder.folder.is_none()
+        && !is_reconnecting(cx.tx, &holder, options)?
         && !is_protected(&holder)
     {
         return Ok((wished.clone(), Some(holder)));
@@ -54,6 +57,22 @@ pub(super) fn choose_name(
         expire(cx, &holder)?;
     }
     Ok((first_available_name(cx, wished)?, None))
+}
+
+/// Whether a session was cut off by the daemon's restart, and its harness or server still runs beside the newcomer's.
+fn is_reconnecting(
+    view: &StoreReader<'_>,
+    kept: &SessionRow,
+    newcomer: &NewSessionOptions,
+) -> Result<bool, StoreError> {
+    let origin = session_origins::get(view, kept.id)?;
+    let mut processes = origin.process.iter().chain(origin.ancestry.first());
+    Ok(origin.is_interrupted
+        && processes.any(|&(pid, start)| {
+            let is_shared = newcomer.origin.process == Some((pid, start))
+                || newcomer.origin.ancestry.contains(&(pid, start));
+            !is_shared && (newcomer.is_running)(ProcessId { pid, start })
+        }))
 }
 
 /// Returns the requested name, or its first free numbered variant. If none is free, ends the oldest

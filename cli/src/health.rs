@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::home::keyring_advice;
+use crate::home::{keyring_advice, server_problems};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::status_report::StatusCommandData;
 
@@ -149,7 +149,11 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     let link = if is_compatible_daemon { Some(context.connect().await?) } else { None };
     let mut status = None;
     if let Some(link) = &link {
-        let overview = StatusCommandData::fetch(context, link, false).await?;
+        // Only the person may list the alerts.
+        let overview = match StatusCommandData::fetch(context, link, true).await {
+            Ok(overview) => overview,
+            Err(_) => StatusCommandData::fetch(context, link, false).await?,
+        };
         checks.extend(running::run_daemon_checks(&overview, &context.screen));
         status = Some(overview.status);
     } else {
@@ -180,6 +184,17 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     }
     checks.extend(platform::run_platform_checks(context, &home, status.as_deref()).await);
     checks.extend(tau::run_tau_checks(&home).await);
+    checks.extend(
+        server_problems::missing_tau_data(&home)
+            .map(|(problem, remedy)| DoctorCheck::fail("tau_data", problem, remedy)),
+    );
+    checks.extend(server_problems::scp_policy_error(&home).map(|error| {
+        DoctorCheck::fail(
+            "scp_policy",
+            crate::render::safe_line(&error),
+            "correct that file; SCP clients cannot send or receive until then.",
+        )
+    }));
     Ok(checks)
 }
 

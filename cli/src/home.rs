@@ -1,8 +1,10 @@
 //! Prepares the home folder. The modules below list, archive and replace its files.
 //! Spec: §11
 
+pub(crate) mod backup_list;
 pub(crate) mod inventory;
 pub(crate) mod keyring_advice;
+pub(crate) mod server_problems;
 pub(crate) mod switch;
 pub(crate) mod team_archive;
 

@@ -3,6 +3,7 @@
 
 mod exchanges;
 pub(crate) mod waiting_counts;
+mod warnings;
 
 use std::borrow::Borrow as _;
 use std::collections::BTreeMap;
@@ -11,7 +12,7 @@ use std::time::Duration;
 use messaging_actions::chat_text::repair_advice;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::{AttentionItemSummary, AwaitedExchange};
-use messaging_actions::wording::{count_with_noun, describe_judge_failure};
+use messaging_actions::wording::count_with_noun;
 use messaging_actions::worker_rows::WorkerRow;
 use messaging_core::code::Code;
 use messaging_core::jcs;
@@ -32,6 +33,7 @@ use serde_json::{Value, json};
 use crate::context::{CliContext, DaemonLink};
 use crate::conversations;
 use crate::error::CliError;
+use crate::home::server_problems;
 use crate::network::{CLASSICAL_TLS, has_classical_tls};
 use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_time, format_since};
 use crate::screen::{OutputSettings, TextStyle};
@@ -102,6 +104,8 @@ pub(crate) struct StatusCommandData {
     pub(crate) route_failure: Option<CliError>,
     /// The devices that have yet to move to the team's new host.
     pub(crate) awaited_devices: Vec<String>,
+    /// Why tau or SCP does not work, each with its row's label.
+    pub(crate) server_problems: Vec<(&'static str, String)>,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,
     /// The display names of this device's person and of their peers.
@@ -163,6 +167,7 @@ impl StatusCommandData {
             states: BTreeMap::new(),
             has_classical_tls: false,
             scp: Vec::new(),
+            server_problems: Vec::new(),
             health,
             status,
         })
@@ -190,6 +195,14 @@ impl StatusCommandData {
     ) -> Result<Self, CliError> {
         let mut overview = Self::fetch(context, link, true).await?;
         overview.has_classical_tls = context.home().is_ok_and(|home| has_classical_tls(&home));
+        if let Ok(home) = context.home() {
+            overview
+                .server_problems
+                .extend(server_problems::tau_problem(&home).map(|text| ("Tau", text)));
+            overview
+                .server_problems
+                .extend(server_problems::scp_policy_error(&home).map(|text| ("SCP policy", text)));
+        }
         // A damaged database gives no counts, and no needs either.
         if overview.status.identity.is_some() && overview.counts.is_some() {
             let home = context.home().unwrap_or_default();
@@ -239,16 +252,6 @@ impl StatusCommandData {
             need.kind == "alarm" || self.turned_off.iter().any(|notice| notice.id == need.id)
         };
         self.needs.iter().filter(|need| !has_line(need)).collect()
-    }
-
-    /// Names the devices that have yet to move to the team's new host.
-    pub(crate) fn describe_move(&self) -> Option<String> {
-        let names = self.awaited_devices.join(", ");
-        (!names.is_empty()).then(|| {
-            format!(
-                "changes to the team wait for {names} to connect to the new host, for up to a week"
-            )
-        })
     }
 
     /// Whether the home is in a key directory.
@@ -313,30 +316,6 @@ impl StatusCommandData {
         let exchanges =
             if screen.tty { self.render_exchanges(screen, usize::MAX) } else { String::new() };
         CliOutput::new(document, facts.render(screen) + &exchanges)
-    }
-
-    /// Lists the warnings with which every form of the status begins.
-    pub(crate) fn warning_rows(&self) -> KeyValueList {
-        let mut facts = KeyValueList::default();
-        for alarm in self.alarms() {
-            facts.add_styled("Alarm", alarm, TextStyle::Bad);
-        }
-        if let Some(failure) = &self.status.judge_failure {
-            facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
-        }
-        if let Some(CliError { message, remedy, .. }) = &self.route_failure {
-            facts.add_styled("Route", format!("{message}; {remedy}"), TextStyle::Bad);
-        }
-        if let Some(text) = self.describe_move() {
-            facts.add_styled("Moving", text, TextStyle::Warn);
-        }
-        for advice in &self.channel_advice {
-            facts.add_styled("Channel", advice, TextStyle::Warn);
-        }
-        for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
-            facts.add_styled("Turned off", text, TextStyle::Warn);
-        }
-        facts
     }
 
     fn status_rows(&self, screen: &OutputSettings) -> KeyValueList {

@@ -3,6 +3,7 @@
 //! Spec: §11
 
 use messaging_actions::wording::count_with_noun;
+use messaging_actions::wording::describe_judge_failure;
 use messaging_core::limits::RETAINED_KEYS;
 use messaging_daemon_engine::{LAYOUT, TWIN};
 use messaging_ipc::latest::Cause;
@@ -50,6 +51,20 @@ pub(super) fn run_daemon_checks(
         check_key_rotation(overview),
     ];
     checks.extend(encryption::check(&overview.status));
+    checks.extend(overview.status.judge_failure.as_ref().map(|failure| {
+        DoctorCheck::fail(
+            "judge",
+            describe_judge_failure(failure),
+            "repair the judge's command; its next verdict clears this.",
+        )
+    }));
+    for text in overview.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
+        checks.push(DoctorCheck::warn(
+            "restore",
+            crate::render::safe_line(text),
+            "turn on what you still want, and dismiss the rest with `messaging notices ack`.",
+        ));
+    }
     checks.extend(
         overview
             .describe_move()

@@ -500,3 +500,28 @@ fn send_says_that_a_message_is_queued_while_the_other_spine_is_down() {
     bob.spine.restart().unwrap();
     bob.hears("Anyone?");
 }
+
+#[test]
+fn a_spine_that_lost_its_database_gets_the_card_again() {
+    for link in ["auto", "poll"] {
+        let house = E2eFixture::new();
+        let (ada, mut bob) = contacts(&house);
+        bob.tau(&["set", "link", link]);
+        ada.tau(&["send", &bob.address, "Before"]);
+        bob.hears("Before");
+
+        bob.spine.kill();
+        for name in ["bob.db", "bob.db-wal"] {
+            fs::remove_file(house.path().join(name)).unwrap();
+        }
+        bob.spine.restart().unwrap();
+        wait("the card", || {
+            bob.run(&["doctor"]).stdout.contains("serves this device's keys").then_some(())
+        });
+
+        bob.spine.kill();
+        wait("the warning", || {
+            bob.run(&["status"]).stdout.contains("cannot use the spine").then_some(())
+        });
+    }
+}

@@ -88,7 +88,11 @@ fn invalid_policy_stops_every_send_and_loses_no_mail() {
     let file = write_policy(&alice, "{\n\"rule\": []\n}");
     assert!(lead.call("policy", json!({}))["error"].as_str().unwrap().contains("line 2"));
     assert!(alice.run(&["scp", "status"]).stdout.contains("Every send is refused"));
-    alice.agent("native").send("alice/lead", "Meanwhile.");
+    for command in ["doctor", "status"] {
+        assert!(alice.run(&[command]).stdout.contains("policy.json is invalid"));
+    }
+    let mut native = alice.agent("native");
+    native.send("alice/lead", "Meanwhile.");
     assert_eq!(lead.call("inbox", json!({"wait_s": 0.3}))["messages"], json!([]));
 
     fs::remove_file(&file).unwrap();
@@ -99,6 +103,8 @@ fn invalid_policy_stops_every_send_and_loses_no_mail() {
 
     fs::remove_file(&file).unwrap();
     assert_eq!(lead.call("policy", json!({}))["state"], "open");
-    assert_eq!(lead.receive()["body"]["text"], "Meanwhile.");
+    native.send("alice/lead", "Afterwards.");
+    let first = lead.call("inbox", json!({"wait_s": 30}))["messages"][0].take();
+    assert_eq!(first["body"]["text"], "Meanwhile.");
     assert_eq!(lead.reached("me/"), "me/");
 }

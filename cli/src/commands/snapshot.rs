@@ -2,7 +2,7 @@
 //! Spec: §8.2 "Backups"
 
 use std::fs::{self, File};
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
@@ -11,44 +11,40 @@ use messaging_ipc::params::daemon::Snapshot;
 use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
-use messaging_runtime::hosting::HostedRelayConfig;
-use serde_json::json;
+use messaging_store::SqlStore;
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::home::backup_list::{self, BackupList};
+use crate::render::{CliOutput, safe_line};
 
-/// Back up the database and settings while the daemon runs
+/// Back up your messages, contacts and settings while the daemon runs
 ///
-/// Creates a consistent backup of the database, including mail, and config.json. manifest.json lists the size and
-/// SHA-256 of each file. Keys are not included: back up identity.json and the `cli` folder separately. The target
-/// folder must not exist, and appears only once the backup is complete.
+/// The backup is a new folder, which appears only once it is complete. To restore it, copy that folder to ~/.messaging.
+/// Private keys are left out unless you add --with-keys. manifest.json lists the size and SHA-256 of each file.
 ///
 /// Examples:
 ///   messaging snapshot --to backup/monday
-///   messaging snapshot --to backup/monday --json
+///   messaging snapshot --to backup/monday --with-keys
 ///   messaging snapshot --release
 ///
 /// See also: messaging export, messaging doctor
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-#[group(required = true, multiple = false)]
+#[command(group = clap::ArgGroup::new("action").required(true).args(["to", "release"]))]
 pub(crate) struct SnapshotArgs {
     /// Create the backup in this new folder
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
+    /// Include your private keys and a hosted relay. Anyone who has this backup can act as you
+    #[arg(long, conflicts_with = "release")]
+    with_keys: bool,
     /// Release a snapshot that another program is still holding
     #[arg(long)]
     release: bool,
 }
-
-/// The reminder that `identity.json` may only point to keys in the macOS keychain.
-const KEYCHAIN: &str = if cfg!(target_os = "macos") {
-    "If the keys are in a keychain, identity.json only points to them: back up the keychain too.\n"
-} else {
-    ""
-};
 
 impl SnapshotArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
@@ -57,6 +53,9 @@ impl SnapshotArgs {
             return release_snapshot(&link).await;
         };
 
+        if self.with_keys {
+            crate::access::require_person(context)?;
+        }
         let temp_folder = TempBackupFolder::create(&destination)?;
         // A large home takes a long time to snapshot.
         let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
@@ -66,7 +65,7 @@ impl SnapshotArgs {
                 "wait until the snapshot is released, or run `messaging snapshot --release`.";
             fault.with_remedy_for_code(Code::InvalidState, remedy)
         })?;
-        let Snapshotted::Held { folder, files, store_schema, at, .. } = snapshot_result else {
+        let Snapshotted::Held { folder, mut files, store_schema, at, .. } = snapshot_result else {
             return Err(CliError::local_failure(
                 "the daemon did not create a snapshot",
                 "run `messaging doctor`.",
@@ -78,22 +77,44 @@ impl SnapshotArgs {
         // hour.
         let _ = link.call::<call::DaemonSnapshot>(&Snapshot { done: Some(True) }).await;
         copy_result?;
+
+        let home = context.home()?;
+        let list = match BackupList::scan(&home, self.with_keys) {
+            // A supervising host's backup program may read only the daemon's snapshot.
+            Err(_) if !self.with_keys && !home.join("messaging.db").exists() => {
+                BackupList::default()
+            }
+            list => list.with_path("read", &home)?,
+        };
+        for name in &list.included {
+            files.extend(temp_folder.add_file(&home, name)?);
+        }
+        temp_folder
+            .write_manifest(&json!({"storeSchema": store_schema, "at": at, "files": files}))?;
         temp_folder.persist(&destination)?;
 
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
-        let hosts_relay =
-            context.home().is_ok_and(|home| HostedRelayConfig::certificate(&home).exists());
-        let relay_note = if hosts_relay {
-            "The hosted relay's key and data are not included: back up the `relay` folder too.\n"
+        let keys_note = if self.with_keys {
+            "It includes your private keys, so store it as you would a password."
         } else {
-            ""
+            "Keys are not included. To restore this device you also need a backup made with --with-keys."
         };
-        let text = format!(
-            "{} files, {bytes} bytes\nKeys are not included: back up identity.json and the `cli` folder separately.\n{KEYCHAIN}{relay_note}",
-            files.len()
-        );
+        let mut text = format!("{} files, {bytes} bytes\n{keys_note}\n", files.len());
+        if fs::read_to_string(home.join("identity.json"))
+            .is_ok_and(|keys| !keys.contains("signingKey"))
+        {
+            text += "identity.json only points to the keys in your keychain or keyring, so back that up too.\n";
+        }
+        if !list.unknown.is_empty() {
+            text += &format!(
+                "Left out, because messaging does not recognise them: {}\n",
+                safe_line(&list.unknown.join(", "))
+            );
+        }
+
         let json = json!({
             "folder": destination.to_string_lossy(), "files": files, "storeSchema": store_schema, "at": at,
+            "unknown": list.unknown,
         });
         Ok(CliOutput::new(json, text))
     }
@@ -144,7 +165,7 @@ impl TempBackupFolder {
         }
     }
 
-    /// Copies and verifies the files, then copies the manifest.
+    /// Copies and verifies the files of the daemon's snapshot.
     fn copy_files(&self, from: &Path, files: &[SnapshotFile]) -> Result<(), CliError> {
         for file in files {
             let name = check_file_name(&file.name)?;
@@ -156,7 +177,34 @@ impl TempBackupFolder {
                 ));
             }
         }
-        self.copy_and_hash(from, MANIFEST)?;
+        Ok(())
+    }
+
+    /// Copies one of the home's files. Returns `None` if the daemon has deleted it meanwhile.
+    fn add_file(&self, home: &Path, name: &str) -> Result<Option<SnapshotFile>, CliError> {
+        let source = home.join(name);
+        let target = self.path.join(name);
+        let folder = disk::folder_of(&target);
+        disk::create_private_folders(folder).with_path("create", folder)?;
+
+        let copied = match backup_list::database_layout(name) {
+            Some(layout) => SqlStore::copy(&source, &target, layout, &[], || false)
+                .map_err(io::Error::other)
+                .with_path("copy", &source)
+                .and_then(|()| hash_file(&target)),
+            None => self.copy_and_hash(home, name),
+        };
+        let (bytes, sha256) = match copied {
+            Err(_) if !source.exists() => return Ok(None),
+            copied => copied?,
+        };
+        disk::sync(folder).with_path("write", folder)?;
+        Ok(Some(SnapshotFile { name: name.to_owned(), bytes, sha256 }))
+    }
+
+    fn write_manifest(&self, manifest: &Value) -> Result<(), CliError> {
+        let path = self.path.join(MANIFEST);
+        disk::write_new(&path, format!("{manifest}\n").as_bytes()).with_path("write", &path)?;
         Ok(disk::sync(&self.path).with_path("write", &self.path)?)
     }
 
@@ -166,19 +214,10 @@ impl TempBackupFolder {
         let mut source = File::open(&source_path).with_path("read", &source_path)?;
         let mut target = disk::create_new(&target_path).with_path("create", &target_path)?;
 
-        let mut hash = Sha256::new();
-        let mut bytes = 0;
-        let mut chunk = vec![0; CHUNK];
-        loop {
-            let bytes_read = source.read(&mut chunk).with_path("read", &source_path)?;
-            let Some(part) = chunk.get(..bytes_read).filter(|part| !part.is_empty()) else { break };
-            hash.update(part);
-            target.write_all(part).with_path("write", &target_path)?;
-            bytes += part.len() as u64;
-        }
-        target.sync_all().with_path("write", &target_path)?;
-        let sha256 = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-        Ok((bytes, sha256))
+        io::copy(&mut source, &mut target)
+            .and_then(|_| target.sync_all())
+            .with_path("write", &target_path)?;
+        hash_file(&target_path)
     }
 
     /// Renames the complete backup to its final name.
@@ -196,6 +235,19 @@ impl Drop for TempBackupFolder {
         // reported as failed, so errors can be ignored.
         let _ = fs::remove_dir_all(&self.path);
     }
+}
+
+/// Returns a file's size and SHA-256.
+fn hash_file(path: &Path) -> Result<(u64, String), PathError> {
+    let mut file = File::open(path).with_path("read", path)?;
+    let mut hash = Sha256::new();
+    let mut bytes = 0;
+    let mut chunk = vec![0; CHUNK];
+    while let count @ 1.. = file.read(&mut chunk).with_path("read", path)? {
+        hash.update(chunk.get(..count).unwrap_or_default());
+        bytes += count as u64;
+    }
+    Ok((bytes, hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()))
 }
 
 /// Checks that a file name cannot escape its folder.
@@ -229,7 +281,7 @@ mod tests {
         let to = folder.path().join("backup/monday");
         fs::create_dir(&from).unwrap();
         fs::write(from.join("messaging.db"), b"store").unwrap();
-        fs::write(from.join("manifest.json"), b"{}").unwrap();
+
         let files = [listed("messaging.db", b"store")];
 
         let staged = TempBackupFolder::create(&to).unwrap();
@@ -239,7 +291,7 @@ mod tests {
         staged.persist(&to).unwrap();
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&to), mode(&to.join("messaging.db"))), (0o700, 0o600));
-        assert_eq!(fs::read(to.join("manifest.json")).unwrap(), b"{}");
+
         assert!(TempBackupFolder::create(&to).is_err(), "will not be overwritten");
         let backup = folder.path().join("backup");
         assert_eq!(mode(&backup), 0o700, "a folder that was made on the way is private too");

@@ -24,7 +24,7 @@ use crate::shares;
 /// The entries below a folder of a home, by who made them.
 #[derive(Debug, Default)]
 pub(crate) struct HomeFileInventory {
-    files: Vec<PathBuf>,
+    pub(super) files: Vec<PathBuf>,
     /// The temporary folders of killed commands, whose contents are all ours.
     scratch: Vec<PathBuf>,
     /// The folders that have only our entries, each after its subfolders.
@@ -140,6 +140,8 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["config.json"] => has_only_settings(path),
         // Windows cannot lock a folder.
         [".lock"] => cfg!(windows) && read_file_start(path).is_empty(),
+        // A restore brings it.
+        ["manifest.json"] => has_members(path, &["storeSchema", "files"]),
         ["folders.json"] => has_members(path, &["folders"]),
         [crate::last_chat::FILE] => has_members(path, &["room", "shownAt"]),
         ["network.json"] => has_members(path, &["variables"]),

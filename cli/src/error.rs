@@ -179,7 +179,7 @@ impl From<ClientError> for CliError {
 pub(crate) const ELSEWHERE: &str = "run `messaging login` with another home (--home); `messaging chat` and `messaging export` still read this one.";
 
 /// The next step while members have yet to move to a new host.
-pub(crate) const FINISH_THE_MOVE: &str = "send them the line that `messaging team host` prints on the new host. If one lost device is all that is missing, run `messaging team remove PERSON@LABEL`. To stop waiting, run `messaging team finish-move` on the new host.";
+pub(crate) const FINISH_THE_MOVE: &str = "wait for them, and if the host has changed, send them the line that `messaging team host` prints there. If one lost device is all that is missing, run `messaging team remove PERSON@LABEL`. To stop waiting, run `messaging team finish-move` on the new host.";
 
 /// The next step for a personal team that needs a relay.
 pub(crate) const ADD_A_RELAY: &str =

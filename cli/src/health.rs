@@ -183,11 +183,24 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
         );
     }
     checks.extend(platform::run_platform_checks(context, &home, status.as_deref()).await);
-    checks.extend(tau::run_tau_checks(&home).await);
-    checks.extend(
-        server_problems::missing_tau_data(&home)
-            .map(|(problem, remedy)| DoctorCheck::fail("tau_data", problem, remedy)),
-    );
+    match server_problems::missing_tau_data(&home) {
+        Some((problem, remedy)) => checks.push(DoctorCheck::fail("tau_data", problem, remedy)),
+        None => checks.extend(tau::run_tau_checks(&home).await),
+    }
+    if server_problems::is_disk_full(&home) {
+        // The daemon disconnects while it cannot write, so the network is not at fault.
+        checks.retain(|check| {
+            check.state == DoctorCheckStatus::Ok || !matches!(check.id, "relay" | "host")
+        });
+    }
+    if let Some(program) = server_problems::missing_judge(&home) {
+        let message = crate::render::safe_line(&format!("its program {program} does not exist"));
+        checks.push(DoctorCheck::fail(
+            "judge",
+            message,
+            "install it, or change the setting judge.argv.",
+        ));
+    }
     checks.extend(server_problems::scp_policy_error(&home).map(|error| {
         DoctorCheck::fail(
             "scp_policy",

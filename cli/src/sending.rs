@@ -19,6 +19,7 @@ use messaging_core::input;
 use messaging_core::stage::Stage;
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::current::call::{self, MsgSend};
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::params::msg::{self, FileRoute, OnBehalfOf};
@@ -531,6 +532,7 @@ pub(crate) const CHECK_SENT: &str = "look for it with `messaging sent`";
 pub(crate) fn explain_unknown_outcome(fault: CliError, key: Option<&str>, check: &str) -> CliError {
     let first_step = match fault.code {
         Code::DaemonUnavailable => "run `messaging daemon start`",
+        _ if fault.reason() == Some(Reason::DiskFull) => "free some disk space",
         Code::Internal => "run `messaging doctor`",
         _ => return fault,
     };

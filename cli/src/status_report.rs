@@ -104,7 +104,7 @@ pub(crate) struct StatusCommandData {
     pub(crate) route_failure: Option<CliError>,
     /// The devices that have yet to move to the team's new host.
     pub(crate) awaited_devices: Vec<String>,
-    /// Why tau or SCP does not work, each with its row's label.
+    /// Why the disk, tau or SCP does not work, each with its row's label.
     pub(crate) server_problems: Vec<(&'static str, String)>,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,
@@ -196,6 +196,10 @@ impl StatusCommandData {
         let mut overview = Self::fetch(context, link, true).await?;
         overview.has_classical_tls = context.home().is_ok_and(|home| has_classical_tls(&home));
         if let Ok(home) = context.home() {
+            if server_problems::is_disk_full(&home) {
+                let text = "full, so no message can be sent or received; free some space";
+                overview.server_problems.push(("Disk", text.to_owned()));
+            }
             overview
                 .server_problems
                 .extend(server_problems::tau_problem(&home).map(|text| ("Tau", text)));

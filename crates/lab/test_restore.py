@@ -8,10 +8,12 @@ import textwrap
 
 import pytest
 
+from harnesses import ClaudeCode
 from lab import Person, until
 from tau import TOKEN, start_spine
 from test_phone import new_token
 from test_removal import busy_offer, person_with_work
+from test_share import open_shop, share
 from test_tau import hears, join, state
 
 pytestmark = pytest.mark.servers
@@ -54,6 +56,8 @@ def test_every_feature_works_after_a_restore_or_is_named(lab):
     assert until(lambda: carol.run("device", "approver", "add", "desk", "--yes").returncode == 0)
     carol.cli("device", "history", "add", "desk", "--yes")
     busy_offer(carol)
+    shutil.rmtree(carol.home / "bin")
+    share(carol, "dave", open_shop(carol, ClaudeCode))
     carol.cli("web", "start")
     new_token(carol)
     (carol.work / "plan").write_bytes(bytes(1 << 20))
@@ -63,6 +67,7 @@ def test_every_feature_works_after_a_restore_or_is_named(lab):
 
     for person in (carol, dave):
         assert person.cli("snapshot", "--to", "backup/monday", "--with-keys")["unknown"] == []
+    assert any(carol.work.glob("backup/monday/relay/relay.db-files/*/*"))
     assert (dave.work / "backup/monday/archive/1/identity.json").exists()
     without_keys = {file["name"] for file in carol.cli("snapshot", "--to", "public")["files"]}
     data = {"messaging.db", "config.json", "tau/tau.db", "tau/settings.json", "tau/net.md"}
@@ -77,11 +82,14 @@ def test_every_feature_works_after_a_restore_or_is_named(lab):
     carol.cli("export", "--format", "html", "--to", "export", "--files")
     assert any(file.stat().st_size == 1 << 20 for file in (carol.work / "export").rglob("*"))
 
-    off = ("approver desk", "exchanged with desk", "browser script", "offer tests", "phone page", "SCP", "workers")
+    off = ("approver desk", "exchanged with desk", "browser script", "offer tests", "share work-ask")
+    off += ("phone page", "SCP", "workers")
     assert len(carol.cli("status")["turnedOff"]) == len(off)
     for command in ("status", "doctor"):
         report = carol.run(command).stdout
         assert all(feature in report for feature in off), report
+    carol.cli("web", "start")
+    assert "phone page is off" not in carol.run("status").stdout
 
 
 def test_doctor_names_the_tau_data_that_a_backup_lacks(lab):

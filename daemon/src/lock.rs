@@ -95,7 +95,7 @@ impl FolderLock {
             Err(error) if is_busy(&error) => {
                 return Err(DaemonStartError::Owned { pid: read_pid(&pid_file) });
             }
-            Err(_) => return Err(lock_io_error(std::io::ErrorKind::InvalidData.into())),
+            Err(error) => return Err(lock_io_error(std::io::Error::other(error))),
         };
         Ok(FolderLock { pid_file, _transaction: transaction })
     }

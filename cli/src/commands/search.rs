@@ -21,7 +21,7 @@ use crate::screen::TextStyle;
 
 /// Search your chat messages and, in a terminal, your agents' mail
 ///
-/// A message matches if its text or its files' names contain every word, in any order, ignoring case. There is no query syntax. SEQ is the
+/// A message matches if its text or its files' names contain every word, in any order, ignoring case and accents. There is no query syntax. SEQ is the
 /// message's sequence number: `messaging chat bob --before SEQ` shows earlier messages, and --after SEQ shows later
 /// ones.
 ///

@@ -21,6 +21,7 @@ use crate::config_file::check::{ConfigCheckOutcome, check_file};
 use crate::control::{is_alive, locked_pid};
 use crate::error::CliError;
 use crate::health::DoctorCheck;
+use crate::home::server_problems::MIN_FREE_BYTES;
 
 /// The number of bytes examined at the end of the log.
 const LOG_TAIL: usize = 262_144;
@@ -174,8 +175,6 @@ pub(super) fn check_disk(home: &Path) -> DoctorCheck {
     }
 }
 
-/// The free space, in bytes, below which the database cannot work.
-const MIN_FREE_BYTES: u64 = 1 << 20;
 /// The free space, in bytes, below which a busy day may fill the disk.
 const LOW_FREE_BYTES: u64 = 64 << 20;
 

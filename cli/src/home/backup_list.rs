@@ -34,11 +34,9 @@ fn rule(names: &[&str]) -> Option<BackupRule> {
         ["messaging.db" | "config.json" | "manifest.json"] => BackupRule::Never,
         ["archive", _, "messaging.db" | "config.json"] => BackupRule::Always,
         ["archive", _, rest @ ..] => rule(rest)?,
-        ["drafts.json"] | ["chat-files", _] | ["tau", "tau.db" | "settings.json"] => {
+        ["drafts.json"] | ["chat-files" | "files", _] | ["tau", "tau.db" | "settings.json"] => {
             BackupRule::Always
         }
-        // A file that is not uploaded yet exists nowhere else.
-        ["files", _] if name.ends_with(".up") => BackupRule::Always,
 
         ["identity.json" | "pairing.json" | "network.json"]
         | ["cli", _]
@@ -46,12 +44,11 @@ fn rule(names: &[&str]) -> Option<BackupRule> {
         // These include copies of the harnesses' settings, which may hold API keys.
         ["setup", ..] => BackupRule::WithKeys,
         ["relay", "relay.db-iroh.json"] => BackupRule::Never,
-        ["relay", _] => BackupRule::WithKeys,
+        ["relay", ..] => BackupRule::WithKeys,
 
         // These give access that the person may have taken away since.
         ["offers.json" | "shares.json"] | ["web" | "scp", _] => BackupRule::Never,
-        // Stored files are large, and expire within a week.
-        ["files", _] | ["relay", "relay.db-files", ..] => BackupRule::Never,
+
         // These describe processes, folders and unfinished commands that a restore does not bring back.
         ["harness" | "run" | "logs" | "joining" | "joined" | "login", ..]
         | ["folders.json" | crate::last_chat::FILE]

@@ -40,7 +40,7 @@ impl StatusCommandData {
         let names = self.awaited_devices.join(", ");
         (!names.is_empty()).then(|| {
             format!(
-                "changes to the team wait for {names} to connect to the new host, for up to a week"
+                "changes to the team wait for {names} to connect to the new or restored host, for up to a week"
             )
         })
     }

@@ -15,7 +15,7 @@ use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, KeyValueList};
 
-const NO_SPINE: &str = "No spine is set up, so you have no address yet. Run `messaging tau init` with --spine and --token-file.";
+const NO_SPINE: &str = "No spine is set up, or its token is missing. Run `messaging tau init` with --spine and --token-file.";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TauInitArgs {

@@ -27,6 +27,8 @@ use crate::config::RelayAccess;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
 use crate::membership::team_move;
+use crate::process::feature_files::RELAY_KEY;
+use crate::process::restore::RestoredAccess;
 use crate::realm::RealmState;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::DaemonEffect;
@@ -109,6 +111,7 @@ pub(super) fn reload_host(
     _: Nothing,
 ) -> HandlerResult<Done> {
     super::worker::refuse_under_host(engine)?;
+    RestoredAccess::FeatureFile(RELAY_KEY).clear_alert(cx.tx)?;
     cx.emit(DaemonEffect::ReloadRelay);
     Ok(HandlerResponse::Now(Done::OK))
 }

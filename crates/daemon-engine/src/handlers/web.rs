@@ -20,6 +20,7 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::browsers::{self, CODE_MS, PairedBrowserRecord, PhonePageState};
 use crate::people::notices::{self, NewAlert};
+use crate::process::feature_files::PAGE_SETTINGS;
 use crate::process::restore::RestoredAccess;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{DaemonEffect, SupervisedService};
@@ -37,6 +38,7 @@ pub(super) fn reload(
 ) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
     engine.page = PhonePageState::default();
+    RestoredAccess::FeatureFile(PAGE_SETTINGS).clear_alert(cx.tx)?;
     cx.emit(DaemonEffect::Reload(SupervisedService::Page));
     Ok(HandlerResponse::Now(Done::OK))
 }

@@ -1,7 +1,8 @@
 //! The files beside the database without which a feature stops. A snapshot records which of them the home had.
 //! Spec: §8.2 "Backups"
 
-pub(super) const RELAY_KEY: &str = "relay/relay.db-tls.key";
+pub(crate) const PAGE_SETTINGS: &str = "web/settings.json";
+pub(crate) const RELAY_KEY: &str = "relay/relay.db-tls.key";
 pub(super) const TAU_CONTACTS: &str = "tau/tau.db";
 
 /// Each file or folder, with the alert for a restored home that lacks it.
@@ -27,7 +28,7 @@ pub const FEATURE_FILES: [(&str, &str); 9] = [
         "The files in your chats are missing since a restore. Put the folder `chat-files` back.",
     ),
     (
-        "web/settings.json",
+        PAGE_SETTINGS,
         "The phone page is off since a restore. To turn it on again, run `messaging web start`.",
     ),
     (

@@ -107,11 +107,19 @@ pub(crate) fn run(
 
     unconfirmed::clear(cx.tx)?;
     follow_ups::end(cx.tx, |_| true)?;
-    let text = "This device was restored from a backup, so blocks and lists of agents that you set after it may be missing. Check `messaging grant list`.";
+    let has_tau = engine.lifecycle.feature_files.contains(&TAU_CONTACTS);
+    let lists = if has_tau {
+        "`messaging grant list` and `messaging tau contacts`"
+    } else {
+        "`messaging grant list`"
+    };
+    let text = format!(
+        "This device was restored from a backup, so later messages, blocks and lists of agents may be missing. Check {lists}."
+    );
     notices::alert(
         engine,
         cx,
-        NewAlert::new(format!("restored_{}", cx.wall().0), text.to_owned(), cx.wall()),
+        NewAlert::new(format!("restored_{}", cx.wall().0), text, cx.wall()),
     )?;
 
     for id in take_list::<MachineId>(cx.tx, kv::SNAPSHOT_APPROVERS)? {
@@ -170,7 +178,7 @@ fn alert_missing_files(
     let has_guests = sessions::count_open(cx.tx, true)? > 0;
     for (path, text) in FEATURE_FILES {
         let had_file = earlier_files.split(' ').any(|earlier| earlier == path)
-            || (path == TAU_CONTACTS && has_guests);
+            || (path.starts_with("tau/") && has_guests);
         if had_file && !engine.lifecycle.feature_files.contains(&path) {
             RestoredAccess::FeatureFile(path).alert(engine, cx, text.to_owned())?;
         }

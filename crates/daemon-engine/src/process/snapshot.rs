@@ -6,7 +6,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::time::{Mono, Ms};
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::results::daemon::Snapshotted;
 
 use crate::clients::ipc::ReplyHandle;
@@ -121,8 +121,7 @@ pub(crate) fn on_snapshot_taken(
     let Some(CompletedSnapshot { folder, files }) = copied else {
         snapshot.held = None;
         if let Some(reply) = pending_reply {
-            let error_message = "the snapshot could not be written; its partial files were deleted";
-            reply.refuse(cx, Refusal::new(Code::Internal, error_message));
+            reply.refuse(cx, Refusal::code(Code::Internal).because(Reason::DiskFull));
         }
         return;
     };

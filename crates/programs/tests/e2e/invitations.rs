@@ -155,7 +155,7 @@ fn a_new_host_changes_nothing_in_the_roster_until_the_members_have_moved() {
         );
     }
     assert_eq!(bob.json(&["team", "list"])["hash"], team["hash"]);
-    assert!(bob.run(&["status"]).stdout.contains("to connect to the new host"));
+    assert!(bob.run(&["status"]).stdout.contains("changes to the team wait for"));
 
     dan.json(&move_command(&hosted));
     // The relay also refuses a member that does not wait, as older versions do not.

@@ -62,6 +62,7 @@ impl AccessSim {
                 }
             }
             MessageKind::ReplyToShare => {
+                self.create(Party::Share);
                 self.send_plain(from, Party::Share, json!({}));
                 self.advance(SETTLE);
                 // A rule may have kept the question from the share. The reply is then plain mail.

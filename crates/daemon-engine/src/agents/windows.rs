@@ -27,6 +27,8 @@ use crate::turn::input::ConnId;
 pub(crate) struct AgentWindows {
     by_session: BTreeMap<SessionId, AgentWindowState>,
     line_budget: Windows<(SessionId, PersonId)>,
+    /// The lines of the open batch.
+    uncharged_lines: BTreeSet<(SessionId, PersonId)>,
     pub(crate) form_budget: Windows<(SessionId, PersonId)>,
 }
 
@@ -83,6 +85,7 @@ impl Default for AgentWindows {
     fn default() -> Self {
         Self {
             by_session: BTreeMap::new(),
+            uncharged_lines: BTreeSet::new(),
             line_budget: Windows::new(PER_SENDER, PAUSE_MS),
             form_budget: Windows::new(PER_SENDER, PAUSE_MS),
         }
@@ -102,9 +105,16 @@ impl AgentWindows {
         self.by_session.remove(&session);
     }
 
+    pub(crate) fn on_committed(&mut self, now: Mono) {
+        for key in std::mem::take(&mut self.uncharged_lines) {
+            // Cannot fail: the line was admitted without a wait.
+            let _ = self.line_budget.take(key, now);
+        }
+    }
+
     /// Announces the due lines and forms again, because their waiter may never have been told.
     pub(crate) fn store_failed(&mut self) {
-        *self = Self { by_session: std::mem::take(&mut self.by_session), ..Self::default() };
+        self.uncharged_lines.clear();
         for window in self.by_session.values_mut() {
             window.requests.retain(|_, request| request.line != LineProgress::Due);
             window.forms_paused_until.take_if(|_| window.is_form_due);
@@ -132,10 +142,11 @@ impl AgentWindows {
             let progress = &mut window.requests.entry(request.id).or_default().line;
             if *progress == LineProgress::New
                 && (senders.contains(sender)
-                    || self.line_budget.take((session, sender.clone()), now).is_ok())
+                    || self.line_budget.wait(&(session, sender.clone()), now) == 0)
             {
                 *progress = LineProgress::Due;
                 senders.insert(sender);
+                self.uncharged_lines.insert((session, sender.clone()));
             }
         }
 

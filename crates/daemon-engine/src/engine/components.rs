@@ -127,6 +127,7 @@ pub(super) const PARTS: &[EngineComponent] = &[
         run_due: approvers::run_due,
         deadline: |engine| engine.approvers.remote.deadline(),
         forget: |engine, call| engine.approvers.remote.drop_failed_call(call),
+        // Without the connection each approver counts as offline, and so is sent its prompts again.
         store_failed: reset_with_link,
     },
     EngineComponent {

@@ -170,6 +170,8 @@ impl StateMachine for DaemonEngine {
             BatchOutcome::Committed(commit) => {
                 self.calls.on_committed();
                 self.snapshot.on_committed();
+                self.waiters.on_committed(settled.now.mono);
+                self.windows.on_committed(settled.now.mono);
                 if commit.changed > 0 && self.store_health.record_success() {
                     out.push(DaemonEffect::Log(LogEvent::StoreRecovered {}));
                 }

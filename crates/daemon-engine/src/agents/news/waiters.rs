@@ -38,6 +38,8 @@ pub(crate) struct NewsWaiters {
     /// Recent wakes per session. Wakes for peer turns (`true` in the key) are counted separately,
     /// so that a guarded person cannot use up the budget for normal wakes.
     budget: Windows<(SessionId, bool)>,
+    /// The wakes of the open batch.
+    uncharged: Vec<(SessionId, bool)>,
     /// The sessions whose next wake is not counted.
     with_free_wake: BTreeSet<SessionId>,
     /// The live sessions whose latest waiter starts peer turns, also between two of its calls.
@@ -68,6 +70,7 @@ impl Default for NewsWaiters {
         Self {
             by_session: BTreeMap::new(),
             waking: BTreeMap::new(),
+            uncharged: Vec::new(),
             with_peer_turns: BTreeSet::new(),
             with_free_wake: BTreeSet::new(),
             budget: Windows::new(WAKES, WITHIN_MS),
@@ -165,9 +168,16 @@ impl NewsWaiters {
         self.by_session.retain(|_, waiter| !waiter.reply.is_for_call(call));
     }
 
-    /// Refills the wake budgets, as a restart does. Each retry of a failed delivery has paid for a wake that never happened.
+    /// Charges nothing for the wakes that a failed write has lost.
     pub(crate) fn store_failed(&mut self) {
-        self.budget = Windows::new(WAKES, WITHIN_MS);
+        self.uncharged.clear();
+    }
+
+    pub(crate) fn on_committed(&mut self, now: Mono) {
+        for key in self.uncharged.drain(..) {
+            // Cannot fail: `reach` showed that the budget allows a wake.
+            let _ = self.budget.take(key, now);
+        }
     }
 
     /// Returns the earliest time at which an exhausted budget allows a wake or a started wake times
@@ -242,8 +252,7 @@ pub(crate) fn run_due(
         if let Waited::Wake { peer } = &outcome
             && (peer.is_some() || !engine.waiters.with_free_wake.remove(&session))
         {
-            // Cannot fail: `reach` showed that the budget allows a wake.
-            let _ = engine.waiters.budget.take((session, peer.is_some()), now);
+            engine.waiters.uncharged.push((session, peer.is_some()));
         }
         if outcome == (Waited::Wake { peer: None }) {
             engine.waiters.begin_wake(session, now);

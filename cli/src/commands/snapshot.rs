@@ -57,6 +57,17 @@ impl SnapshotArgs {
             crate::access::require_person(context)?;
         }
         let temp_folder = TempBackupFolder::create(&destination)?;
+        if let (Ok(target), Ok(home)) =
+            (temp_folder.path.canonicalize(), context.home()?.canonicalize())
+            && target.starts_with(home)
+        {
+            let problem = "a backup inside messaging's folder is lost with that folder";
+            if self.with_keys {
+                return Err(CliError::usage(problem, "choose another folder with --to."));
+            }
+            context.print_note(&format!("Warning: {problem}."));
+        }
+
         // A large home takes a long time to snapshot.
         let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
         let taken = link.call::<call::DaemonSnapshot>(&Snapshot::default()).await;
@@ -86,6 +97,18 @@ impl SnapshotArgs {
             }
             list => list.with_path("read", &home)?,
         };
+        if self.with_keys
+            && let Some(name) = list.unusable_key(&home)
+        {
+            return Err(CliError::new(
+                Code::InvalidState,
+                format!(
+                    "no backup was made, because {} is missing, damaged or a link",
+                    safe_line(name)
+                ),
+            )
+            .with_remedy("keep your older backups, and run `messaging doctor`."));
+        }
         for name in &list.included {
             files.extend(temp_folder.add_file(&home, name)?);
         }
@@ -100,8 +123,9 @@ impl SnapshotArgs {
             "Keys are not included. To restore this device you also need a backup made with --with-keys."
         };
         let mut text = format!("{} files, {bytes} bytes\n{keys_note}\n", files.len());
-        if fs::read_to_string(home.join("identity.json"))
-            .is_ok_and(|keys| !keys.contains("signingKey"))
+        if self.with_keys
+            && fs::read_to_string(home.join("identity.json"))
+                .is_ok_and(|keys| !keys.contains("signingKey"))
         {
             text += "identity.json only points to the keys in your keychain or keyring, so back that up too.\n";
         }

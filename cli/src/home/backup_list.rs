@@ -97,7 +97,11 @@ impl BackupList {
         for path in &inventory.others {
             match name_of(path) {
                 // The person writes the note for their tau contacts.
-                name if name.starts_with("tau/") && name.ends_with(".md") && path.is_file() => {
+                name if name.starts_with("tau/")
+                    && name.ends_with(".md")
+                    && path.is_file()
+                    && !path.is_symlink() =>
+                {
                     list.included.push(name)
                 }
                 name if name == "config.json" => {}
@@ -107,5 +111,26 @@ impl BackupList {
 
         list.included.sort();
         Ok(list)
+    }
+
+    /// Returns a key file or a folder of keys that is missing, empty, damaged or a link.
+    pub(crate) fn unusable_key(&self, home: &Path) -> Option<&str> {
+        if !self.included.iter().any(|name| name == "identity.json") {
+            return Some("identity.json");
+        }
+
+        let holds_keys = |name: &&String| {
+            name.ends_with(".key")
+                || ["cli", "relay", "tau", "tau/identity.json", "tau/token"]
+                    .contains(&name.as_str())
+        };
+        let is_empty =
+            |name: &&String| home.join(name).metadata().is_ok_and(|file| file.len() == 0);
+        self.included
+            .iter()
+            .filter(is_empty)
+            .chain(&self.unknown)
+            .find(holds_keys)
+            .map(String::as_str)
     }
 }

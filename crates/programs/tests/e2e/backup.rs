@@ -2,7 +2,7 @@
 //! Spec: §8.2 "Backups", §8.9
 
 use std::fs;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -195,4 +195,30 @@ fn a_restored_snapshot_brings_back_no_approver_and_status_says_so() {
 
     desk.ok(&add);
     assert_eq!(desk.json(&["status"]).get("turnedOff"), None);
+}
+
+#[test]
+fn a_backup_has_the_keys_exactly_if_it_says_so() {
+    let (house, alice, _bob) = E2eFixture::alice_and_bob();
+    let keys = alice.home().join("identity.json");
+    let backup = house.path().join("monday");
+    let with_keys = ["snapshot", "--with-keys", "--to", backup.to_str().unwrap()];
+    let moved = house.path().join("keys");
+    fs::rename(&keys, &moved).unwrap();
+    assert_eq!(alice.fails(&with_keys), failure(1, "invalid_state"));
+    symlink(&moved, &keys).unwrap();
+    assert_eq!(alice.fails(&with_keys), failure(1, "invalid_state"));
+    fs::remove_file(&keys).unwrap();
+    fs::write(&keys, &fs::read(&moved).unwrap()[..150]).unwrap();
+    assert_eq!(alice.fails(&with_keys), failure(1, "invalid_state"));
+
+    fs::rename(&moved, &keys).unwrap();
+    alice.ok(&["tau", "init", "--name", "Alice"]);
+    symlink(&keys, alice.home().join("tau/note.md")).unwrap();
+    assert_eq!(alice.json(&with_keys)["unknown"], json!(["tau/note.md"]));
+    assert_eq!(mode(&backup.join("identity.json")), 0o600);
+
+    fs::remove_dir_all(&backup).unwrap();
+    fs::write(alice.home().join("tau/identity.json"), "").unwrap();
+    assert_eq!(alice.fails(&with_keys), failure(1, "invalid_state"));
 }

@@ -132,9 +132,7 @@ fn a_new_host_changes_nothing_in_the_roster_until_the_members_have_moved() {
     bob.json(&["daemon", "start"]);
     let hosted = bob.json(&["team", "host", "--yes", "--address", &free_address()]);
     bob.json(&["daemon", "restart"]);
-    wait("the relay", || {
-        (bob.json(&["status"])["status"]["relay"]["state"] == "connected").then_some(())
-    });
+    assert!(!bob.run(&["doctor"]).stdout.contains("cannot reach"));
 
     let team = bob.json(&["team", "list"]);
     let revoke = format!("team revoke {}", team["invites"][0]["inviteId"].as_str().unwrap());

@@ -7,7 +7,6 @@ mod methods_page;
 mod schemas;
 mod settings_page;
 pub(crate) mod spec;
-mod summary_page;
 mod test_output;
 mod where_page;
 
@@ -33,7 +32,6 @@ fn pages(faults: &mut Vec<String>) -> Result<Vec<GeneratedFile>, Vec<String>> {
         methods_page::page(),
         events_page::page(),
         settings_page::page(),
-        summary_page::page(&files, faults),
     ];
     pages.extend(help_sections::pages(faults));
     pages.extend(schemas::pages());

@@ -8,6 +8,7 @@ mod files;
 mod idioms;
 mod layers;
 mod length;
+mod links;
 mod names;
 mod spec_line;
 mod version;
@@ -38,6 +39,7 @@ pub(crate) fn check() -> XtaskResult {
     commands::check(&files, &mut faults);
     conformance::check(&files, &mut faults);
     layers::check(&files, &mut faults);
+    links::check(&files, &mut faults);
     version::check(&files, crate::api::VERSION, &mut faults);
     if faults.is_empty() { Ok(format!("{} files, no problems", files.len())) } else { Err(faults) }
 }

@@ -114,6 +114,7 @@ fn doctor_lists_a_duplicate_instance_before_the_relay_outage_it_causes() {
         }
         "daemon.health" => Step::Result(health()),
         "device.status" => Step::Result(device()),
+        "notice.list" => Step::Result(notices(0, 0)),
         other => panic!("{other}"),
     });
     let ran = on(daemon.home(), &["doctor", "--json"]);

@@ -2,6 +2,7 @@
 //! Spec: §11, §13
 
 use std::borrow::Cow;
+use std::io::IsTerminal as _;
 
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
@@ -74,6 +75,18 @@ impl CliError {
         Self { remedy: remedy.into(), ..self }
     }
 
+    /// Replaces the next step with "did you mean", unless there are no names.
+    pub(crate) fn with_suggestions(
+        self,
+        names: impl IntoIterator<Item = impl std::fmt::Display>,
+    ) -> Self {
+        let quoted: Vec<_> = names.into_iter().map(|name| format!("\"{name}\"")).collect();
+        if quoted.is_empty() {
+            return self;
+        }
+        self.with_remedy(format!("did you mean {}?", quoted.join(" or ")))
+    }
+
     /// Replaces the next step if the failure has this code. A failure with a known cause, such as a
     /// refused certificate, keeps its own next step.
     pub(crate) fn with_remedy_for_code(
@@ -104,17 +117,56 @@ impl CliError {
         self.code == Code::DaemonUnavailable
     }
 
-    /// Renders the failure: two lines for a person, or one JSON line for a program.
-    pub(crate) fn render(&self, as_json: bool) -> String {
-        let message = format!("{}: {}", self.code, self.message);
+    /// Renders the failure and its next step.
+    pub(crate) fn render(&self, format: ErrorFormat) -> String {
+        let message = match format {
+            ErrorFormat::Terminal => format!("{} ({})", to_sentence(&self.message), self.code),
+            ErrorFormat::Piped | ErrorFormat::Json => format!("{}: {}", self.code, self.message),
+        };
         let remedy = format!("Next: {}", self.remedy);
-        if as_json {
+        if format == ErrorFormat::Json {
             let error = json!({"error": {"code": self.code, "message": message, "remedy": remedy}});
             render::format_json(&error, false) + "\n"
         } else {
             format!("{}\n{}\n", render::safe_line(&message), render::safe_line(&remedy))
         }
     }
+}
+
+/// How a failure is printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ErrorFormat {
+    /// A sentence, and then the code.
+    Terminal,
+    /// `code: message`, which scripts parse.
+    Piped,
+    Json,
+}
+
+impl ErrorFormat {
+    pub(crate) fn for_stderr(as_json: bool) -> Self {
+        match (as_json, std::io::stderr().is_terminal()) {
+            (true, _) => Self::Json,
+            (false, true) => Self::Terminal,
+            (false, false) => Self::Piped,
+        }
+    }
+}
+
+/// Adds a capital and a full stop. A leading path, address or setting keeps its spelling.
+fn to_sentence(message: &str) -> String {
+    let first_word = message.split([' ', '\'', ',']).next().unwrap_or_default();
+    let is_plain_word = first_word.bytes().all(|byte| byte.is_ascii_lowercase())
+        && !first_word.starts_with("messaging");
+
+    let mut sentence = message.trim_end().to_owned();
+    if is_plain_word && let Some(initial) = sentence.get_mut(..1) {
+        initial.make_ascii_uppercase();
+    }
+    if !sentence.ends_with(['.', '?', '!', '…']) {
+        sentence.push('.');
+    }
+    sentence
 }
 
 /// Returns why the daemon could not reach the relay.
@@ -163,9 +215,12 @@ impl From<ClientError> for CliError {
                 Self::new(code, "the daemon cannot be reached from this sandbox")
                     .with_remedy("use the agent's messaging tools.")
             }
-            _ if error == ClientError::NO_HOME => Self::new(code, message).with_remedy(
-                "run `messaging init` to set up this device, or `messaging daemon start`.",
-            ),
+            _ if error == ClientError::NO_HOME => {
+                Self::new(code, "no daemon has run here: messaging's folder is missing")
+                    .with_remedy(
+                        "run `messaging init` to set up this device, or `messaging daemon start`.",
+                    )
+            }
             // The daemon is hung or suspended, so starting one would not help.
             ClientError::Silent => Self::new(code, message)
                 .with_remedy("run `messaging daemon stop`, which explains what to check."),
@@ -176,7 +231,7 @@ impl From<ClientError> for CliError {
 }
 
 /// The next step for a device that was removed from its account.
-pub(crate) const ELSEWHERE: &str = "run `messaging login` with another home (--home); `messaging chat` and `messaging export` still read this one.";
+pub(crate) const ELSEWHERE: &str = "run `messaging login` with another folder (--home); `messaging chat` and `messaging export` still read this one.";
 
 /// The next step while members have yet to move to a new host.
 pub(crate) const FINISH_THE_MOVE: &str = "wait for them, and if the host has changed, send them the line that `messaging team host` prints there. If one lost device is all that is missing, run `messaging team remove PERSON@LABEL`. To stop waiting, run `messaging team finish-move` on the new host.";
@@ -272,14 +327,29 @@ mod tests {
     }
 
     #[test]
+    fn a_terminal_gets_the_sentence_first_and_paths_keep_their_spelling() {
+        for (message, sentence) in [
+            ("unknown person \"bbo\"", "Unknown person \"bbo\"."),
+            ("config.json is missing", "config.json is missing."),
+            ("bob/shop has ended", "bob/shop has ended."),
+            ("notes: no such file.", "notes: no such file."),
+            ("messaging's folder is missing", "messaging's folder is missing."),
+            ("été is missing", "été is missing."),
+        ] {
+            let text = CliError::new(Code::NotFound, message).render(ErrorFormat::Terminal);
+            assert_eq!(text, format!("{sentence} (not_found)\nNext: check the id or name.\n"));
+        }
+    }
+
+    #[test]
     fn the_code_comes_first_and_the_remedy_last() {
         let fault = CliError::new(Code::DaemonUnavailable, "no daemon is running");
         assert_eq!(
-            fault.render(false),
+            fault.render(ErrorFormat::Piped),
             "daemon_unavailable: no daemon is running\nNext: run `messaging daemon start`.\n"
         );
         assert_eq!(
-            fault.render(true),
+            fault.render(ErrorFormat::Json),
             "{\"error\":{\"code\":\"daemon_unavailable\",\"message\":\"daemon_unavailable: no daemon is running\",\
              \"remedy\":\"Next: run `messaging daemon start`.\"}}\n"
         );

@@ -12,7 +12,7 @@ use crate::args::{CliArgs, build_clap_command, parse};
 use crate::commands::CliCommand;
 use crate::context::CliContext;
 use crate::environment::CliEnvironment;
-use crate::error::CliError;
+use crate::error::{CliError, ErrorFormat};
 use crate::event_loop::build_runtime;
 use crate::exit::CliExitCode;
 use crate::globals::GlobalArgs;
@@ -138,7 +138,7 @@ fn print_outcome(context: &CliContext, outcome: Result<CliOutput, CliError>) -> 
             }
         },
         Err(fault) => {
-            let text = fault.render(context.globals.json);
+            let text = fault.render(ErrorFormat::for_stderr(context.globals.json));
             context.print_to_stderr(&if context.globals.json {
                 context.escape_json_for_agent(text)
             } else {

@@ -1,12 +1,45 @@
 //! Finds the name that a mistyped name probably means.
 //! Spec: §11
 
+use crate::error::CliError;
+
 /// Returns the first name that is one typo away from `typed`.
 pub(crate) fn closest_match<'a>(
     typed: &str,
     names: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {
     names.into_iter().find(|name| is_one_typo(typed.as_bytes(), name.as_bytes()))
+}
+
+pub(crate) fn visible_subcommands(parent: &clap::Command) -> impl Iterator<Item = &str> {
+    parent.get_subcommands().filter(|command| !command.is_hide_set()).map(clap::Command::get_name)
+}
+
+/// Finds the command that `help` or `man` should describe.
+pub(crate) fn find_subcommand<'a>(
+    parent: &'a clap::Command,
+    name: &str,
+) -> Result<&'a clap::Command, CliError> {
+    parent.find_subcommand(name).ok_or_else(|| {
+        let remedy = match closest_match(name, visible_subcommands(parent)) {
+            Some(meant) => format!("did you mean `{meant}`?"),
+            None => "run `messaging help all`.".to_owned(),
+        };
+        CliError::usage(quote_if_name("there is no command", name), remedy)
+    })
+}
+
+/// Appends `name` to `what`, unless it may be a misplaced ticket or message.
+pub(crate) fn quote_if_name(what: &str, name: &str) -> String {
+    let is_name = name.len() <= 32
+        && name
+            .chars()
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_');
+    if is_name && !name.is_empty() {
+        format!("{what} `{name}`")
+    } else {
+        format!("{what} of that name")
+    }
 }
 
 /// Whether two names differ by one added, missing or wrong character, or by two swapped neighbours.

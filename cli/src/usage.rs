@@ -10,8 +10,9 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use messaging_core::code::Failure;
 
 use crate::args;
-use crate::error::CliError;
+use crate::error::{CliError, ErrorFormat};
 use crate::exit::CliExitCode;
+use crate::typo::{quote_if_name, visible_subcommands};
 use crate::workers::launch::STRAY_WORD_REMEDY;
 
 /// Prints help, the version, or a usage error.
@@ -27,7 +28,8 @@ pub(crate) fn print_clap_error(error: &clap::Error, args: &[OsString]) -> CliExi
         }
         _ => {
             let fault = to_cli_error(error, args);
-            let _ = std::io::stderr().write_all(fault.render(wants_json(args)).as_bytes());
+            let _ = std::io::stderr()
+                .write_all(fault.render(ErrorFormat::for_stderr(wants_json(args))).as_bytes());
             let _ = std::io::stderr().flush();
             fault.exit
         }
@@ -63,13 +65,10 @@ pub(crate) fn to_cli_error(error: &clap::Error, args: &[OsString]) -> CliError {
             quote_if_name("there is no option", argument.split('=').next().unwrap_or_default())
         }
         ErrorKind::UnknownArgument => "too many arguments".to_owned(),
-        ErrorKind::MissingRequiredArgument => {
-            let missing_args = match error.get(ContextKind::InvalidArg) {
-                Some(ContextValue::Strings(names)) => names.join(", "),
-                _ => "an argument".to_owned(),
-            };
-            format!("{missing_args} is missing")
-        }
+        ErrorKind::MissingRequiredArgument => match error.get(ContextKind::InvalidArg) {
+            Some(ContextValue::Strings(names)) => describe_missing(names),
+            _ => "an argument is missing".to_owned(),
+        },
         ErrorKind::MissingSubcommand => "a subcommand is required".to_owned(),
         ErrorKind::ArgumentConflict => format!("{argument} cannot be used with the other options"),
         ErrorKind::TooManyValues => format!("{argument} has too many values"),
@@ -90,12 +89,12 @@ pub(crate) fn to_cli_error(error: &clap::Error, args: &[OsString]) -> CliError {
     let suggested =
         suggested.into_iter().find_map(context_string).map(|name| full_name(&command, name));
     let allowed_values = match error.get(ContextKind::ValidValue) {
-        Some(ContextValue::Strings(values)) if !values.is_empty() && values.len() <= 8 => {
-            Some(values.join(", "))
-        }
+        Some(ContextValue::Strings(values)) if !values.is_empty() => Some(values.join(", ")),
         _ => None,
     };
+    let is_decline = context_string(ContextKind::InvalidSubcommand) == Some("decline");
     let remedy = match (suggested, allowed_values) {
+        _ if is_decline && command == "messaging" => "did you mean `deny`?".to_owned(),
         (Some(name), _) => format!("did you mean `{name}`? See `{command} --help`."),
         (None, Some(values)) => format!("use one of {values}."),
         (None, None)
@@ -121,9 +120,31 @@ pub(crate) fn to_cli_error(error: &clap::Error, args: &[OsString]) -> CliError {
             };
             format!("{}see `{command} --help`.{channel_quoting_hint}", example.unwrap_or_default())
         }
+        (None, None) if error.kind() == ErrorKind::InvalidSubcommand && command != "messaging" => {
+            format!("use one of {}.", subcommand_names(&command).join(", "))
+        }
         (None, None) => format!("run `{command} --help`."),
     };
     CliError::usage(message, remedy)
+}
+
+/// Says which arguments are missing. The parser writes a choice of options as `<--a <X>|--b>`.
+fn describe_missing(names: &[String]) -> String {
+    match names {
+        [choice] if choice.starts_with("<--") => {
+            let words = choice.split(['<', '>', '|', ' ']);
+            let options: Vec<_> = words.filter(|word| word.starts_with("--")).collect();
+            format!("one of these options is required: {}", options.join(", "))
+        }
+        [name] => format!("{name} is missing"),
+        _ => format!("{} are missing", names.join(" and ")),
+    }
+}
+
+fn subcommand_names(command: &str) -> Vec<String> {
+    let root = args::build_clap_command();
+    let parent = command.split(' ').skip(1).try_fold(&root, clap::Command::find_subcommand);
+    parent.into_iter().flat_map(visible_subcommands).map(str::to_owned).collect()
 }
 
 /// Whether the error is probably an unquoted text, whose words after the first became extra
@@ -175,18 +196,6 @@ fn example(command: &str) -> Option<String> {
     let help = subcommand.get_after_help()?.to_string();
     let line = help.lines().map(str::trim).find(|line| line.starts_with("messaging "));
     line.map(str::to_owned)
-}
-
-fn quote_if_name(what: &str, name: &str) -> String {
-    let is_name = name.len() <= 32
-        && name
-            .chars()
-            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_');
-    if is_name && !name.is_empty() {
-        format!("{what} `{name}`")
-    } else {
-        format!("{what} of that name")
-    }
 }
 
 /// Expands a suggested command's alias to its full name. Returns any other suggestion unchanged.
@@ -265,7 +274,7 @@ mod tests {
         );
         check(
             "messaging team create --person ada",
-            "--relay <URL>, --name <TEAM> is missing",
+            "--relay <URL> and --name <TEAM> are missing",
             "for example, `messaging team create --relay wss://relay.example/v1/connect --name garden --person \
              alice`; see `messaging team create --help`.",
         );

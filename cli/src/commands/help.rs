@@ -32,9 +32,7 @@ impl HelpArgs {
         let mut command = &root;
         let names = if is_all { &[] } else { self.command.as_slice() };
         for name in names {
-            command = command.find_subcommand(name).ok_or_else(|| {
-                CliError::usage("there is no command of that name", "run `messaging help all`.")
-            })?;
+            command = crate::typo::find_subcommand(command, name)?;
         }
         let text = command.clone().render_help().to_string();
         Ok(CliOutput::new(json!({"help": text}), text))

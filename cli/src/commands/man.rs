@@ -49,9 +49,7 @@ impl ManArgs {
     fn show(&self, context: &CliContext, root: &clap::Command) -> Result<CliOutput, CliError> {
         let mut command = root;
         for name in &self.command {
-            command = command.find_subcommand(name).ok_or_else(|| {
-                CliError::usage("there is no command of that name", "run `messaging help`.")
-            })?;
+            command = crate::typo::find_subcommand(command, name)?;
         }
         let name = std::iter::once("messaging").chain(self.command.iter().map(String::as_str));
         let name = name.collect::<Vec<_>>().join(" ");

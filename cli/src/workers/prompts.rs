@@ -11,6 +11,7 @@ use messaging_ipc::params::activity::AnswerApproval;
 use messaging_runtime::ancestry::ProcessAncestry;
 
 use crate::context::{CliContext, DaemonLink};
+use crate::error::ErrorFormat;
 use crate::prompt::{self, BackgroundQuestion};
 use crate::render::approval::render_for_confirmation;
 
@@ -89,7 +90,7 @@ async fn allow_once(link: &DaemonLink<'_>, approval: &Approval) -> String {
     let answer = AnswerApproval { id: approval.id, allow: true, reason: None };
     match link.call::<call::ApprovalAnswer>(&latest::AnswerApproval::from(answer)).await {
         Ok(_) => wording::describe_answer(approval, true) + "\n",
-        Err(fault) => fault.render(false),
+        Err(fault) => fault.render(ErrorFormat::for_stderr(false)),
     }
 }
 

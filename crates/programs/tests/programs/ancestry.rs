@@ -37,7 +37,7 @@ fn without_a_process_table_a_terminal_does_not_make_a_person() {
             command.args(yes.then_some("--yes"));
             command.envs(as_person.then_some(("MESSAGING_AS_PERSON", "1")));
             let (screen, status) = typed(command, "", "");
-            let refused = screen.contains("the process table cannot be read") && status == Some(5);
+            let refused = screen.contains("process table cannot be read") && status == Some(5);
             assert_eq!(refused, !(yes && as_person), "{act:?}: {screen}");
         }
     }

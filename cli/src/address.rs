@@ -6,6 +6,7 @@
 //! full email address or id.
 
 pub(crate) mod own;
+pub(crate) mod suggest;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
@@ -335,26 +336,6 @@ pub(crate) async fn check_known(
     };
     Err(CliError::new(Code::NotFound, message)
         .with_remedy("check the name with `messaging contact list`."))
-}
-
-/// Improves a `not_found` error: if the team has no member called `typed`, says so and suggests a
-/// similar name.
-pub(crate) async fn suggest_teammate(
-    link: &DaemonLink<'_>,
-    fault: CliError,
-    typed: &str,
-) -> CliError {
-    let Ok(team) = link.call::<call::TeamShow>(&Nothing {}).await else { return fault };
-    let member_names = || team.members.iter().map(|member| member.person.as_str());
-    if typed == "me" || member_names().any(|member| member == typed) {
-        return fault;
-    }
-    let remedy = match crate::typo::closest_match(typed, member_names()) {
-        Some(meant) => format!("did you mean \"{meant}\"?"),
-        None => "check the name with `messaging team list`, or an agent's with `messaging agents`."
-            .to_owned(),
-    };
-    CliError { message: format!("unknown person \"{typed}\"").into(), ..fault }.with_remedy(remedy)
 }
 
 /// Resolves several names to person ids. One argument may be a comma-separated list.

@@ -268,6 +268,14 @@ fn attachment_policy(context: &CliContext) -> Result<Option<AttachmentPolicy>, C
 }
 
 fn open_attachment(path: &Path, limits: Option<&AttachmentPolicy>) -> Result<Outgoing, CliError> {
+    if path.file_name().is_none() {
+        let message = format!("the attachment {} is not a file", path.display());
+        return Err(CliError::usage(
+            message,
+            "name a file; to send a folder, make an archive of it first.",
+        ));
+    }
+
     let name =
         path.file_name().and_then(|name| name.to_str()).filter(|name| Part::is_file_name(name));
     let name = name.ok_or_else(|| {

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, ClientError, Events, Place, Socket};
-use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::{jcs, json, peer_text};
 use messaging_harness::caller::ProcessCallerKind;
@@ -100,7 +99,7 @@ impl CliContext {
             .or_else(default_home)
             .ok_or_else(|| {
                 CliError::usage(
-                    "cannot find a home folder",
+                    "cannot find your home directory",
                     "set one with --home or MESSAGING_HOME.",
                 )
             })?;
@@ -129,7 +128,7 @@ impl CliContext {
     }
 
     /// Returns the location of the daemon's sockets: `--run`, `--home`, `MESSAGING_RUN`, or `run/`
-    /// of the home.
+    /// of messaging's folder.
     pub(crate) fn socket_location(&self) -> Result<Place, CliError> {
         let place = match (&self.globals.run, &self.globals.home, &self.environment.run) {
             (Some(run), _, _) | (None, None, Some(run)) => Place::run(&absolute_path(run.clone())?),
@@ -293,8 +292,8 @@ impl CliContext {
 fn absolute_path(path: PathBuf) -> Result<PathBuf, CliError> {
     std::path::absolute(path).map_err(|error| {
         CliError::usage(
-            format!("cannot resolve the home path: {error}"),
-            "choose another home with --home.",
+            format!("cannot resolve the path of messaging's folder: {error}"),
+            "choose another folder with --home.",
         )
     })
 }
@@ -417,9 +416,9 @@ impl DaemonLink<'_> {
 
         // The box keeps this large future out of every command's own.
         let result = Box::pin(self.run_timed(method.name(), what, call)).await;
-        result.map_err(|fault| match remedy::not_found_remedy(method) {
-            Some(remedy) if fault.code == Code::NotFound => fault.with_remedy(remedy),
-            _ => fault,
+        result.map_err(|fault| match remedy::for_method(method, fault.code) {
+            Some(remedy) => fault.with_remedy(remedy),
+            None => fault,
         })
     }
 

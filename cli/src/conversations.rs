@@ -27,12 +27,19 @@ pub(crate) async fn find(
     name: &ChannelName,
 ) -> Result<ConversationView, CliError> {
     let wanted_room = Room::Channel(name.clone());
-    let channel_view =
-        list_channels(link).await?.into_iter().find(|view| view.conversation == wanted_room);
-    channel_view.ok_or_else(|| {
-        CliError::new(Code::NotFound, "you are not in a channel of that name")
-            .with_remedy("check `messaging channel list`.")
-    })
+    let channels = list_channels(link).await?;
+    if let Some(view) = channels.iter().find(|view| view.conversation == wanted_room) {
+        return Ok(view.clone());
+    }
+
+    let names = channels.iter().filter_map(|view| match &view.conversation {
+        Room::Channel(name) => Some(name.as_str()),
+        Room::Dm(_) => None,
+    });
+    let meant = crate::typo::closest_match(name.as_str(), names);
+    Err(CliError::new(Code::NotFound, format!("you are not in a channel called \"#{name}\""))
+        .with_remedy("check `messaging channel list`.")
+        .with_suggestions(meant.map(|name| format!("#{name}"))))
 }
 
 pub(crate) async fn list_conversations(

@@ -9,6 +9,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, GrantView};
 
+use crate::address::suggest::call_about_persons;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 
@@ -44,7 +45,11 @@ pub(crate) async fn fetch_grant(
     subject: Subject,
 ) -> Result<SetGrant, CliError> {
     let list_params = ListGrants { subject: Some(subject.clone()) };
-    let current_grant = link.call::<call::GrantList>(&list_params).await?.grants.into_iter().next();
+    let current_grant = call_about_persons::<call::GrantList>(link, &list_params, &subject.person)
+        .await?
+        .grants
+        .into_iter()
+        .next();
     Ok(copy_current_levels(subject, current_grant.as_ref(), context.screen.now))
 }
 

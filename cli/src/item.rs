@@ -299,7 +299,7 @@ fn single_id_with_suffix(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<U
     matching_ids.dedup();
     match matching_ids.as_slice() {
         [id] => Ok(*id),
-        [] => Err(CliError::new(Code::NotFound, format!("no id in this mailbox ends in {end}"))),
+        [] => Err(CliError::new(Code::NotFound, format!("no id in this mailbox ends in {end}")).with_remedy("take the id from `messaging inbox --all`, `messaging sent` or `messaging task list`.")),
         _ => Err(CliError::usage(
             format!("several ids end in {end}"),
             "give more characters of the id.",

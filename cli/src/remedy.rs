@@ -50,7 +50,7 @@ pub(crate) const fn for_code(code: Code) -> &'static str {
         Code::LoginUnsupported => "use `messaging link` with another device.",
         Code::LoginDenied => "run `messaging login` again.",
         Code::GrantRequired => "do this in the host application.",
-        Code::GrantInvalid => "approve it again in the host.",
+        Code::GrantInvalid => "allow it again in the host.",
         Code::TicketRequired => "start this from the host.",
         Code::TicketInvalid => "start this from the host again.",
         Code::DaemonUnavailable => "run `messaging daemon start`.",
@@ -71,9 +71,30 @@ pub(crate) const fn for_rejected_message(code: Code) -> &'static str {
     }
 }
 
+/// Returns the next step for a method's failure, where the default of its code would not help.
+pub(crate) const fn for_method(method: Method, code: Code) -> Option<&'static str> {
+    match code {
+        Code::NotFound => not_found_remedy(method),
+        Code::TooLarge => full_list_remedy(method),
+        _ => None,
+    }
+}
+
+/// Returns the command that makes room in a list that has reached its limit.
+const fn full_list_remedy(method: Method) -> Option<&'static str> {
+    Some(match method {
+        Method::ShareSet => "remove one with `messaging share remove NAME`.",
+        Method::ApproverSet => "remove one with `messaging device approver remove DEVICE`.",
+        Method::HistorySet => "remove one with `messaging device history remove DEVICE`.",
+        Method::WebPair => "remove one with `messaging web remove NAME`.",
+        Method::ScopeAllow => "remove one with `messaging workers allow --remove`.",
+        _ => return None,
+    })
+}
+
 /// Returns the next step after a method found no such name or id: the command that lists the valid
 /// ones.
-pub(crate) const fn not_found_remedy(method: Method) -> Option<&'static str> {
+const fn not_found_remedy(method: Method) -> Option<&'static str> {
     Some(match method {
         Method::PeopleGet | Method::CardGet => "search with `messaging people search`.",
         Method::GrantSet
@@ -173,7 +194,7 @@ pub(crate) const fn explain_relay_failure(
         ),
         Cause::OtherDirectory => (
             "directory_replaced",
-            "a new key directory has replaced the one that this home joined",
+            "a new key directory has replaced the one that this messaging folder joined",
             "ask its operator for the new fingerprint, then run `messaging login --rejoin`, which archives your history.",
         ),
         Cause::Suspended => (
@@ -198,7 +219,7 @@ pub(crate) const fn explain_relay_failure(
         ),
         Cause::NoTeamId => (
             "no_team_id",
-            "this home has lost its database, and config.json does not name the team to recover",
+            "this messaging folder has lost its database, and config.json does not name the team to recover",
             "run `messaging config set teamId -- ID` with the id that a teammate's `messaging status --verbose` shows, then `messaging daemon restart`.",
         ),
         Cause::Behind => (

@@ -29,6 +29,7 @@ use messaging_ipc::shapes::{InboxItem, Part, SendResult, TaskOrMessage};
 use messaging_worker::WorkerRunRecord;
 use tokio::time::Instant;
 
+use crate::address::suggest::agent_required_error;
 use crate::address::{CliRecipient, reported_name};
 use crate::body::{self, TextPurpose};
 use crate::context::{CliContext, DaemonLink};
@@ -198,10 +199,7 @@ impl MessageArgs {
                     sent => sent,
                 }
             }
-            MailOrTask::Task { .. } => Err(CliError::usage(
-                "a task needs an agent, but the address is a person or a channel",
-                "name an agent, as in bob/api.",
-            )),
+            MailOrTask::Task { .. } => Err(agent_required_error(context, "a task", &self.to).await),
         }
     }
 
@@ -385,7 +383,10 @@ impl MessageArgs {
             Ok(send_result) => {
                 Ok(SubmittedMessage { link, key: mailbox_key, result: single_result(send_result)? })
             }
-            Err(fault) if fault.code == Code::UnknownSession && fault.source.is_some() => {
+            Err(fault)
+                if matches!(fault.code, Code::UnknownSession | Code::NoRecipients)
+                    && fault.source.is_some() =>
+            {
                 Err(suggest_agents(&link, fault, &target).await)
             }
             Err(fault) => Err(fault),

@@ -11,6 +11,7 @@ use messaging_core::{b64, random};
 use messaging_runtime::entropy::SystemRandom;
 
 use crate::address::CliRecipient;
+use crate::address::suggest::agent_required_error;
 use crate::asking::{self, AskWaitRules};
 use crate::body::{self, TextPurpose};
 use crate::complete;
@@ -22,47 +23,47 @@ use crate::sending::{MailOrTask, MessageArgs};
 
 /// Ask an agent a question and wait for the answer
 ///
-/// When you type it in a terminal, it waits until the answer comes, and says whose move it is meanwhile. If you press
-/// Ctrl-C, or a device is offline, the question stays open and its answer appears in `messaging status`. You can then ask a
-/// follow-up with `messaging reply`.
+/// You can ask a colleague's agent, such as bob/shop, or one of your own. Your colleague usually has to allow the question
+/// first. After the answer, you can ask a follow-up with `messaging reply`.
 ///
-/// In a script or an agent's shell, it waits for 50 seconds. Without an answer, the outcome is `held` (waiting for the other
-/// person's approval), `pending`, `expired` or `ended` (the question was refused, or the agent is gone). To keep waiting,
-/// repeat the command with the same text and the --key that is printed: nothing is sent twice.
+/// In a terminal, the command waits until the answer arrives. If you press Ctrl-C or a device is offline, the question stays
+/// open, and you will find the answer in `messaging status`. If the agent finishes without replying, you are notified.
 ///
-/// If the agent ends its turn without replying, you get an automatic notice instead, with its last text if it is your own.
+/// In a script or an agent's shell, the command waits for 50 seconds. If there is no answer by then, it reports `held` (waiting
+/// for approval), `pending`, `expired` or `ended` (the question was refused, or the agent is gone). To keep waiting, run
+/// the same command with the --key that it printed. The question is sent only once.
 ///
 /// Examples:
-///   messaging ask bob/api "Which port does the test server use?"
-///   messaging ask bob/api "Which port does the test server use?" --wait 10s --key port
-///   messaging ask bob/api "Count the open files." --task
+///   messaging ask bob/shop "Why did you drop the price cache?"
+///   messaging ask me/api "What have you tried so far?" --wait 5m
+///   messaging ask me/api "Run the tests." --task
 ///
 /// See also: messaging reply, messaging send, messaging task show, messaging inbox
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct AskArgs {
-    /// Agent to ask: your <agent>[@device], the harness of your only such agent, or <person>/<agent>
+    /// The agent to ask, such as bob/shop, me/api or api@laptop; `codex` means your only Codex agent
     #[arg(value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
     /// Question text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// Add standard input to the text
-    #[arg(long)]
-    stdin: bool,
-    /// Wait this long for the answer, such as 90s or 20m [default: --timeout, else no limit when typed and 50s in a script]
-    #[arg(long, value_name = "TIME", value_parser = parse_wait_duration)]
-    wait: Option<Duration>,
-    /// Send the question as a task, and wait for its result
-    #[arg(long)]
-    task: bool,
-    /// Keep the agent from ending its turn until it has replied, if its person trusts you
-    #[arg(long)]
-    require_reply: bool,
     /// Attach a file (up to 8)
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
-    /// Set an idempotency key; reuse an earlier key to keep waiting without resending
+    /// Wait this long for the answer, such as 90s or 20m [default: --timeout if given, no limit in a terminal, 50s in a script]
+    #[arg(long, value_name = "TIME", value_parser = parse_wait_duration)]
+    wait: Option<Duration>,
+    /// Add standard input to the text
+    #[arg(long)]
+    stdin: bool,
+    /// Send the question as a task, and wait for its result
+    #[arg(long)]
+    task: bool,
+    /// Make the agent reply before it ends its turn; works only if its owner trusts you
+    #[arg(long)]
+    require_reply: bool,
+    /// Name this question, so that repeating the command keeps waiting instead of asking again
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
     /// Send from this mailbox [default: cli]
@@ -83,10 +84,7 @@ impl AskArgs {
         rules.refuse_blank(self.text.as_deref(), &self.file)?;
         let recipient = CliRecipient::parse_agent(context, &self.to).await?;
         if !recipient.is_agent() {
-            return Err(CliError::usage(
-                "only an agent can be asked, but the address is a person or a channel",
-                "name an agent, as in me/api or bob/api; `messaging contact list` lists them.",
-            ));
+            return Err(agent_required_error(context, "a question", &self.to).await);
         }
         let generate_key =
             || format!("ask-{}", b64::encode(&random::bytes::<9>(&mut SystemRandom)));

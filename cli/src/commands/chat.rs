@@ -11,8 +11,10 @@ use messaging_ipc::current::call;
 use messaging_ipc::latest::ConversationView;
 use messaging_ipc::params::conv::{ListConversations, MarkRead};
 use messaging_ipc::scalars::Count;
+use messaging_ipc::scalars::Target;
 
 use crate::address::CliRecipient;
+use crate::address::suggest::suggest_teammate;
 use crate::chat_view::ChatViewArgs;
 use crate::complete;
 use crate::context::CliContext;
@@ -57,7 +59,14 @@ impl ChatArgs {
         match self.with {
             Some(with) => match self.view.show(context, CliRecipient::parse(&with)?).await {
                 Err(fault) if fault.code == Code::NotFound => {
-                    Err(suggest_channel(&context.connect().await?, fault, &with).await)
+                    let link = context.connect().await?;
+                    let fault = match CliRecipient::parse(&with)? {
+                        CliRecipient::Named(Target::Person(person)) => {
+                            suggest_teammate(&link, fault, person.as_str()).await
+                        }
+                        _ => fault,
+                    };
+                    Err(suggest_channel(&link, fault, &with).await)
                 }
                 shown => shown,
             },

@@ -5,7 +5,8 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::input;
 
-use crate::address::{CliRecipient, suggest_teammate};
+use crate::address::CliRecipient;
+use crate::address::suggest::suggest_teammate;
 use crate::chat_view::ChatViewArgs;
 use crate::complete;
 use crate::context::CliContext;

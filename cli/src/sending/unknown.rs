@@ -7,7 +7,7 @@ use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Target};
 
-use crate::address::suggest_teammate;
+use crate::address::suggest::{suggest_agent, suggest_teammate};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::sending::missing_grant;
@@ -23,6 +23,9 @@ pub(super) async fn suggest_agents(
     to: &Target,
 ) -> CliError {
     let Target::Agent(to) = to else { return fault };
+    if fault.code == Code::NoRecipients {
+        return suggest_teammate(link, fault, to.person.as_str()).await;
+    }
     if fault.reason() == Some(Reason::AgentsUnknown) {
         return fault.with_remedy("it is reconnecting, so try again. To queue the message instead, name the device, as in bob/shop@desk.");
     }
@@ -62,16 +65,24 @@ pub(super) async fn suggest_agents(
 }
 
 /// Adds the unknown person's name to the error for a chat message. Suggests a channel with that
-/// name, or a teammate with a similar name.
+/// name, or an agent or a teammate with a similar name.
 pub(super) async fn suggest_recipient(
     context: &CliContext,
     fault: CliError,
     typed: &str,
 ) -> CliError {
-    let (Ok(_), Ok(link)) = (ChannelName::parse(typed), context.connect().await) else {
+    let Ok(link) = context.connect().await else { return fault };
+    if let Ok(Target::Channel(name)) = Target::parse(typed) {
+        let lookup_error = crate::conversations::find(&link, &name).await.err();
+        return lookup_error.filter(|error| error.code == fault.code).unwrap_or(fault);
+    }
+    if ChannelName::parse(typed).is_err() {
         return fault;
-    };
-    suggest_channel(&link, suggest_teammate(&link, fault, typed).await, typed).await
+    }
+
+    let fault = suggest_teammate(&link, fault, typed).await;
+    let fault = suggest_agent(&link, fault, typed).await;
+    suggest_channel(&link, fault, typed).await
 }
 
 /// Tells the person to add `#`, if what they typed is the name of one of their channels.

@@ -202,11 +202,21 @@ impl<'a> WorkerApiClient<'a> {
             let record = WorkerRunRecord::find_by_name(&socket_location, &name)?;
             (!self.context.caller().is_agent()).then_some(record)
         };
-        candidate_workers
+        let record = candidate_workers
             .map(|worker| WorkerRunRecord::of(&socket_location, worker))
             .rfind(matches_worktree_id)
-            .or_else(find_stored_record)
-            .ok_or(not_found_error)
+            .or_else(find_stored_record);
+        match record {
+            Some(record) => Ok(record),
+            None => Err(self.suggest_worker(not_found_error, name.as_str()).await),
+        }
+    }
+
+    /// Suggests the worker whose name is one typo away from `typed`.
+    pub(crate) async fn suggest_worker(&self, fault: CliError, typed: &str) -> CliError {
+        let workers = self.list(true).await.unwrap_or_default();
+        let names = workers.iter().map(|worker| worker.name.as_str());
+        fault.with_suggestions(crate::typo::closest_match(typed, names))
     }
 
     fn with_record(&self, worker: &Worker) -> WorkerRunRecord {

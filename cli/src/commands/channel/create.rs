@@ -3,11 +3,13 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
+use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::current::call;
 use messaging_ipc::params::channel::Create as Params;
 use messaging_ipc::scalars::List;
 
+use crate::address::suggest::call_about_persons;
 use crate::address::{self, parse_channel_name};
 use crate::complete;
 use crate::context::CliContext;
@@ -38,7 +40,18 @@ impl ChannelCreateArgs {
         let persons = address::resolve_persons(&link, &self.persons).await?;
         let persons = List::new(persons).map_err(|_| super::members::too_many_members_error())?;
         let create_params = Params { name: self.name, persons };
-        let created = link.call::<call::ChannelCreate>(&create_params).await?;
+        let created = call_about_persons::<call::ChannelCreate>(
+            &link,
+            &create_params,
+            create_params.persons.iter(),
+        )
+        .await
+        .map_err(|fault| {
+            fault.with_remedy_for_code(
+                Code::InvalidRequest,
+                "see your channels with `messaging channel list`.",
+            )
+        })?;
         let name = DisplayNames::default().format_room(&created.channel.conversation);
         Ok(CliOutput::of(&created, format!("created {name}\n")))
     }

@@ -10,6 +10,7 @@ use messaging_ipc::params::channel::Members;
 use messaging_ipc::results::conv::ChannelChanged;
 use messaging_ipc::scalars::List;
 
+use crate::address::suggest::call_about_persons;
 use crate::address::{self, parse_channel_name};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -77,7 +78,9 @@ impl ChannelInviteArgs {
         let link = context.connect().await?;
         let members = self.who.resolve_members(&link).await?;
         let names = DisplayNames::of(&link, &members.persons).await;
-        let changed = link.call::<call::ChannelInvite>(&members).await;
+        let changed =
+            call_about_persons::<call::ChannelInvite>(&link, &members, members.persons.iter())
+                .await;
         let change_result = changed.map_err(|fault| {
             fault.with_remedy_for_code(
                 Code::InvalidRequest,

@@ -7,6 +7,7 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::people::OnePerson;
 
 use crate::address::CliRecipient;
+use crate::address::suggest::call_about_persons;
 use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -34,7 +35,12 @@ impl ContactCardArgs {
         let recipient = CliRecipient::parse(&self.person)?;
         let link = context.connect().await?;
         let person = recipient.resolve_person(&link).await?;
-        let card_result = link.call::<call::CardGet>(&OnePerson { person: person.clone() }).await?;
+        let card_result = call_about_persons::<call::CardGet>(
+            &link,
+            &OnePerson { person: person.clone() },
+            [&person],
+        )
+        .await?;
         let person_name = DisplayNames::of(&link, &person).await.typeable_name(&person);
         let text = if card_result.sent {
             format!("asked {person_name} for their current permissions\n")

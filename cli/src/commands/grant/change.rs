@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::agents::{self, AgentListArgs};
 use crate::address::CliRecipient;
+use crate::address::suggest::call_about_persons;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::grants::{self, fetch_grant};
@@ -51,7 +52,11 @@ pub(super) async fn confirm_and_set(
 ) -> Result<CliOutput, CliError> {
     let mut sentences = Vec::new();
     if let Some(grant) = &grant {
-        sentences.push(link.call::<call::GrantSetPreview>(grant).await?.sentence);
+        sentences.push(
+            call_about_persons::<call::GrantSetPreview>(link, grant, &grant.subject.person)
+                .await?
+                .sentence,
+        );
         // This is only a hint, so its failure must not stop a block.
         if list.is_none()
             && grants::fetch_lists(link, Some(&grant.subject))

@@ -10,6 +10,7 @@ use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};
 
 use super::search::{organisation, relation_label};
 use crate::address::CliRecipient;
+use crate::address::suggest::call_about_persons;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::grants::describe_request_policy;
@@ -40,7 +41,12 @@ impl PeopleShowArgs {
         let recipient = CliRecipient::parse(&self.person)?;
         let link = context.connect().await?;
         let person = recipient.resolve_person(&link).await?;
-        let person_detail = link.call::<call::PeopleGet>(&OnePerson { person }).await?;
+        let person_detail = call_about_persons::<call::PeopleGet>(
+            &link,
+            &OnePerson { person: person.clone() },
+            [&person],
+        )
+        .await?;
         let screen = &context.screen;
         let mut text = describe_person(screen, &person_detail).render(screen);
         text += "\n";

@@ -15,6 +15,7 @@ use messaging_ipc::scalars::{Count, Target};
 use messaging_ipc::shapes::{TaskListItem, TaskRole};
 use messaging_worker::WorkerAwaitingReview;
 
+use crate::address::suggest::suggest_agent;
 use crate::address::{self, CliRecipient};
 use crate::candidates;
 use crate::context::CliContext;
@@ -82,9 +83,13 @@ impl CommandTarget {
             return Ok(Self::Worker(worker));
         }
 
-        let Ok(id) = name.parse::<MailboxItemRef>() else { return Err(address_error) };
+        let with_suggestion = async {
+            let fault = suggest_agent(&caller.link, address_error, name).await;
+            caller.suggest_worker(fault, name).await
+        };
+        let Ok(id) = name.parse::<MailboxItemRef>() else { return Err(with_suggestion.await) };
         match id.resolve_task_id(&caller.link, &caller.key).await {
-            Err(fault) if fault.code == Code::NotFound => Err(address_error),
+            Err(fault) if fault.code == Code::NotFound => Err(with_suggestion.await),
             found => found.map(Self::Task),
         }
     }

@@ -133,7 +133,7 @@ async fn remove_person(
         devices_of_person(&team, person).map(member_name).collect();
     items_to_remove.extend(open_invites.iter().map(|invite| format!("the open invite {invite}")));
     if items_to_remove.is_empty() {
-        return Err(CliError::new(Code::NotFound, "no team member has that name")
+        return Err(CliError::new(Code::NotFound, format!("unknown person \"{person}\""))
             .with_remedy("check `messaging team list`."));
     }
 

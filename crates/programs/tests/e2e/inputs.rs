@@ -6,6 +6,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use messaging_testkit::programs::{WAIT_TIMEOUT, until};
+
 use crate::harness::{E2eFixture, executable, failure, wait};
 
 /// Returns the text as an email reply would quote it: wrapped, with CRLF, and surrounded by other
@@ -89,6 +91,39 @@ fn a_mistyped_name_is_shown_with_a_suggestion() {
     assert!(ran.stderr.contains("agent \"alice/api\" is not running; "), "{}", ran.stderr);
     let ran = alice.run(&["config", "get", "log.levle"]);
     assert!(ran.stderr.ends_with("Next: did you mean log.level?\n"), "{}", ran.stderr);
+}
+
+#[test]
+fn every_kind_of_mistyped_name_gets_a_useful_next_step() {
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    alice.ok(&["channel", "create", "dev", "bob"]);
+    alice.ok(&["inbox", "--as", "docs"]);
+    alice.ok(&["spawn", "--name", "build", "--wait", "--", "/bin/sh", "-c", ":"]);
+    bob.ok(&["inbox", "--as", "shop"]);
+    let knows_shop = || alice.run(&["contact", "list"]).stdout.contains("bob/shop");
+    until("bob/shop", WAIT_TIMEOUT, || Ok(knows_shop().then_some(()))).unwrap();
+
+    for (command, next_step) in [
+        ("ask shop hi", "mean \"bob/shop\""),
+        ("send shp hi", "mean \"bob/shop\""),
+        ("task send dcs hi", "mean \"me/docs\""),
+        ("ask bbo/shop hi", "mean \"bob\""),
+        ("channel create ops bbo", "mean \"bob\""),
+        ("channel invite dev bbo", "mean \"bob\""),
+        ("chat bbo", "mean \"bob\""),
+        ("grant trust bbo --yes", "mean \"bob\""),
+        ("people show bbo", "mean \"bob\""),
+        ("send #dve hi", "mean \"#dev\""),
+        ("log biuld", "mean \"build\""),
+        ("diff biuld", "mean \"build\""),
+        ("help sned", "mean `send`"),
+        ("decline", "mean `deny`"),
+        ("setup windsurf", "claude-code, codex"),
+        ("channel add", "invite, "),
+    ] {
+        let ran = alice.run(&command.split(' ').collect::<Vec<_>>());
+        assert!(ran.stderr.contains(next_step), "{command}: {}", ran.stderr);
+    }
 }
 
 #[test]

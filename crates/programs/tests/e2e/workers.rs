@@ -68,7 +68,7 @@ fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() 
         ("--scope team", nested("--scope team"), "the channels that it was given"),
         ("--scope team", nested("--channel ops"), "this agent was not given #ops"),
         ("--channel ops", nested("--channel ops"), "as the agent"),
-        ("--channel opz", post.to_owned(), "you are not in a channel of that name"),
+        ("--channel opz", post.to_owned(), "you are not in a channel called"),
         ("--channel ops --scope tree", post.to_owned(), "--channel needs the scope team"),
     ] {
         let options: Vec<_> = options.split(' ').chain(["--wait"]).collect();

@@ -1,0 +1,90 @@
+//! Adds the mistyped name to an error, and suggests the person or agent that was probably meant.
+//! Spec: §11
+
+use messaging_core::code::Code;
+use messaging_core::ids::PersonId;
+use messaging_core::input;
+use messaging_ipc::current::call::{self, Call};
+use messaging_ipc::params::Nothing;
+
+use super::own_person;
+use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
+use crate::typo::closest_match;
+
+const MAX_SUGGESTED_AGENTS: usize = 3;
+
+/// Calls a method. If that fails because one of `persons` is not in the team, the error names them.
+pub(crate) async fn call_about_persons<C: Call>(
+    link: &DaemonLink<'_>,
+    params: &C::Params,
+    persons: impl IntoIterator<Item = &PersonId>,
+) -> Result<C::Result, CliError> {
+    let mut fault = match link.call::<C>(params).await {
+        Err(fault) if fault.code == Code::NotFound => fault,
+        result => return result,
+    };
+    for person in persons {
+        fault = suggest_teammate(link, fault, person.as_str()).await;
+    }
+    Err(fault)
+}
+
+/// Says that the team has no member called `typed`, if so, and suggests a similar name.
+pub(crate) async fn suggest_teammate(
+    link: &DaemonLink<'_>,
+    fault: CliError,
+    typed: &str,
+) -> CliError {
+    let Ok(team) = link.call::<call::TeamShow>(&Nothing {}).await else { return fault };
+    let member_names = || team.members.iter().map(|member| member.person.as_str());
+    if typed == "me" || member_names().any(|member| member == typed) {
+        return fault;
+    }
+
+    let message = format!("unknown person \"{typed}\"").into();
+    CliError { message, ..fault }
+        .with_remedy(
+            "check the name with `messaging team list`, or an agent's with `messaging agents`.",
+        )
+        .with_suggestions(closest_match(typed, member_names()))
+}
+
+/// Suggests the agents that are called `typed`, or else those whose name is one typo away.
+pub(crate) async fn suggest_agent(link: &DaemonLink<'_>, fault: CliError, typed: &str) -> CliError {
+    let Ok(contacts) = link.call::<call::ContactsList>(&Nothing {}).await else { return fault };
+    let names = || contacts.entries.iter().map(|entry| entry.agent.as_str());
+    let meant = names().find(|name| *name == typed).or_else(|| closest_match(typed, names()));
+    let Some(meant) = meant else { return fault };
+
+    let me = own_person(link).await.ok();
+    let namesakes = contacts.entries.iter().filter(|entry| entry.agent.as_str() == meant);
+    let mut addresses = Vec::new();
+    for entry in namesakes.take(MAX_SUGGESTED_AGENTS) {
+        let person = if me.as_ref() == Some(&entry.person) {
+            "me".to_owned()
+        } else {
+            link.fetch_display_names(&entry.person).await.typeable_name(&entry.person)
+        };
+        addresses.push(format!("{person}/{meant}"));
+    }
+    addresses.dedup();
+    fault.with_suggestions(addresses)
+}
+
+/// Returns the error for a question or a task whose valid address, `typed`, names no agent.
+pub(crate) async fn agent_required_error(
+    context: &CliContext,
+    what: &str,
+    typed: &str,
+) -> CliError {
+    let typed = input::address(typed);
+    let fault = CliError::usage(
+        format!("{what} needs an agent, and you have none called \"{typed}\""),
+        "write a colleague's agent as PERSON/AGENT; `messaging contact list` shows all addresses.",
+    );
+    match context.connect().await {
+        Ok(link) => suggest_agent(&link, fault, &typed).await,
+        Err(_) => fault,
+    }
+}

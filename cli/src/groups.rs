@@ -6,33 +6,30 @@ use crate::reference::{global_options, wrap_paragraph};
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 26] = [
-    ("Start", "init", "Set up this device and your harnesses"),
-    ("", "ui", "Open the terminal interface"),
-    ("", "status", "Show what needs you"),
+const EVERYDAY: [(&str, &str, &str); 23] = [
+    ("Start", "init", "Set up this device and your agents"),
     ("", "demo", "Watch an example"),
-    ("Work", "spawn", "Start a worker"),
-    ("", "send", "Write to an agent, person or channel"),
+    ("", "status", "Show what needs you"),
+    ("", "ui", "Open the terminal interface"),
+    ("Ask a colleague's agent", "invite", "Invite a colleague to your team"),
+    ("", "join", "Join a team with an invitation"),
+    ("", "contact", "List the agents that you can ask"),
     ("", "ask", "Ask an agent, and wait for its answer"),
-    ("", "log", "Show what an agent did, or a chat"),
-    ("", "wait", "Wait for a worker or a task"),
-    ("", "stop", "Stop a worker or a task"),
-    ("", "attach", "Take a worker over, in its own window"),
-    ("Read", "chat", "List your chats, or show one"),
-    ("", "inbox", "List what agents wrote to you"),
-    ("", "search", "Search chats and agents' mail"),
-    ("Decide", "allow", "Allow a request"),
+    ("", "reply", "Reply, or ask a follow-up question"),
+    ("", "allow", "Allow a question or another request"),
     ("", "deny", "Deny a request"),
-    ("", "diff", "Show a worker's changes"),
-    ("", "check", "Run your tests on them"),
-    ("", "merge", "Commit them to your branch"),
-    ("", "pr", "Open a pull request with them"),
-    ("Connect", "invite", "Invite a colleague, who then runs `join`"),
-    ("", "phone", "Pair your phone"),
-    ("", "device", "Add and manage your other devices"),
-    ("Care", "doctor", "Find and repair problems"),
+    ("", "share", "Let colleagues ask while you are away"),
+    ("Reach your own agents", "agents", "List your running agents"),
+    ("", "send", "Write to an agent, person or channel"),
+    ("", "task", "Give an agent a task, and follow it"),
+    ("", "inbox", "List what agents wrote to you"),
+    ("", "log", "Show what an agent did"),
+    ("", "device", "Add your other computers"),
+    ("Run workers", "spawn", "Start an agent in the background"),
+    ("", "merge", "Commit its work to your branch"),
+    ("Maintain", "doctor", "Find and repair problems"),
     ("", "config", "Change settings"),
-    ("", "uninstall", "Undo the set-up"),
+    ("", "uninstall", "Undo the setup"),
 ];
 
 /// Every command, for `help all`.
@@ -79,13 +76,13 @@ pub(crate) fn with_everyday(root: Command, width: usize) -> Command {
     let about_text = root.get_about().map(ToString::to_string).unwrap_or_default();
     let mut template = wrap_paragraph(&about_text, width) + "\n\n{usage-heading} {usage}\n";
     for (group, name, words) in EVERYDAY {
-        let gap = if group.is_empty() { "" } else { "\n" };
-        let wrapped_description =
-            wrap_paragraph(words, width.saturating_sub(20)).replace('\n', &format!("\n{:20}", ""));
-        template += &format!("{gap}{group:9}{name:11}{wrapped_description}\n");
+        if !group.is_empty() {
+            template += &format!("\n{group}:\n");
+        }
+        template += &format_row(name, words, width);
     }
 
-    let more_help_hint = "`messaging help COMMAND` explains one command. `messaging help all` lists every command, global option and exit status.";
+    let more_help_hint = "`messaging help COMMAND` explains one command. `messaging help all` lists every command and global option.";
     root.help_template(format!(
         "{template}\n{}\n\n{}\n",
         global_options(width),
@@ -105,14 +102,18 @@ pub(crate) fn with_groups(root: Command, width: usize) -> Command {
         template += &format!("{heading}:\n");
         for command in names.iter().filter_map(|name| root.find_subcommand(name)) {
             let summary = command.get_about().map(ToString::to_string).unwrap_or_default();
-            let summary = wrap_paragraph(&summary, width.saturating_sub(MARGIN))
-                .replace('\n', &format!("\n{:MARGIN$}", ""));
-            template += &format!("{:MARGIN$}{summary}\n", format!("  {}", command.get_name()));
+            template += &format_row(command.get_name(), &summary, width);
         }
         template.push('\n');
     }
     root.mut_args(|arg| arg.hide_short_help(false))
         .help_template(template + "Global options:\n{options}{after-help}")
+}
+
+fn format_row(name: &str, summary: &str, width: usize) -> String {
+    let summary = wrap_paragraph(summary, width.saturating_sub(MARGIN))
+        .replace('\n', &format!("\n{:MARGIN$}", ""));
+    format!("{:MARGIN$}{summary}\n", format!("  {name}"))
 }
 
 #[cfg(test)]
@@ -121,7 +122,7 @@ mod tests {
     use crate::args;
 
     #[test]
-    fn the_help_has_at_most_40_lines_and_only_real_commands() {
+    fn the_help_has_at_most_44_lines_and_only_real_commands() {
         let mut root = with_everyday(args::build_clap_command(), 60);
         assert!(root.render_help().to_string().lines().count() <= 44);
         for (_, name, _) in EVERYDAY {

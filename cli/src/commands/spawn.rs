@@ -33,11 +33,15 @@ use crate::{complete, conversations, input};
 
 /// Start a coding agent or any command as a worker
 ///
-/// The worker runs in the background with your environment, under its own address. Steer it with `messaging send NAME`.
-/// Its output comes back once, as the result of a task, when it exits.
+/// A worker runs in the background, with your environment variables. You can send it more instructions with
+/// `messaging send NAME`, and get its result with `messaging wait NAME`.
 ///
-/// To allow a command beforehand, pass the harness's own option after `--`: --allowedTools 'Bash(pytest:*)' for Claude Code,
-/// --allow-tool 'shell(pytest)' for Copilot CLI, or --allowed-tools 'run_shell_command(pytest)' for Gemini CLI and Qwen Code.
+/// With --worktree, the worker edits its own checkout of your repository. Review its changes with `messaging diff NAME`, and
+/// keep them with `messaging merge NAME`.
+///
+/// Arguments after `--` go to the harness. For example, to let a worker run pytest without asking you, pass
+/// --allowedTools 'Bash(pytest:*)' to Claude Code, --allow-tool 'shell(pytest)' to Copilot CLI, or
+/// --allowed-tools 'run_shell_command(pytest)' to Gemini CLI and Qwen Code.
 ///
 /// Examples:
 ///   messaging spawn codex --name tests "Fix the failing tests"
@@ -61,25 +65,49 @@ pub(crate) struct SpawnArgs {
     /// The command to run; with a harness, more arguments for it
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
-    /// Add standard input to the prompt
-    #[arg(long)]
-    stdin: bool,
-    /// Run this coding harness without a terminal
-    #[arg(long, value_name = "HARNESS", value_parser = worker_harness_parser())]
-    harness: Option<WorkerHarness>,
-    /// Run COMMAND, or the harness, as an agent of the Agent Client Protocol; its permission prompts come to you
-    #[arg(long)]
-    acp: bool,
-    /// Continue the conversation of a harness worker that has ended
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["worktree", "cwd"])]
-    resume: Option<SessionName>,
     /// Name the worker [default: the program's name and a random suffix]
     #[arg(long, value_name = "NAME")]
     name: Option<SessionName>,
+    /// Let the worker edit files in a new git worktree; its changes are committed there when it ends
+    #[arg(long)]
+    worktree: bool,
+    /// Wait until it ends and print its result, up to 600 seconds unless --timeout is set
+    #[arg(long)]
+    wait: bool,
+    /// Use this model of the harness; OpenCode needs PROVIDER/MODEL
+    #[arg(long, value_name = "NAME", conflicts_with = "acp")]
+    model: Option<String>,
+    /// Give a new prompt to a worker that has ended, in the same conversation
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["worktree", "cwd"])]
+    resume: Option<SessionName>,
+    /// Add standard input to the prompt
+    #[arg(long)]
+    stdin: bool,
+    /// Run it in this folder
+    #[arg(long, value_name = "DIR")]
+    cwd: Option<PathBuf>,
+    /// Start the worktree from this branch, commit or worker's work; implies --worktree
+    #[arg(long, value_name = "BASE", conflicts_with_all = ["resume", "uncommitted"])]
+    base: Option<String>,
+    /// Start the worktree with your uncommitted files; implies --worktree
+    #[arg(long, conflicts_with = "resume")]
+    uncommitted: bool,
+    /// Stop the worker after this long, such as 90s or 20m
+    #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 31_536_000))]
+    limit: Option<u64>,
     /// Describe its work in one line [default: the prompt's first line]
     #[arg(long, value_name = "TEXT")]
     title: Option<String>,
-    /// Limit whom it exchanges messages with [default: tree]
+    /// Deny the worker's permission prompts instead of asking you
+    #[arg(long)]
+    no_ask: bool,
+    /// Name the harness with an option instead of the first argument
+    #[arg(long, value_name = "HARNESS", value_parser = worker_harness_parser())]
+    harness: Option<WorkerHarness>,
+    /// Talk to the agent over the Agent Client Protocol, and forward its permission prompts to you
+    #[arg(long)]
+    acp: bool,
+    /// Choose who can exchange messages with the worker [default: tree]
     #[arg(long, value_name = "SCOPE", value_parser = workers::scope_parser())]
     scope: Option<WorkerScope>,
     /// Add it to these groups, for `messaging send group:GROUP`
@@ -91,37 +119,13 @@ pub(crate) struct SpawnArgs {
     /// Record its prompts and answers, for `messaging agents peek`
     #[arg(long)]
     peek: bool,
-    /// Run it in this folder
-    #[arg(long, value_name = "DIR")]
-    cwd: Option<PathBuf>,
-    /// Run it in a new git worktree, where it may edit files; they are committed when it ends
-    #[arg(long)]
-    worktree: bool,
-    /// Start the worktree with your uncommitted files; implies --worktree
-    #[arg(long, conflicts_with = "resume")]
-    uncommitted: bool,
-    /// Start the worktree from this branch, commit or worker's work; implies --worktree
-    #[arg(long, value_name = "BASE", conflicts_with_all = ["resume", "uncommitted"])]
-    base: Option<String>,
-    /// Use this model of the harness; OpenCode needs PROVIDER/MODEL
-    #[arg(long, value_name = "NAME", conflicts_with = "acp")]
-    model: Option<String>,
-    /// Stop it after this many seconds
-    #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 31_536_000))]
-    limit: Option<u64>,
-    /// Do not make your agent wait for this worker at the end of its turn
+    /// When an agent starts the worker, let that agent end its turn without waiting for the result
     #[arg(long)]
     no_push: bool,
-    /// Do not wait for your answer to its permission prompts; its harness refuses those calls
-    #[arg(long)]
-    no_ask: bool,
-    /// Start nothing if an earlier call used this key, and print that worker
+    /// Make retries safe: a second call with this key prints the first worker instead of starting another
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Wait until it ends and print its result, up to 600 seconds unless --timeout is set
-    #[arg(long)]
-    wait: bool,
-    /// Use this mailbox as the parent
+    /// Receive the worker's result in this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
@@ -251,7 +255,7 @@ impl SpawnArgs {
                     .filter_map(|harness| WorkerHarness::parse(harness.name()));
                 let names = known_harnesses.map(WorkerHarness::name).collect::<Vec<_>>().join(", ");
                 return Err(CliError::usage(
-                    "the word before the prompt is no harness",
+                    crate::typo::quote_if_name("there is no worker harness", &word),
                     format!("use one of {names}."),
                 ));
             }

@@ -32,12 +32,14 @@ pub(super) struct RequestSelectionArgs {
     pub(super) all: bool,
 }
 
-/// Allow one tool call of your agent, or approve one message or task for it
+/// Allow one message, task or tool call
 ///
-/// A permission prompt is shown whole first, and needs a terminal or visible parent processes. --all never includes one.
+/// When you allow a colleague's message, your agent may read the files that git tracks and reply. It needs your approval for
+/// anything else. To let the agent do what the message asks, add --act, now or later. The colleague's next message will
+/// wait for your approval again.
 ///
-/// A message is delivered as guarded: the agent may read the files that git tracks and reply, and needs your approval for
-/// anything else. With --act, also afterwards, it carries the request out. The sender's next message needs approval again.
+/// When you allow your agent's tool call, the whole call is shown first. Tool calls are allowed one at a time, so --all skips
+/// them. Outside a terminal, messaging must be able to see the parent processes, to check that no agent runs the command.
 ///
 /// Examples:
 ///   messaging request once 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -45,16 +47,16 @@ pub(super) struct RequestSelectionArgs {
 ///   messaging request once 3C4D --act
 ///   messaging request once 3C4D --answer 2
 ///
-/// See also: messaging request list, messaging request always, messaging request decline
+/// See also: messaging allow, messaging request list, messaging request always, messaging request decline
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct RequestOnceArgs {
-    #[command(flatten)]
-    which: RequestSelectionArgs,
-    /// Also tell the agent to carry out this request, without asking you again; needs a terminal
+    /// Let your agent do what the message asks, without asking you again; needs a terminal
     #[arg(long, conflicts_with_all = ["all", "answers"])]
     act: bool,
-    /// Answer an agent's question with option numbers or your own words; repeat it for each question
+    #[command(flatten)]
+    which: RequestSelectionArgs,
+    /// When your agent asks you a question, answer with option numbers or your own words; repeat for each question
     #[arg(long = "answer", value_name = "TEXT", allow_hyphen_values = true)]
     answers: Vec<String>,
 }
@@ -75,7 +77,7 @@ pub(super) struct RequestAnswerOptions {
     pub(super) is_unnamed: bool,
 }
 
-/// Approve a request, and deliver all future requests from this person and their agents
+/// Allow a request, and deliver all future requests from this person and their agents
 ///
 /// A later request wakes an idle agent only if you allow it, or after `messaging grant trust`.
 ///
@@ -110,7 +112,7 @@ pub(crate) struct RequestAcceptArgs {
     which: RequestSelectionArgs,
 }
 
-/// Deny a permission prompt, or decline a request and notify the sender
+/// Deny a permission prompt, or deny a request and notify the sender
 ///
 /// Examples:
 ///   messaging request decline 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -128,7 +130,7 @@ pub(crate) struct RequestDeclineArgs {
     reason: Option<String>,
 }
 
-/// Decline a request, and block the person and their agents
+/// Deny a request, and block the person and their agents
 ///
 /// Examples:
 ///   messaging request block 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -318,6 +320,7 @@ fn command_and_wording(answer: Answer, is_terminal: bool) -> (&'static str, &'st
         Answer::Accept => ("accept", "accepted"),
         Answer::Decline if is_terminal => ("decline", "denied"),
         Answer::Decline => ("decline", "declined"),
+        Answer::Block if is_terminal => ("block", "blocked the sender and denied"),
         Answer::Block => ("block", "blocked the sender and declined"),
     }
 }

@@ -16,11 +16,14 @@ use crate::item::PendingRequestRef;
 use crate::render::CliOutput;
 use crate::{candidates, complete};
 
-/// Allow a request: your agent's tool call, or somebody's message or task for it
+/// Allow a colleague's question or task, or your agent's tool call
 ///
-/// It always shows the whole request first. With --yes it needs the id.
+/// The command shows the whole request, and asks you to confirm. If only one request is waiting, you can leave out the id.
 ///
-/// For a question, it offers to allow up to 10 follow-ups in the next hour too. --yes and --json allow only one message.
+/// When you allow a question, your agent may read the files that git tracks and reply. It needs your approval for anything
+/// else. You are also asked whether to allow up to 10 follow-up questions in the next hour.
+///
+/// In a script, pass the id and --yes. With --yes or --json, follow-up questions are not included.
 ///
 /// Examples:
 ///   messaging allow
@@ -35,21 +38,21 @@ pub(crate) struct AllowArgs {
     /// Request id, its last four or more characters, or the agent that asks [default in a terminal: the only request]
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: Option<String>,
-    /// Also allow this worker's identical calls, or deliver this person's later requests, which do not wake an idle agent
-    #[arg(long, conflicts_with_all = ["act", "answers"])]
-    always: bool,
-    /// Let your agent carry the message out, and not only answer it; also after a plain allow
+    /// Let your agent do what the message asks, such as editing files; also works on a message that you have already allowed
     #[arg(long, conflicts_with = "answers")]
     act: bool,
-    /// Answer the message in a new conversation that can only read the last commit; the agent's window never sees it
+    /// Answer from a new conversation that can only read the last commit; your running agent never sees the question
     #[arg(long, conflicts_with_all = ["always", "act", "answers"])]
     fresh: bool,
-    /// Deliver a message that the judge held without the passages that it quoted
-    #[arg(long, conflicts_with_all = ["always", "act", "answers", "fresh"])]
-    redacted: bool,
-    /// Answer an agent's question with option numbers or your own words; repeat it for each question
+    /// Allow this person's future requests too (they will not wake an idle agent), or let a worker repeat this exact tool call
+    #[arg(long, conflicts_with_all = ["act", "answers"])]
+    always: bool,
+    /// When your agent asks you a question, answer with option numbers or your own words; repeat for each question
     #[arg(long = "answer", value_name = "TEXT", allow_hyphen_values = true, requires = "id")]
     answers: Vec<String>,
+    /// Remove the passages that the judge flagged, and deliver the rest of the message
+    #[arg(long, conflicts_with_all = ["always", "act", "answers", "fresh"])]
+    redacted: bool,
 }
 
 /// Deny a request, or end a conversation that you allowed

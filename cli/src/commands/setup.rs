@@ -31,7 +31,7 @@ use crate::render::{self, CliOutput};
 ///
 /// Adds the MCP server to the harness's settings, with hooks that show new mail between tool calls (OpenCode and pi
 /// get a plugin; VS Code and Zed have no hooks). The changed lines are shown first, the rest of each file is kept, and a backup
-/// goes to the folder `setup` of the home. Each run replaces the options of the last, except for the naming and
+/// goes to setup/ in messaging's folder. Each run replaces the options of the last, except for the naming and
 /// --start-daemon. Use --add to keep them all.
 ///
 /// Examples:
@@ -70,7 +70,7 @@ pub(crate) struct SetupArgs {
     /// Name each agent after its repository or worktree
     #[arg(long, conflicts_with_all = ["remove", "name"])]
     name_from_folder: bool,
-    /// Approve messaging in advance, so that a headless agent can use it; files and workers still need approval
+    /// Allow messaging in advance, so that a headless agent can use it; files and workers still need approval
     #[arg(long, conflicts_with = "remove")]
     allow: bool,
     /// Let the agent attach files by their path and save received files without asking, whatever the harness's file rules say
@@ -79,13 +79,13 @@ pub(crate) struct SetupArgs {
     /// Let `messaging send` run outside Codex's sandbox; an agent that can write to a folder on PATH can then run anything
     #[arg(long, conflicts_with = "remove")]
     allow_shell: bool,
-    /// Deny Codex's commands the messaging home, which holds your keys; commands that you approve then have no network
+    /// Hide messaging's folder, which holds your keys, from Codex's commands. Add --project if you have no Codex sandbox settings. Commands that you allow then have no network
     #[arg(long, conflicts_with_all = ["remove", "allow_shell"])]
     hide_home: bool,
     /// Wake an idle agent when mail arrives from you or from a person you trust
     #[arg(long, conflicts_with_all = ["remove", "no_hooks"])]
     wake: bool,
-    /// Add the tools that start and collect workers; --allow never approves messaging_spawn
+    /// Add the tools that start and collect workers; --allow never covers messaging_spawn
     #[arg(long, conflicts_with = "remove")]
     workers: bool,
     /// Start the daemon when an agent starts, unless it is running
@@ -260,7 +260,7 @@ impl SetupArgs {
             let message = format!("--hide-home is not supported for {}", self.harness.title());
             return Err(CliError::usage(
                 message,
-                "omit it: it is for Codex. Claude Code is always denied the home.",
+                "omit it: it is for Codex. Claude Code is always denied messaging's folder.",
             ));
         }
         let option = match (self.allow, self.wake) {
@@ -302,8 +302,8 @@ impl SetupArgs {
         if let Some(path) = path {
             let path = path.to_str().map(str::to_owned).ok_or_else(|| {
                 CliError::usage(
-                    "the home's path is not valid UTF-8",
-                    "choose another home with --home.",
+                    "the path of messaging's folder is not valid UTF-8",
+                    "choose another folder with --home.",
                 )
             })?;
             location_args = vec![option.to_owned(), path];

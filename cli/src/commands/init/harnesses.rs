@@ -17,9 +17,6 @@ use crate::harness_setup::{
 use crate::render::KeyValueList;
 use crate::screen::TextStyle;
 
-const READABLE_KEYS: &str = "Your keys stay readable to Codex's commands (unless you use `messaging setup codex --add --hide-home`), to OpenCode \
-    and pi, and to any command that you approve. Claude Code gets a rule that denies it the home.";
-
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
 /// others.
 #[derive(Default)]
@@ -82,7 +79,8 @@ impl InitHarnessPlan {
             steps.extend(change_lines(plan).map(|line| format!("    {line}")));
         }
         if !permission_lines.is_empty() {
-            permission_lines.push(READABLE_KEYS.to_owned());
+            let installed: Vec<_> = self.0.iter().map(|(harness, _)| *harness).collect();
+            permission_lines.push(readable_keys_warning(&installed));
         }
         steps.extend(permission_lines);
         steps
@@ -158,6 +156,26 @@ impl InitHarnessPlan {
     }
 }
 
+/// Says who can read the keys, and mentions only the harnesses that are installed.
+fn readable_keys_warning(installed: &[Harness]) -> String {
+    let mut warning = "Your keys stay readable to any command that you allow.".to_owned();
+    for harness in installed {
+        warning += match harness {
+            Harness::ClaudeCode => {
+                " Claude Code gets a rule that keeps it out of messaging's folder."
+            }
+            // Whether --hide-home is accepted depends on the person's sandbox settings.
+            Harness::Codex => {
+                " Codex can read the keys without asking; see --hide-home in `messaging help setup`."
+            }
+            Harness::Opencode => " OpenCode can read the keys without asking.",
+            Harness::Pi => " pi can read the keys without asking.",
+            _ => "",
+        };
+    }
+    warning
+}
+
 fn plan_harness_setup(
     context: &CliContext,
     harness: Harness,
@@ -185,4 +203,19 @@ fn plan_harness_setup(
             Err(error) => error.into(),
         },
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_keys_warning_names_only_installed_harnesses() {
+        for &installed in Harness::EVERY {
+            let warning = readable_keys_warning(&[installed]);
+            for named in [Harness::ClaudeCode, Harness::Codex, Harness::Opencode, Harness::Pi] {
+                assert_eq!(warning.contains(named.title()), named == installed, "{warning}");
+            }
+        }
+    }
 }

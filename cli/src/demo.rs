@@ -56,7 +56,14 @@ pub(crate) async fn run(
             DemoScript::Story => {
                 story::run(context, &mut processes, &mut printer).await.map(|()| json!({}))
             }
-            DemoScript::Directory => directory::run(&mut processes, &mut printer).await,
+            DemoScript::Directory => {
+                let reminders = printer
+                    .print_when_silent("for the directory, which signs changes every five seconds");
+                tokio::select! {
+                    result = directory::run(&mut processes, &mut printer) => result,
+                    never = reminders => match never {},
+                }
+            }
             DemoScript::Protocol => protocol::run_demo(&mut processes, &mut printer).await,
         }
     };

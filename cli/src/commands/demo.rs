@@ -10,14 +10,15 @@ use crate::demo::{self, DemoScript};
 use crate::error::CliError;
 use crate::render::CliOutput;
 
-/// Watch two workers get merged, and an agent answer a teammate
+/// Watch agents answer a colleague, ask each other, and work in parallel
 ///
-/// Starts a relay, two daemons and a git repository in a temporary folder. Two scripted workers run in parallel, one fixes
-/// a failed check, and both are merged. A teammate's agent then asks a question, and you see what the relay saw of it.
-/// Without git, and on Windows, the workers are left out. It needs no harness, your own data is not touched, and nothing
-/// leaves this computer.
+/// A colleague's agent asks yours a question, and you see what the relay saw of it. Then two of your own agents talk to each
+/// other. Finally, two workers run in parallel and are merged; that part needs git, and is left out on Windows.
 ///
-/// With --ui, opens `messaging ui` on a worker to review, and on scripted agents that answer what you send and approve.
+/// The demo runs a relay and two daemons in a temporary folder, and scripts play the agents. Your own data is not touched,
+/// and nothing leaves this computer.
+///
+/// With --ui, opens `messaging ui` on a worker to review, and on scripted agents that answer what you send and allow.
 ///
 /// Examples:
 ///   messaging demo

@@ -43,16 +43,21 @@ pub(super) async fn run(
     processes: &mut DemoProcesses,
     printer: &mut DemoPrinter<'_>,
 ) -> Result<Value, CliError> {
+    printer.print_line("A key directory lets you reach people outside your team by email address.");
+    printer
+        .print_line("Nobody needs an invitation, and your device checks every key that it serves.");
     printer
         .begin_step("Two organisations sign in, with accounts that exist only in this demo")
         .await;
     let directory = DemoDirectory::start(processes).await?;
     let mut alice = directory.sign_in(processes, "alice", ALICE).await?;
+    printer.print_fact("signed in", ALICE);
     let mut bob = directory.sign_in(processes, "bob", BOB).await?;
+    printer.print_fact("signed in", BOB);
     for person in [&alice, &bob] {
         wait_for(&person.device, "daemon.status", "/encryption").await?;
     }
-    printer.print_fact("signed in", format!("{ALICE} and {BOB}"));
+    printer.print_fact("their keys", "are published in the directory's signed log");
 
     printer.begin_step("Alice asks to be Bob's contact, and he lets her ask his agents").await;
     alice.device.call("contact.request", json!({"email": BOB, "text": GREETING})).await?;

@@ -1,35 +1,63 @@
 //! The demo's output: step by step for a person, or one JSON document at the end.
 //! Spec: §11
 
+use std::convert::Infallible;
 use std::io::Write as _;
+use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_runtime::program::quoted;
+use tokio::sync::Notify;
 
 use crate::context::CliContext;
 use crate::render::wrap_with_prefix;
 use crate::screen::{OutputSettings, TextStyle};
 
+const LONGEST_SILENCE: Duration = Duration::from_secs(7);
+
 /// The demo's narrator. It prints nothing in JSON mode.
+#[derive(Clone)]
 pub(super) struct DemoPrinter<'a> {
     context: &'a CliContext,
     pause: Duration,
     step: u32,
+    printed: Arc<Notify>,
 }
 
 impl<'a> DemoPrinter<'a> {
     pub(super) fn new(context: &'a CliContext, pause: Duration) -> Self {
-        Self { context, pause, step: 0 }
+        Self { context, pause, step: 0, printed: Arc::default() }
+    }
+
+    /// Returns a future that says what the demo waits for, whenever nothing was printed for a while.
+    pub(super) fn print_when_silent(
+        &self,
+        reason: &'static str,
+    ) -> impl Future<Output = Infallible> + use<'a> {
+        let printer = self.clone();
+        async move {
+            loop {
+                if tokio::time::timeout(LONGEST_SILENCE, printer.printed.notified()).await.is_err()
+                {
+                    printer.print_fact("waiting", reason);
+                }
+            }
+        }
     }
 
     /// Begins the next step.
     pub(super) async fn begin_step(&mut self, title: &str) {
         if self.step > 0 {
-            tokio::time::sleep(self.pause).await;
+            self.end_step().await;
         }
         self.step += 1;
         let title = self.context.screen.paint(TextStyle::Strong, title);
         self.print(&format!("\n{}. {title}\n", self.step));
+    }
+
+    /// Pauses for the reader. A signal that arrived during a command ends the demo here.
+    pub(super) async fn end_step(&self) {
+        tokio::time::sleep(self.pause).await;
     }
 
     /// Prints a named value under the current step.
@@ -52,6 +80,7 @@ impl<'a> DemoPrinter<'a> {
     }
 
     fn print(&self, text: &str) {
+        self.printed.notify_one();
         if !self.context.globals.json {
             let mut stdout = std::io::stdout();
             // Ignore a closed stdout, so that the demo still finishes cleanly.

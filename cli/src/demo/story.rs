@@ -1,4 +1,4 @@
-//! The default demo: two workers are checked and merged, and a teammate's agent gets an answer.
+//! The default demo: a colleague's question, a question between your own agents, and two workers.
 //! Spec: §11
 
 use std::path::Path;
@@ -21,8 +21,11 @@ use super::team::{DemoTeam, ScriptedDevice, next_item, session_key};
 use crate::context::CliContext;
 use crate::error::CliError;
 
-const QUESTION: &str = "Does the price include the tax?";
-const ANSWER: &str = "Yes, it includes 20% tax.";
+const QUESTION: &str = "Why did you drop the price cache?";
+const ANSWER: &str = "It served stale prices after a refund. I tried a short expiry first, but the refund \
+    test still failed. The fix is on my branch, not pushed yet.";
+const OWN_QUESTION: &str = "What will you call the new endpoint?";
+const OWN_ANSWER: &str = "POST /refunds. I am writing it now.";
 
 /// Tells the story up to stopping the programs.
 pub(super) async fn run(
@@ -36,17 +39,22 @@ pub(super) async fn run(
     printer.print_line("Where a command asks for confirmation, the demo answers yes.");
     let mut team = DemoTeam::start(processes).await?;
     team.alice.register_agent("shop", "claude-code", "main").await?;
+    team.alice.register_agent("docs", "codex", "main").await?;
+    team.alice.register_agent("api", "claude-code", "main").await?;
     team.bob.register_agent("web", "codex", "main").await?;
     let shell = DemoShell::new(context, processes.path());
 
+    let question = answer_a_teammate(&mut team, &shell, printer).await?;
+    show_relays_view(processes.path(), &team.frames, &question, printer).await?;
+    ask_own_agent(&mut team, printer).await?;
+
     match repository::create(&shell, &[repository::CLAUDE, repository::CODEX]) {
-        Ok(()) => merge_two_workers(&shell, printer).await?,
+        Ok(()) => merge_two_workers(&shell, printer).await,
         Err(reason) => {
-            printer.print_line(&format!("The part about workers is left out: {reason}."))
+            printer.print_line(&format!("\nThe part about workers is left out: {reason}."));
+            Ok(())
         }
     }
-    let question = answer_a_teammate(&mut team, &shell, printer).await?;
-    show_relays_view(processes.path(), &team.frames, &question, printer).await
 }
 
 /// Pauses only while no worker runs, so that none writes to the folder as an interruption deletes it.
@@ -74,7 +82,9 @@ async fn merge_two_workers(
     run(printer, &["check", "fee"], None, All, 1)?;
     run(printer, &["merge", "fee", "--resolve"], Some("hands the failure back"), Stdout, 0)?;
     run(printer, &["wait", "fee"], Some("the worker fixes it"), Nothing, 0)?;
-    run(printer, &["merge", "fee"], None, All, 0)
+    run(printer, &["merge", "fee"], None, All, 0)?;
+    printer.end_step().await;
+    Ok(())
 }
 
 /// Returns the question.
@@ -83,14 +93,14 @@ async fn answer_a_teammate(
     shell: &DemoShell<'_>,
     printer: &mut DemoPrinter<'_>,
 ) -> Result<InboxItem, CliError> {
-    printer.begin_step("Bob's agent asks yours a question, which waits until you allow it").await;
+    printer.begin_step("Bob's agent asks yours something that only its conversation knows").await;
     team.bob.send("web", "alice/shop", "message", QUESTION).await?;
     let request = wait_for_request(&team.alice.0).await?;
     printer.print_fact("bob/web asks", request.preview.terminal_safe());
 
     let short_id = request.id.as_str().get(22..).unwrap_or_default();
     let allow_args = ["allow", short_id];
-    printer.print_command("messaging", &allow_args, Some("`messaging status` lists the id"));
+    printer.print_command("messaging", &allow_args, Some("the question waits until you allow it"));
     shell.run_messaging(&allow_args, ShownOutput::Stdout, 0)?;
     printer.print_fact("your agent", "may only read tracked files, and answer");
 
@@ -100,6 +110,18 @@ async fn answer_a_teammate(
     let answer = next_item(&mut team.bob_events).await?;
     printer.print_fact("bob/web reads", read(&team.bob, "web", &answer).await?);
     Ok(question)
+}
+
+async fn ask_own_agent(team: &mut DemoTeam, printer: &mut DemoPrinter<'_>) -> Result<(), CliError> {
+    printer.begin_step("Your own agents need no approval, across vendors and computers").await;
+    team.alice.send("docs", "alice/api", "message", OWN_QUESTION).await?;
+    let question = next_item(&mut team.alice_events).await?;
+    printer.print_fact("Codex asks", read(&team.alice, "api", &question).await?);
+
+    team.alice.reply(&session_key("api"), &question, OWN_ANSWER).await?;
+    let answer = next_item(&mut team.alice_events).await?;
+    printer.print_fact("Claude Code", read(&team.alice, "docs", &answer).await?);
+    Ok(())
 }
 
 pub(super) async fn read(

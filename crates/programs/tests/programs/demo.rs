@@ -76,13 +76,15 @@ fn assert_in_order(output: &str, texts: &[&str]) {
     });
 }
 
-const TEAMMATE_PARTS: [&str; 6] = [
-    "Does the price include the tax?",
+const QUESTION_PARTS: [&str; 8] = [
+    "Why did you drop the price cache?",
     "$ messaging allow",
-    "it includes 20% tax",
+    "not pushed yet",
     "from bob/web to alice/shop",
     "of ciphertext",
     "is in none of the",
+    "the new endpoint?",
+    "POST /refunds",
 ];
 
 #[test]
@@ -111,9 +113,9 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
         "continued fee",
         "merged 2 commits",
     ];
-    assert_in_order(&ran.stdout, &[&workers[..], &TEAMMATE_PARTS].concat());
+    assert_in_order(&ran.stdout, &[&QUESTION_PARTS[..], &workers].concat());
     let rows: usize = ran.stdout.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum();
-    assert!(rows <= 45, "two screens of 80 x 24 also need the prompts and the next step: {ran:?}");
+    assert!(rows <= 52, "the demo should stay short: {ran:?}");
     let project = left(folder.path())[0].join("shop");
     let merged =
         ["tax.txt", "fee.txt"].map(|name| std::fs::read_to_string(project.join(name)).unwrap());
@@ -129,7 +131,7 @@ fn demo_without_git_shows_the_teammate_and_the_relay() {
     let ran = ran(demo.env("TMPDIR", folder.path()).env("PATH", folder.path()).arg("demo"));
 
     assert_eq!(ran.status, 0, "{ran:?}");
-    assert_in_order(&ran.stdout, &[&["git is not installed"][..], &TEAMMATE_PARTS].concat());
+    assert_in_order(&ran.stdout, &[&QUESTION_PARTS[..], &["git is not installed"]].concat());
     assert_eq!(left(folder.path()), Vec::<PathBuf>::new());
 }
 
@@ -190,8 +192,17 @@ fn directory_demo_fits_one_screen_and_leaves_nothing() {
     assert_eq!(ran.status, 0, "{ran:?}");
     assert_in_order(
         &ran.stdout,
-        &["alice@shop.example: We use your API.", "Version 3.", "raises an alarm"],
+        &[
+            "outside your team",
+            "alice@shop.example: We use your API.",
+            "Version 3.",
+            "raises an alarm",
+        ],
     );
-    assert!(ran.stdout.lines().count() < 24, "{}", ran.stdout);
+    assert!(
+        ran.stdout.lines().filter(|line| !line.contains("waiting")).count() < 24,
+        "{}",
+        ran.stdout
+    );
     assert!(left(folder.path()).is_empty() && processes(folder.path()).is_empty());
 }

@@ -8,7 +8,7 @@ use clap::{ArgAction, Args, ValueEnum};
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct GlobalArgs {
-    /// Use this home folder [default: $MESSAGING_HOME, else ~/.messaging]
+    /// Keep messaging's files in this folder [default: $MESSAGING_HOME, else ~/.messaging]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) home: Option<PathBuf>,
     /// Look for the daemon's sockets here instead of <home>/run [default: $MESSAGING_RUN]

@@ -288,7 +288,7 @@ fn check_daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> 
         Err(error) if matches!(error, ClientError::Untrusted(_)) => DoctorCheck::fail(
             id,
             error.message(),
-            "first fix the problems reported for the home and its run/ folder.",
+            "first fix the problems reported for messaging's folder and its run/ folder.",
         )
         .with_code(error.code().as_str()),
         Err(error @ (ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello))) => {

@@ -183,7 +183,7 @@ impl CliMailbox {
             // The socket folder was given, but not the daemon's home.
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 return Err(CliError::usage(
-                    "there is no home folder for the mailbox's key",
+                    "there is no messaging folder for the mailbox's key",
                     "set one with --home or MESSAGING_HOME.",
                 ));
             }

@@ -447,7 +447,7 @@ impl StatusCommandData {
         let keys_missing = self.status.alarm == Some(DaemonAlarm::KeysMissing);
         Some(match (self.is_in_directory(), device.binding) {
             (true, Binding::Removed) => (
-                "removed from its account; run `messaging login` with another home",
+                "removed from its account; run `messaging login` with another folder (--home)",
                 TextStyle::Bad,
             ),
             (true, Binding::Replace) => {

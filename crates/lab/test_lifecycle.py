@@ -42,7 +42,7 @@ def test_init_and_uninstall_leave_every_file_as_it_was(lab):
     assert carol.run("uninstall").returncode != 0 and texts(carol) != before
     assert not carol.cli("uninstall", "--yes")["purged"] and (carol.home / ".messaging/identity.json").exists()
     assert texts(carol) == before and ours(lab, carol) == []
-    assert "not a home" in carol.run("uninstall", "--purge", "--yes", "--home", carol.work).stderr
+    assert "not a messaging folder" in carol.run("uninstall", "--purge", "--yes", "--home", carol.work).stderr
     carol.cli("uninstall", "--purge", "--yes")
     assert not any(carol.home.glob(".messaging*")) and not (carol.home / ".config/systemd").exists()
 

@@ -16,12 +16,12 @@ use crate::host::{self, HostFlags, HostSetupError, SupervisingHostConfig};
 
 /// Run the messaging daemon in the foreground
 ///
-/// MESSAGING_HOME sets the home folder unless --home is given. MESSAGING_LOG (error, warn, info or debug) overrides
+/// MESSAGING_HOME sets messaging's folder unless --home is given. MESSAGING_LOG (error, warn, info or debug) overrides
 /// log.level in config.json.
 #[derive(Debug, Parser)]
 #[command(name = "messagingd", disable_version_flag = true, disable_help_subcommand = true)]
 pub(crate) struct DaemonProgramArgs {
-    /// Use this home folder [default: ~/.messaging]
+    /// Keep messaging's files in this folder [default: ~/.messaging]
     #[arg(long, value_name = "DIR")]
     home: Option<PathBuf>,
     /// Print the version, the database schema and the protocol

@@ -140,26 +140,30 @@ impl PrivacyRule {
     fn remedy(self, what: &str) -> String {
         match self {
             PrivacyRule::NotDirectory => {
-                format!("replace {what} with a real folder, or use another home")
+                format!("replace {what} with a real folder, or use another messaging folder")
             }
             PrivacyRule::NotRegular => format!("replace {what} with a regular file"),
             PrivacyRule::ForeignOwner => {
-                format!("run as the owner of {what}, or use another home with --home")
+                format!("run as the owner of {what}, or use another folder with --home")
             }
-            PrivacyRule::Unprotected => "use a home on a local NTFS disk, with --home".into(),
+            PrivacyRule::Unprotected => {
+                "use a messaging folder on a local NTFS disk, with --home".into()
+            }
             PrivacyRule::WritableByOthers | PrivacyRule::ReadableByOthers if !HAS_MODES => {
                 format!("close {what} to other users; `messaging doctor` shows the command")
             }
             PrivacyRule::WritableByOthers if what == "home" => {
-                "run chmod go-w on the home folder".into()
+                "run chmod go-w on messaging's folder".into()
             }
             // A name that starts with "the" describes something outside the home, at a path that
             // the caller chose.
             PrivacyRule::WritableByOthers if what.starts_with("the ") => {
                 format!("run chmod go-w on {what}")
             }
-            PrivacyRule::WritableByOthers => format!("run in the home folder: chmod go-w {what}"),
-            PrivacyRule::ReadableByOthers => format!("run in the home folder: chmod 600 {what}"),
+            PrivacyRule::WritableByOthers => {
+                format!("run in messaging's folder: chmod go-w {what}")
+            }
+            PrivacyRule::ReadableByOthers => format!("run in messaging's folder: chmod 600 {what}"),
         }
     }
 }
@@ -234,10 +238,10 @@ impl DaemonStartError {
                 "add the daemon's user to that group, or remove ipc.agentGroup from config.json"
                     .into()
             }
-            DaemonStartError::Claimed { .. } => "give each computer a home on its own disk, with MESSAGING_HOME; if that daemon no longer runs, delete run/messagingd.owner in the home".into(),
+            DaemonStartError::Claimed { .. } => "give each computer a messaging folder on its own disk, with MESSAGING_HOME; if that daemon no longer runs, delete run/messagingd.owner in messaging's folder".into(),
             DaemonStartError::Owned { .. } => "use the running daemon, or stop it with: messaging daemon stop".into(),
             DaemonStartError::StoreRefused(_) => {
-                "stop the daemon, move the home aside, and set it up again".into()
+                "stop the daemon, move messaging's folder aside, and set it up again".into()
             }
             DaemonStartError::Config(_) => "correct config.json, then start again; `messaging config check` lists the valid values".into(),
             DaemonStartError::DuplicateKey(_) => "merge the two into one, then start again".into(),
@@ -257,7 +261,7 @@ impl DaemonStartError {
                 "run: messaging daemon repair".into()
             }
             DaemonStartError::Beyond => {
-                "restore messaging.db from a snapshot, or move the home aside and set it up again"
+                "restore messaging.db from a snapshot, or move messaging's folder aside and set it up again"
                     .into()
             }
             DaemonStartError::Store(_) => "check the disk and the permissions of messaging.db".into(),
@@ -272,22 +276,27 @@ impl fmt::Display for DaemonStartError {
         write!(f, "{}: ", self.code())?;
         match self {
             DaemonStartError::BadVariable(name) => write!(f, "{name} has an invalid value"),
-            DaemonStartError::NoHome => f.write_str("cannot find a home folder"),
+            DaemonStartError::NoHome => f.write_str("cannot find your home directory"),
             DaemonStartError::HomeTooLong { bytes, limit } => write!(
                 f,
-                "the home's path is {bytes} bytes long, but a Unix socket address allows only {limit}"
+                "the path of messaging's folder is {bytes} bytes long, but a Unix socket address allows only {limit}"
             ),
             DaemonStartError::NotPrivate { what, rule } => write!(f, "{what} {}", rule.text()),
             DaemonStartError::NotInGroup => {
                 f.write_str("the daemon's user is not in the group of ipc.agentGroup")
             }
             DaemonStartError::Owned { pid: Some(pid) } => {
-                write!(f, "another daemon owns this home (pid {pid})")
+                write!(f, "another daemon owns this messaging folder (pid {pid})")
             }
             DaemonStartError::Claimed { host } => {
-                write!(f, "the home is on a shared file system, and a daemon on {host} owns it")
+                write!(
+                    f,
+                    "messaging's folder is on a shared file system, and a daemon on {host} owns it"
+                )
             }
-            DaemonStartError::Owned { pid: None } => f.write_str("another daemon owns this home"),
+            DaemonStartError::Owned { pid: None } => {
+                f.write_str("another daemon owns this messaging folder")
+            }
             DaemonStartError::StoreRefused(reason) => write!(f, "messaging.db: {reason}"),
             DaemonStartError::Config(failure) => write!(f, "config.json: {}", failure.at),
             DaemonStartError::DuplicateKey(key) => {
@@ -359,7 +368,7 @@ mod tests {
         assert_eq!(error.to_string(), "forbidden: home can be written by its group or by everyone");
         assert_eq!(
             DaemonStartError::Owned { pid: Some(12) }.to_string(),
-            "invalid_state: another daemon owns this home (pid 12)"
+            "invalid_state: another daemon owns this messaging folder (pid 12)"
         );
     }
 }

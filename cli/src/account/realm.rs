@@ -37,22 +37,22 @@ pub(crate) async fn ensure_joined(
             }
             Err(CliError::new(
                 Code::InvalidState,
-                "this home belongs to another key directory and cannot switch",
+                "this messaging folder belongs to another key directory and cannot switch",
             )
-            .with_remedy("use another home with --home, or omit the directory."))
+            .with_remedy("use another folder with --home, or omit the directory."))
         }
         (RealmKind::Roster, None) if status.is_personal() => Err(CliError::new(
             Code::InvalidState,
-            "no key directory was given, and this home has only a personal team",
+            "no key directory was given, and this messaging folder has only a personal team",
         )
         .with_remedy(format!("give the directory's relay, as in `messaging {command} relay.example`. To connect another computer to the team, run `messaging device add`."))),
         (RealmKind::Roster, _) => Err(CliError::new(
             Code::InvalidState,
-            "this home belongs to a team, and teams have no accounts",
+            "this messaging folder belongs to a team, and teams have no accounts",
         )
-        .with_remedy(format!("run `messaging {command}` with another home (--home). To connect another computer to the team, run `messaging device add`."))),
+        .with_remedy(format!("run `messaging {command}` with another folder (--home). To connect another computer to the team, run `messaging device add`."))),
         (RealmKind::None, None) => Err(CliError::usage(
-            "no key directory was given, and this home has not joined one",
+            "no key directory was given, and this messaging folder has not joined one",
             format!(
                 "give the directory's relay, as in `messaging {command} relay.example`; for a team, run `messaging team join`."
             ),
@@ -71,7 +71,7 @@ async fn join(
         link.call_with_progress::<call::DirectoryFind>("reading the directory", &find_params).await;
     let discovered_realm = found.map_err(suggest_address_check)?;
     context.print_required_facts(|_| describe_directory(&discovered_realm));
-    let confirm_prompt = "This home will join that directory and cannot switch later. Compare the key's fingerprint with the one from \
+    let confirm_prompt = "This messaging folder will join that directory and cannot switch later. Compare the key's fingerprint with the one from \
      the directory's operator.";
     if !context.confirm(confirm_prompt).await? {
         return Ok(false);
@@ -109,7 +109,7 @@ pub(crate) async fn rejoin(
     found: &Directory,
 ) -> Result<bool, CliError> {
     context.print_required_facts(|_| describe_directory(found));
-    let confirm_prompt = "This is not the directory that this home joined, and an attack would look the same. Compare the fingerprint \
+    let confirm_prompt = "This is not the directory that this messaging folder joined, and an attack would look the same. Compare the fingerprint \
      with the one from its operator. Your history moves to an archive, and this device gets new keys.";
     if !context.confirm(confirm_prompt).await? {
         return Ok(false);
@@ -117,7 +117,10 @@ pub(crate) async fn rejoin(
     let archive = display_path(&team_archive::archive_and_restart(context).await?);
     context.print_required_facts(|_| {
         let mut facts = KeyValueList::default();
-        facts.add("History", format!("in {archive}, a home of its own: use it with --home"));
+        facts.add(
+            "History",
+            format!("in {archive}, a messaging folder of its own: use it with --home"),
+        );
         facts
     });
     context.connect().await?.call::<call::DirectoryJoin>(&Join { url, realm: found.realm }).await?;

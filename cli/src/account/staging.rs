@@ -170,7 +170,7 @@ async fn switch_home(context: &CliContext, staging: &CliContext) -> Result<Strin
     if !is_personal(context).await? {
         return Err(invalid_state_error(
             format!(
-                "this home's team got a relay during the sign-in, so the account stays in {}",
+                "your team got a relay during the sign-in, so the account stays in {}",
                 display_path(&staging.home()?)
             ),
             "use that folder with --home.",

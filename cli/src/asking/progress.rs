@@ -136,10 +136,10 @@ impl QuestionProgress {
     pub(super) fn describe_changes(self, previous: Self, stage: Stage) -> Vec<String> {
         let mut sentences = Vec::new();
         if self.needs_approval && !previous.needs_approval {
-            sentences.push("Waiting for the recipient to approve the question.".to_owned());
+            sentences.push("Waiting for the recipient to allow the question.".to_owned());
         }
         if previous.needs_approval && !self.needs_approval {
-            sentences.push("The recipient approved the question.".to_owned());
+            sentences.push("The recipient allowed the question.".to_owned());
         }
         if let Some(obstacle) = self.obstacle
             && self.obstacle != previous.obstacle

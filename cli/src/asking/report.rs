@@ -113,7 +113,7 @@ pub(super) async fn build_outcome_report(
         }
         Outcome::Held => {
             exit_code = CliExitCode::WaitEnded;
-            note = Some(repeat_hint("after they approve the question"));
+            note = Some(repeat_hint("after they allow the question"));
             format!("held: waiting for approval from the owner of {recipient}{reason_suffix}\n")
         }
         Outcome::Expired => {

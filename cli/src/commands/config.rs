@@ -13,7 +13,7 @@ use crate::render::CliOutput;
 
 /// Show, change and check the daemon's settings
 ///
-/// Settings are stored in config.json in the home. The daemon reads them when it starts.
+/// Settings are stored in config.json in messaging's folder. The daemon reads them when it starts.
 ///
 /// Examples:
 ///   messaging config get

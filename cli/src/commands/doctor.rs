@@ -14,7 +14,7 @@ use crate::render::CliOutput;
 
 /// Find problems in this device's setup, and suggest a fix
 ///
-/// Checks the home, the daemon, the relay, a tau address, and each coding harness that is set up for you or for the
+/// Checks messaging's folder, the daemon, the relay, a tau address, and each coding harness that is set up for you or for the
 /// current project. Problems come last, the worst first. Exits with status 9 if a check fails; warnings do not count.
 ///
 /// Examples:

@@ -60,7 +60,7 @@ pub(crate) struct HookArgs {
     /// At the end of a turn, wait this long for a message or result from the agent's workers
     #[arg(long, value_name = "TIME", default_value_t = 0, value_parser = messaging_core::input::seconds(0, MOST_WAIT))]
     wait_workers: u64,
-    /// Approve the messaging tools, in a harness that has no setting for that
+    /// Allow the messaging tools, in a harness that has no setting for that
     #[arg(long)]
     allow: bool,
     /// Do not ask before a tool attaches a file by its path, or saves one

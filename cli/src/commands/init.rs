@@ -42,7 +42,7 @@ use harnesses::InitHarnessPlan;
 ///
 /// It saves this shell's proxy and certificate variables for the daemon. Run it again after you change them.
 ///
-/// With --join, a personal team that you already have is archived with its keys, in the folder `archive` of the home.
+/// With --join, a personal team that you already have is archived with its keys, under archive/ in messaging's folder.
 ///
 /// Examples:
 ///   messaging init

@@ -28,7 +28,7 @@ use crate::screen::{self, OutputSettings};
 /// `messaging approve` on a signed-in device. Both devices show six digits and a fingerprint: compare them to be sure
 /// that you approve the right device. This command waits up to ten minutes for the approval.
 ///
-/// After success, a personal team from `messaging init` is archived, in the folder `archive` of the home.
+/// After success, a personal team from `messaging init` is archived, under archive/ in messaging's folder.
 ///
 /// Examples:
 ///   messaging link
@@ -39,7 +39,7 @@ use crate::screen::{self, OutputSettings};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct LinkArgs {
-    /// Host name or URL of the key directory's relay, if this home has not joined one yet
+    /// Host name or URL of the key directory's relay, if this messaging folder has not joined one yet
     #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]

@@ -31,14 +31,14 @@ use crate::team::membership::InitTeamOptions;
 
 /// Sign in to a key directory through a browser
 ///
-/// Get the directory's host name or URL from its operator. You confirm the directory once; a home cannot switch to
+/// Get the directory's host name or URL from its operator. You confirm the directory once; a messaging folder cannot switch to
 /// another. The command prints a URL, a code and this device's fingerprint. Open the URL on any device, type the code
 /// yourself, and compare the fingerprint. Never enter a code that came from another person or a link.
 ///
 /// `messaging status` reminds you to sign in again after 30 days, and a directory may set a limit. Until then this command
 /// only prints the same as `messaging device status`, unless you pass --anew.
 ///
-/// After success, a personal team from `messaging init` is archived, in the folder `archive` of the home. In a terminal,
+/// After success, a personal team from `messaging init` is archived, under archive/ in messaging's folder. In a terminal,
 /// the first sign-in then offers to set up your coding agents, as `messaging init` does.
 ///
 /// Examples:
@@ -65,7 +65,7 @@ enum LoginCommand {
 
 #[derive(Debug, clap::Args)]
 struct LoginStartArgs {
-    /// Host name or URL of the key directory's relay, if this home has not joined one yet
+    /// Host name or URL of the key directory's relay, if this messaging folder has not joined one yet
     #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]
@@ -73,7 +73,7 @@ struct LoginStartArgs {
     /// Sign in again even if this device is already signed in
     #[arg(long)]
     anew: bool,
-    /// Join the directory that has replaced this home's at the same address, and archive the history
+    /// Join the directory that has replaced yours at the same address, and archive the history
     #[arg(long)]
     rejoin: bool,
     /// Print the sign-in URL and code, then exit

@@ -28,7 +28,7 @@ const NEEDED: &str = "install Tailscale (https://tailscale.com/download) on this
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct PhoneArgs {
-    /// Listen on this port of 127.0.0.1 [default: a socket in the home on Linux, else 7424]
+    /// Listen on this port of 127.0.0.1 [default: a socket in messaging's folder on Linux, else 7424]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub(super) port: Option<u16>,
 }

@@ -14,7 +14,7 @@ use crate::render::CliOutput;
 
 /// Replace this device's keys
 ///
-/// Use this for a home that was restored from a backup, if its keys are missing or another device may still use them.
+/// Use this for a messaging folder that was restored from a backup, if its keys are missing or another device may still use them.
 /// Your conversations, tasks and grants carry over to the new keys. You may have to sign in twice. If the command is
 /// interrupted, run it again to resume.
 ///

@@ -43,7 +43,7 @@ pub(crate) enum ScpCommand {
 
 /// Serve SCP's socket in the foreground
 ///
-/// It starts the daemon, and creates a personal team in a new home. It changes no harness and installs no service.
+/// It starts the daemon, and creates a personal team in a new messaging folder. It changes no harness and installs no service.
 /// To let the daemon run it, set `scp.serve` with `messaging config set`.
 ///
 /// Examples:

@@ -115,7 +115,7 @@ impl SentArgs {
 /// Names what a person decided about a message, which its stage does not show.
 async fn fetch_decision(link: &DaemonLink<'_>, item: &SentItem) -> Option<&'static str> {
     match (item.stage, item.code) {
-        (Stage::Held, _) => is_approved(link, item.id).await.then_some("approved"),
+        (Stage::Held, _) => is_approved(link, item.id).await.then_some("allowed"),
         (Stage::Rejected, Some(Code::Declined)) => Some("denied"),
         (Stage::Rejected, Some(Code::Forbidden)) => {
             let state = link.call::<call::OutboxStatus>(&OneSent { id: item.id }).await.ok()?;

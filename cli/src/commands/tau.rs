@@ -81,7 +81,7 @@ pub(crate) enum TauCommand {
     /// See also: messaging tau remove
     #[command(verbatim_doc_comment)]
     Block(contacts::TauAddressArgs),
-    /// Decline a request, unblock an address, or forget a contact and its keys
+    /// Deny a request, unblock an address, or forget a contact and its keys
     ///
     /// The other tau is not told.
     ///
@@ -170,7 +170,7 @@ pub(crate) enum TauCommand {
     Set(setup::TauSetArgs),
     /// Run the hub in the foreground
     ///
-    /// The daemon normally runs it. A second hub for the same home exits with status 69.
+    /// The daemon normally runs it. A second hub for the same messaging folder exits with status 69.
     ///
     /// Examples:
     ///   messaging tau hub
@@ -181,7 +181,7 @@ pub(crate) enum TauCommand {
     Hub,
     /// Run a spine: the public mailbox of one tau address
     ///
-    /// Put a reverse proxy that terminates TLS in front of it. It needs no home and no daemon. Its variables are HUB_TOKEN
+    /// Put a reverse proxy that terminates TLS in front of it. It needs no messaging folder and no daemon. Its variables are HUB_TOKEN
     /// or HUB_TOKEN_FILE, ADDRESS, TAU_MODE, INBOX_IP_LIMIT, INBOX_SENDER_LIMIT, BRAIN_URL, KEEP_AWAKE and
     /// ALLOW_INSECURE_PEERS.
     ///
@@ -238,7 +238,7 @@ fn open_existing_node(context: &CliContext) -> Result<Option<TauNode>, CliError>
             Code::Forbidden,
             "tau is not available under a supervising host",
         )
-        .with_remedy("use a home of your own."));
+        .with_remedy("use a messaging folder of your own."));
     }
     let mut node = TauNode::open(&home, TauEnvironment::read())?;
     if let Some(node) = &mut node {

@@ -49,7 +49,7 @@ use crate::{control, offers, shares};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct UninstallArgs {
-    /// Also delete messaging's files in the home, with your private keys and all messages; this cannot be undone
+    /// Also delete messaging's own files, with your private keys and all messages; this cannot be undone
     #[arg(long)]
     purge: bool,
 }
@@ -63,7 +63,7 @@ impl UninstallArgs {
             && !home.join("setup").is_dir()
         {
             let message = format!(
-                "{} is not a home of messaging, so it will not be deleted",
+                "{} is not a messaging folder, so it will not be deleted",
                 display_path(&home)
             );
             return Err(CliError::new(Code::InvalidState, message)
@@ -248,7 +248,7 @@ impl UninstallArgs {
 /// Refuses a purge that would delete the records that an interrupted merge needs to finish.
 fn require_no_open_merge(worktrees: &WorktreeRegistry) -> Result<(), CliError> {
     let Some(merge) = worktrees.unfinished_merges().pop() else { return Ok(()) };
-    let message = "a merge has not ended, so the home was not purged";
+    let message = "a merge has not ended, so messaging's folder was not purged";
     Err(CliError::new(Code::InvalidState, message).with_remedy(merge.remedy() + "."))
 }
 

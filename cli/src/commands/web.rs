@@ -101,7 +101,7 @@ pub(crate) struct WebStartArgs {
     /// Listen on this port of 127.0.0.1 [default: 7424]
     #[arg(long, value_name = "N", conflicts_with = "socket", value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// Listen on this Unix socket, which no other program can take over if it is in the home; needs --origin
+    /// Listen on this Unix socket, which no other program can take over if it is in messaging's folder; needs --origin
     #[arg(long, value_name = "PATH", requires = "origin")]
     socket: Option<PathBuf>,
     /// The https address at which your tunnel shows the page
@@ -181,7 +181,7 @@ impl WebStartArgs {
         };
         if is_exposed {
             context.print_note(&format!(
-                "Warning: {EXPOSED} Prefer --socket with a path in the messaging home."
+                "Warning: {EXPOSED} Prefer --socket with a path in messaging's folder."
             ));
         }
         Ok(started_output(&settings))

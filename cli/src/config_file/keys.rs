@@ -56,7 +56,7 @@ impl SettingName {
             "relayRoute" => "run the `messaging team relay` line that the relay's host printed.",
             "relayKey" => "run `messaging team relay URL --key PIN`, which checks the relay first.",
             "relay" => "run `messaging team relay URL`, which checks the relay first.",
-            _ => "use another home (--home) for another name, team or directory.",
+            _ => "use another folder (--home) for another name, team or directory.",
         };
         Err(CliError::usage(
             format!("{text} is written when the device joins, and cannot be edited"),

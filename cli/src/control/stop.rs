@@ -79,14 +79,14 @@ fn unresponsive_error(locked: Option<u32>) -> CliError {
             "inspect the process with `{inspect}`; if it is the daemon, run `{kill}`, then `messaging \
              daemon start`."
         )),
-        None => fault.with_remedy("find the program that has the home's admin.sock open, and stop it."),
+        None => fault.with_remedy("find the program that has messaging's admin.sock open, and stop it."),
     }
 }
 
 async fn request_shutdown(context: &CliContext, found: &Hello) -> Result<(), ClientError> {
     let socket_location = context
         .socket_location()
-        .map_err(|_| ClientError::Unavailable("the home no longer exists"))?;
+        .map_err(|_| ClientError::Unavailable("messaging's folder no longer exists"))?;
     let (client, _) = Client::connect(&socket_location, Socket::Admin).await?;
     let client = client.with_timeout(ANSWER);
     if client.hello().pid != found.pid {

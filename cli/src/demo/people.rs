@@ -117,9 +117,7 @@ pub(super) async fn run_task_step(
     bob: &mut DemoParticipant,
     printer: &mut DemoPrinter<'_>,
 ) -> Result<Value, CliError> {
-    printer
-        .begin_step("Alice's agent sends a task, and Bob approves all her future requests")
-        .await;
+    printer.begin_step("Alice's agent sends a task, and Bob allows all her future requests").await;
     let target = Target::parse("bob/api").map_err(|_| missing_result_error("an address"))?;
     let parts = List::new(vec![Part::text(TASK)])?;
     let request = msg::Send {

@@ -68,7 +68,7 @@ impl UiDemoScenario {
                 .await?;
             bob.send("review", "alice/web", "task", "Find out why the nightly build was slow.")
                 .await?;
-            bob.send_chat_message("My review agent has a task for you. Can you approve it?").await
+            bob.send_chat_message("My review agent has a task for you. Can you allow it?").await
         };
         let _ = tokio::join!(
             interrupt,

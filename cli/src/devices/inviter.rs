@@ -111,7 +111,7 @@ pub(crate) fn approver_sentence(device: &DeviceView) -> String {
     format!(
         "Let {label}, with the fingerprint {fingerprint}, answer this device's permission prompts. It can then run commands here \
          through your agents, which take what is typed there as your instruction. \
-         So can any program or agent on {label} that can read its messaging home. \
+         So can any program or agent on {label} that can read messaging's folder there. \
          `messaging identity show` on {label} must show the same fingerprint.",
     )
 }

@@ -65,21 +65,20 @@ fn check_private_folder(id: &'static str, path: &Path, found: FileStatus) -> Doc
         DoctorCheck::fail(
             id,
             "not a real folder",
-            "replace it with a real folder, or use another home with --home.",
+            "replace it with a real folder, or use another folder with --home.",
         )
     } else if !found.is_mine() {
         DoctorCheck::fail(
             id,
             "owned by another user",
-            "run as its owner, or use another home with --home.",
+            "run as its owner, or use another folder with --home.",
         )
         .with_code("not_private")
     } else if found.writable_by_others() {
         let remedy = format!("run {}.", make_private_command("go-w", path));
         DoctorCheck::fail(id, "writable by other users", remedy).with_code("not_private")
     } else if !access::is_protected(path) {
-        let next =
-            "run `messaging daemon start`, which sets one; the home must be on an NTFS disk.";
+        let next = "run `messaging daemon start`, which sets one; messaging's folder must be on an NTFS disk.";
         DoctorCheck::warn(id, "has no private access list", next).with_code("not_private")
     } else if !HAS_MODES {
         DoctorCheck::ok(id, "private")
@@ -155,22 +154,25 @@ pub(super) fn check_lock_file(run: &Path, daemon: Option<u32>) -> DoctorCheck {
 pub(super) fn check_disk(home: &Path) -> DoctorCheck {
     let id = "disk";
     let Some(free_bytes) = files::free_bytes(home) else {
-        return DoctorCheck::ok(id, "not checked: the home does not exist yet");
+        return DoctorCheck::ok(id, "not checked: messaging's folder does not exist yet");
     };
     if files::is_on_read_only_disk(home) {
         let remedy = "make the disk writable; a running daemon resumes automatically, otherwise run `messaging daemon start`.";
-        return DoctorCheck::fail(id, "the home's disk is read-only", remedy)
+        return DoctorCheck::fail(id, "the disk with messaging's folder is read-only", remedy)
             .with_code("disk_read_only");
     }
     match free_bytes {
         0..MIN_FREE_BYTES => {
             let next = "free some space; the daemon resumes within a minute.";
-            DoctorCheck::fail(id, "the home's disk is full", next).with_code("disk_full")
+            DoctorCheck::fail(id, "the disk with messaging's folder is full", next)
+                .with_code("disk_full")
         }
-        MIN_FREE_BYTES..LOW_FREE_BYTES => {
-            DoctorCheck::warn(id, "the home's disk is nearly full", "free some space.")
-                .with_code("disk_low")
-        }
+        MIN_FREE_BYTES..LOW_FREE_BYTES => DoctorCheck::warn(
+            id,
+            "the disk with messaging's folder is nearly full",
+            "free some space.",
+        )
+        .with_code("disk_low"),
         _ => DoctorCheck::ok(id, "enough free space"),
     }
 }

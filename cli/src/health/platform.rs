@@ -184,12 +184,12 @@ fn relay_not_running(id: &'static str, home: &Path) -> DoctorCheck {
 }
 
 /// The remedy for a home on a shared file system.
-pub(crate) const LOCAL_HOME: &str = "keep the home on a local disk, for example with `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your shell's profile.";
+pub(crate) const LOCAL_HOME: &str = "keep messaging's folder on a local disk, for example with `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your shell's profile.";
 
 /// Describes the risk of a home on a network or FUSE file system.
 pub(crate) fn shared_home_warning(home: &std::path::Path) -> Option<String> {
     let kind = messaging_runtime::files::shared_kind(home)?;
     Some(format!(
-        "the home is on a shared file system ({kind}), where only one computer can use it and its database may be damaged"
+        "messaging's folder is on a shared file system ({kind}), where only one computer can use it and its database may be damaged"
     ))
 }

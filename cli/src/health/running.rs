@@ -140,7 +140,7 @@ fn check_account(overview: &StatusCommandData, binding: Binding) -> DoctorCheck 
         (_, Binding::Removed) => DoctorCheck::fail(
             id,
             "this device was removed from its account",
-            "run `messaging login` with another home (--home); this one can still be read.",
+            "run `messaging login` with another folder (--home); this one can still be read.",
         )
         .with_code("removed"),
         (_, Binding::Replace) => DoctorCheck::warn(
@@ -204,7 +204,7 @@ fn check_directory(
 
 const TWO_HISTORIES: &str = "the directory showed two different histories";
 const AFTER_TWO_HISTORIES: &str = "contact the directory's operator, and confirm new devices with their owners through another channel; the alarm \
- clears only in a new home.";
+ clears only in a new messaging folder.";
 
 fn keys_are_missing(overview: &StatusCommandData) -> bool {
     overview.status.alarm == Some(DaemonAlarm::KeysMissing)
@@ -241,7 +241,7 @@ const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static 
         None if in_directory => AFTER_TWO_HISTORIES,
         Some(DaemonAlarm::KeysMissing) => {
             "restore identity.json from a backup, then run `messaging daemon restart`; without a backup, ask an \
-             admin to run `messaging team remove` for this device, move the home aside and join again."
+             admin to run `messaging team remove` for this device, move messaging's folder aside and join again."
         }
         Some(DaemonAlarm::Restored) => {
             "stop the daemon and restore a newer backup of identity.json; without one, run `messaging team leave` \
@@ -328,15 +328,14 @@ fn needs_sign_in(device: &DeviceStatus) -> bool {
 }
 
 /// The fix for two instances that compete for the relay connection.
-const STOP_THE_OTHER: &str =
-    "find the other copy of this home and stop its daemon; then run `messaging daemon restart`.";
+const STOP_THE_OTHER: &str = "find the other copy of this messaging folder and stop its daemon; then run `messaging daemon restart`.";
 
 /// Checks whether a duplicate instance of this home competes for the relay connection.
 fn check_duplicate_instance(stands: bool) -> DoctorCheck {
     if stands {
         DoctorCheck::fail("twin", TWIN, STOP_THE_OTHER).with_code("twin")
     } else {
-        DoctorCheck::ok("twin", "no duplicate instance of this home was detected")
+        DoctorCheck::ok("twin", "no duplicate instance of this messaging folder was detected")
     }
 }
 

@@ -98,7 +98,7 @@ fn check_hub_link(status: &TauHubStatus) -> DoctorCheck {
         (TauHubFetchState::Stopped, _) => DoctorCheck::fail(
             "tau_link",
             "the hub is not running",
-            "run `messaging daemon restart`, and see logs/tau.log in the home.",
+            "run `messaging daemon restart`, and see logs/tau.log in messaging's folder.",
         ),
         (TauHubFetchState::Failed, error) => DoctorCheck::fail(
             "tau_link",

@@ -128,7 +128,7 @@ pub(super) fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
 
 pub(crate) fn move_error(error: io::Error) -> CliError {
     CliError::local_failure(
-        format!("the home's files could not be moved: {error}"),
+        format!("the files in messaging's folder could not be moved: {error}"),
         "no key was lost; fix the cause, then run the command again.",
     )
 }

@@ -337,7 +337,7 @@ async fn require_host(link: &DaemonLink<'_>, home: &Path) -> Result<Member, CliE
             Code::InvalidState,
             "this device is in a key directory, which has its own relay",
         )
-        .with_remedy("use another home (--home) for a team."));
+        .with_remedy("use another folder (--home) for a team."));
     }
 
     let team = team::list(link).await.map_err(|fault| {

@@ -109,7 +109,7 @@ impl ParsedInviteTicket {
             vec![render::safe_line(&format!("Move this device to the ticket's relay{address}"))];
         steps.extend(self.route.iter().flat_map(|route| reach::consent_lines(&route.rendezvous)));
         steps.push(format!("If that relay refuses this device, archive your membership, and join anew as {person}@{label}"));
-        steps.push("    Your keys, chats and unsent mail then stay in the home's folder `archive`. That mail is not sent.".to_owned());
+        steps.push("    Your keys, chats and unsent mail then stay in archive/ in messaging's folder. That mail is not sent.".to_owned());
         steps
     }
 
@@ -275,14 +275,14 @@ impl InitTeamPlan {
         match state {
             HomeRealmKind::Directory if invite.is_some() || relay.is_some() => {
                 Err(invalid_state_error(
-                    "this home is in a key directory, so it cannot be in a team",
-                    "use another home (--home) for the team.",
+                    "this messaging folder is in a key directory, so it cannot be in a team",
+                    "use another folder (--home) for the team.",
                 ))
             }
             // Refuse rather than start over, which would separate this device's keys from their
             // team.
             HomeRealmKind::Stranded if invite.is_none() => Err(invalid_state_error(
-                "this home belongs to a team, but the device was removed, or its database is missing",
+                "this messaging folder belongs to a team, but the device was removed, or its database is missing",
                 "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
             )),
             HomeRealmKind::Personal { person } | HomeRealmKind::Team { person, .. }
@@ -293,7 +293,7 @@ impl InitTeamPlan {
                     "you are already {} here, and a name cannot change",
                     render::safe_line(person)
                 );
-                Err(invalid_state_error(message, "omit --person, or use another home (--home)."))
+                Err(invalid_state_error(message, "omit --person, or use another folder (--home)."))
             }
             _ => Ok(()),
         }
@@ -370,7 +370,7 @@ impl InitTeamPlan {
                 if state != self.state =>
             {
                 return Err(invalid_state_error(
-                    "this home has a team to archive, which the plan did not show",
+                    "this messaging folder has a team to archive, which the plan did not show",
                     "run the command again.",
                 ));
             }
@@ -379,8 +379,8 @@ impl InitTeamPlan {
             }
             (Some(invite), _) if status.realm.id != Some(invite.ticket.team) => {
                 return Err(invalid_state_error(
-                    "this home is already in another team, which has a relay",
-                    "join with another home: `messaging init --home DIR --join -`.",
+                    "this messaging folder is already in another team, which has a relay",
+                    "join with another messaging folder: `messaging init --home DIR --join -`.",
                 ));
             }
             (None, HomeRealmKind::Nothing) => {

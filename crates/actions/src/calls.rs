@@ -177,7 +177,7 @@ pub(crate) fn check_delivered(
         (None, None) => return Ok(()),
     };
     let reason = wording::undelivered_reason(*code);
-    Err(ActionError::new(format!("{subject} was approved, but not delivered: {reason}")))
+    Err(ActionError::new(format!("{subject} was allowed, but not delivered: {reason}")))
 }
 
 /// Registers the person's mailbox on this connection, and returns its key.

@@ -21,7 +21,7 @@ use crate::workers::run_blocking;
 
 /// Reports an approval.
 pub const STARTED: &str =
-    "Approved. A new conversation is answering it; a failure appears as an alert.";
+    "Allowed. A new conversation is answering it; a failure appears as an alert.";
 
 /// A question that can get a fresh answer.
 #[derive(Clone, Debug)]

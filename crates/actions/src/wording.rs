@@ -111,7 +111,7 @@ pub fn alarms(status: &DaemonStatus, health: &DaemonHealth) -> Vec<String> {
     let static_alarms = [
         (
             status.alarm == Some(DaemonAlarm::Restored),
-            "this device was restored from an older backup of its home",
+            "this device was restored from an older backup of its messaging folder",
         ),
         (status.alarm == Some(DaemonAlarm::KeysMissing), "this device's keys are missing"),
         (status.damaged.is_some(), "the database is damaged: nothing can be sent or read"),

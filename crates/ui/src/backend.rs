@@ -352,7 +352,7 @@ impl TuiActionRunner {
         match answer {
             Answer::Accept => contact_actions::accept(&node, address).map(|_| "Accepted."),
             Answer::Block => contact_actions::block(&node, address).map(|_| "Blocked."),
-            _ => contact_actions::remove(&node, address).map(|_| "Declined."),
+            _ => contact_actions::remove(&node, address).map(|_| "Denied."),
         }
     }
 

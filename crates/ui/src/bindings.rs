@@ -152,9 +152,9 @@ fn tau_request_bindings(address: &Address) -> Vec<KeyBinding> {
         ('a', "accept", Answer::Accept, accept_sentence(address)),
         (
             'd',
-            "decline",
+            "deny",
             Answer::Decline,
-            format!("Decline the request of {address}. It is not told, and can ask again."),
+            format!("Deny the request of {address}. It is not told, and can ask again."),
         ),
         (
             'b',

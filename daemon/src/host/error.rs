@@ -80,10 +80,10 @@ impl HostSetupError {
                 "configure the host to write its public Ed25519 key there, as a JWK".into()
             }
             Self::Unnamed => {
-                "let the host start the daemon, or use another home with --home".into()
+                "let the host start the daemon, or use another folder with --home".into()
             }
             Self::OtherRealm { .. } => {
-                "use the home's own realm, or another home: a home cannot change realms".into()
+                "use the folder's own realm, or another messaging folder: a messaging folder cannot change realms".into()
             }
             Self::NoRealm(_) => {
                 "nothing was written; start again when the directory is reachable".into()
@@ -108,14 +108,14 @@ impl fmt::Display for HostSetupError {
             ),
             Self::NotInGroup => f.write_str("the daemon's user is not in the sockets' group"),
             Self::ActionKey(failure) => write!(f, "the host's action key: {}", failure.at),
-            Self::Unnamed => {
-                f.write_str("this home is managed by a host, and needs the host's action key")
-            }
+            Self::Unnamed => f.write_str(
+                "this messaging folder is managed by a host, and needs the host's action key",
+            ),
             // Neither value is a secret, and unusual characters are escaped.
             Self::OtherRealm { member, home, host } => {
                 write!(
                     f,
-                    "the home's realm has the {member} {home:?}, but the host specifies {host:?}"
+                    "the folder's realm has the {member} {home:?}, but the host specifies {host:?}"
                 )
             }
             Self::NoRealm(failure) => {

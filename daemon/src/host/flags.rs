@@ -13,7 +13,7 @@ use super::SupervisingHostConfig;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Under a supervising host")]
 pub(crate) struct HostFlags {
-    /// Run under this kind of supervising host, which then approves actions for the person
+    /// Run under this kind of supervising host, which then allows actions for the person
     #[arg(
         long,
         value_name = "HOST",

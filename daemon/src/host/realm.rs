@@ -41,7 +41,7 @@ pub(crate) async fn check_and_load_config(
         };
     };
     if config.relay.is_some() || config.person.is_some() {
-        return config_error("relay: a host can run only a home in a key directory");
+        return config_error("relay: a host can run only a device in a key directory");
     }
     if config.agent_group.is_some() {
         return config_error("ipc.agentGroup: the host sets the sockets' group");

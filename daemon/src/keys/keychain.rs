@@ -118,10 +118,10 @@ impl KeychainError {
     pub(crate) fn remedy(self) -> &'static str {
         match self {
             Self::Unsupported => {
-                "keep the keys in identity.json; to bring a home from a Mac, first run there: messaging identity migrate --to file"
+                "keep the keys in identity.json; to bring messaging's folder from a Mac, first run there: messaging identity migrate --to file"
             }
             Self::NoService => {
-                "install secret-tool and dbus-send, and log in to a desktop with a keyring; to move a home, first run where it was: messaging identity migrate --to file"
+                "install secret-tool and dbus-send, and log in to a desktop with a keyring; to move messaging's folder, first run where it was: messaging identity migrate --to file"
             }
             Self::NotLasting => {
                 "make a keyring with a password the default, for example in Passwords and Keys"

@@ -148,7 +148,7 @@ fn a_store_that_is_not_ours_is_refused_and_unchanged() {
     let before = std::fs::read(home.join("messaging.db")).unwrap();
     let error = refusal(&home);
     assert_eq!(error.exit_status(), 65);
-    assert!(error.remedy().contains("move the home aside"));
+    assert!(error.remedy().contains("move messaging's folder aside"));
     assert_eq!(std::fs::read(home.join("messaging.db")).unwrap(), before);
 
     std::fs::write(home.join("messaging.db"), vec![b'x'; 5_000]).unwrap();

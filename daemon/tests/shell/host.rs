@@ -125,7 +125,10 @@ fn hosted_home_is_refused_when_started_without_its_host() {
     std::fs::write(home.join("config.json"), &config).unwrap();
     let (code, _, stderr) = run(&mut messagingd(&["--home", home.to_str().unwrap()]));
     assert_eq!(code, Some(78));
-    assert!(stderr.starts_with("invalid_state: this home is managed by a host"), "{stderr}");
+    assert!(
+        stderr.starts_with("invalid_state: this messaging folder is managed by a host"),
+        "{stderr}"
+    );
     assert!(!home.join("messaging.db").exists());
     assert_eq!(std::fs::read_to_string(home.join("config.json")).unwrap(), config);
 }

@@ -25,7 +25,7 @@ use crate::render::CliOutput;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct ConfigCheckArgs {
-    /// File to check [default: config.json in the home]
+    /// File to check [default: config.json in messaging's folder]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
 }

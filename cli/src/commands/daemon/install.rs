@@ -11,7 +11,7 @@ use crate::render::CliOutput;
 
 /// Start the daemon at login, through systemd, launchd or the Startup folder
 ///
-/// Writes the service file and shows the command that starts the service; `messaging init` does both. Each home gets
+/// Writes the service file and shows the command that starts the service; `messaging init` does both. Each messaging folder gets
 /// its own service. A service file that this command did not write is never overwritten.
 ///
 /// Examples:

@@ -103,10 +103,11 @@ struct LogFileFollower {
 impl LogFileFollower {
     fn open(path: &Path) -> Result<Self, CliError> {
         let file = File::open(path).map_err(|error| match error.kind() {
-            ErrorKind::NotFound => {
-                CliError::new(Code::NotFound, "there is no log: no daemon has run in this home")
-                    .with_remedy("run `messaging daemon start`.")
-            }
+            ErrorKind::NotFound => CliError::new(
+                Code::NotFound,
+                "there is no log: no daemon has run in this messaging folder",
+            )
+            .with_remedy("run `messaging daemon start`."),
             _ => PathError::new("read", path, error).into(),
         })?;
         let inode = number_and_links(&file).with_path("read", path)?.0;

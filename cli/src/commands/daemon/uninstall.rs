@@ -11,7 +11,7 @@ use crate::render::CliOutput;
 
 /// Remove the service file that `messaging daemon install` wrote
 ///
-/// Prints the command that stops the service, but does not run it. The home folder is kept. A service file written by
+/// Prints the command that stops the service, but does not run it. messaging's folder is kept. A service file written by
 /// anything else is not removed.
 ///
 /// Examples:

@@ -138,7 +138,7 @@ async fn remove_this_device(
     let params = Params { device: device.device, reason: None, token: None };
     let remove_result = link.call::<call::DeviceRemove>(&params).await?;
     Ok(CliOutput::of(&remove_result, "removed this device\n").with_note(
-        "Existing messages can still be read here. Next: to use this computer again, run `messaging login` with another home (--home).",
+        "Existing messages can still be read here. Next: to use this computer again, run `messaging login` with another folder (--home).",
     ))
 }
 

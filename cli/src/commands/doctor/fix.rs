@@ -90,7 +90,7 @@ async fn plan_setup_repair(
 
     if !edited_files.can_repair(scope) {
         let skip_reason = format!(
-            "this home has no record of that setup, so only `messaging setup {}` changes it",
+            "this messaging folder has no record of that setup, so only `messaging setup {}` changes it",
             harness.name()
         );
         return Err(CliError::usage(skip_reason, "run that with the options that you want."));

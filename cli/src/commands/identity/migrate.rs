@@ -138,7 +138,7 @@ fn describe_migration(report: &Value) -> String {
     };
     if let Some(old) = report.get("shared") {
         text += &format!(
-            "This home was copied or moved, so the original's keys stay in {}. Delete them only if the original is gone.\n",
+            "This messaging folder was copied or moved, so the original's keys stay in {}. Delete them only if the original is gone.\n",
             describe_location(old)
         );
     }

@@ -8,7 +8,7 @@ use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, OutputTable, TableCell};
 
-/// List the command line's mailboxes in this home
+/// List the command line's mailboxes in this messaging folder
 ///
 /// Examples:
 ///   messaging mailbox list

@@ -11,7 +11,8 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::prompt;
 
-const NOT_SENT: &str = "Your reason is not sent: the sender only learns that you declined.";
+const NOT_SENT: &str =
+    "Your reason is not sent: the sender only learns that you denied the request.";
 
 /// Offers, in a terminal, to send the reason as a chat message.
 pub(super) async fn offer_to_send(

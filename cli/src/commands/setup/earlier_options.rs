@@ -86,7 +86,10 @@ impl SetupArgs {
     ) -> Result<(), CliError> {
         const REMEDY: &str = "omit --add, and give all the options that you want.";
         if matches!(scope, SetupScope::Project(_)) && !edited_files.can_repair(scope) {
-            return Err(CliError::usage("this home has no record of that project's setup", REMEDY));
+            return Err(CliError::usage(
+                "this messaging folder has no record of that project's setup",
+                REMEDY,
+            ));
         }
         if edited_files.has_revoked_approval() {
             return Err(CliError::usage(

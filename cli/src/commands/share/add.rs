@@ -37,7 +37,7 @@ pub(super) struct ShareAddArgs {
     /// Answer with this harness: claude-code or codex
     #[arg(long, value_name = "HARNESS")]
     harness: Option<ShareHarness>,
-    /// Pay with the API key in this variable, which is stored in the home
+    /// Pay with the API key in this variable, which is stored in messaging's folder
     #[arg(long, value_name = "VARIABLE")]
     key_env: Option<String>,
     /// Share only this folder or file; repeat it for more [default: the current folder]

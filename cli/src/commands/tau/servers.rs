@@ -86,7 +86,7 @@ pub(super) fn run_hub(context: &CliContext) -> Result<ExitCode, CliError> {
     }
     let _ = writeln!(
         std::io::stderr(),
-        "A tau hub is already running for this home.\nNext: see `messaging tau status`."
+        "A tau hub is already running for this messaging folder.\nNext: see `messaging tau status`."
     );
     Ok(ExitCode::from(ALREADY_RUNNING))
 }

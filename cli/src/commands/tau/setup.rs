@@ -86,7 +86,9 @@ impl TauInitArgs {
         }
         node.save(&requested_settings.name, spine.as_ref())?;
         if self.import.is_some() && !identity_created {
-            context.print_to_stderr("This home already has tau keys, so --import was not used.\n");
+            context.print_to_stderr(
+                "This messaging folder already has tau keys, so --import was not used.\n",
+            );
         }
         reload_hub(context, &node).await?;
 
@@ -95,7 +97,7 @@ impl TauInitArgs {
         facts.add(
             "Keys",
             if identity_created {
-                "saved in tau/identity.json in the home; keep a backup"
+                "saved in tau/identity.json in messaging's folder; keep a backup"
             } else {
                 "unchanged"
             },

@@ -17,7 +17,7 @@ use crate::team;
 /// The last admin cannot leave: make another device an admin first.
 ///
 /// If this device was removed, is rejected by the relay, or has lost its database, the command moves the team's keys
-/// and mail to a folder under archive/ in the home. The device can then rejoin with a new invite.
+/// and mail to a folder under archive/ in messaging's folder. The device can then rejoin with a new invite.
 ///
 /// Examples:
 ///   messaging team leave

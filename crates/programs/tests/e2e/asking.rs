@@ -104,11 +104,11 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
     wait("the description", || alice.ok(&["contact", "list"]).contains("The API").then_some(()));
 
     let mut terminal = ask("Which port?");
-    terminal.wait_for_text("Waiting for the recipient to approve").unwrap();
+    terminal.wait_for_text("Waiting for the recipient to allow").unwrap();
     allow("requests", &["--always"]);
-    terminal.wait_for_text("The recipient approved").unwrap();
+    terminal.wait_for_text("The recipient allowed").unwrap();
     let mut sent = PtyProcess::start(command(alice.home(), &["sent"]), 200, 24).unwrap();
-    sent.wait_for_text("approved").unwrap();
+    sent.wait_for_text("allowed").unwrap();
     let mut ui = PtyProcess::start(command(alice.home(), &["ui"]), 200, 24).unwrap();
     crate::ui::play(&mut ui, &[("", "Needs you"), ("3", "delivered")]);
 

@@ -155,5 +155,8 @@ fn no_second_daemon_starts_where_the_sockets_are_hidden() {
     fs::rename(alice.home().join("run"), house.path().join("hidden")).unwrap();
     let _restarted = RestartedDaemonGuard(&alice);
     let ran = alice.run(&["daemon", "start", "--wait", "1"]);
-    assert!(ran.status == 1 && ran.stderr.contains("another daemon owns this home"), "{ran:?}");
+    assert!(
+        ran.status == 1 && ran.stderr.contains("another daemon owns this messaging folder"),
+        "{ran:?}"
+    );
 }

@@ -191,7 +191,11 @@ fn a_home_in_no_directory_is_told_to_name_one_and_a_team_has_no_accounts() {
     let daemon = FakeDaemon::start(|_, _| Step::Result(status(true)));
     let ran = with(&daemon, &["login", "relay.example", "--yes"]);
     assert_eq!(ran.status, 1, "{ran:?}");
-    assert!(ran.stderr.starts_with("invalid_state: this home belongs to a team"), "{}", ran.stderr);
+    assert!(
+        ran.stderr.starts_with("invalid_state: this messaging folder belongs to a team"),
+        "{}",
+        ran.stderr
+    );
 }
 
 #[test]
@@ -236,7 +240,7 @@ fn removed_device_is_told_to_use_another_home() {
     for args in [&["login"][..], &["link"]] {
         let ran = with(&daemon, args);
         assert_eq!(ran.status, 4, "{ran:?}");
-        assert!(ran.stderr.contains("another home (--home)"), "{ran:?}");
+        assert!(ran.stderr.contains("another folder (--home)"), "{ran:?}");
     }
     assert_eq!(calls(&daemon, "device.login") + calls(&daemon, "device.link"), 0);
 }
@@ -419,7 +423,7 @@ fn directory_home_reports_each_binding_problem_with_a_remedy() {
     for (binding, shown, step) in [
         ("none", "not signed in", "`messaging login`"),
         ("attest-due", "must sign in again", "`messaging login`"),
-        ("removed", "removed from its account", "another home"),
+        ("removed", "removed from its account", "another folder"),
         ("replace", "key replacement is unfinished", "`messaging replace`"),
     ] {
         let daemon = daemon(binding);

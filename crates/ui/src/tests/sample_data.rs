@@ -321,7 +321,7 @@ pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
                     "Almost. My agent found two things:\n1. labels\n2. the 住所 field 👍",
                     None
                 ),
-                line(23, "It has a task for your api agent, too. Can you approve it?", None),
+                line(23, "It has a task for your api agent, too. Can you allow it?", None),
             ]);
             LoadedContent::Lines { lines: of(lines), more: false, notes: Vec::new() }
         }

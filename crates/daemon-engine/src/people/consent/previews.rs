@@ -49,7 +49,7 @@ pub(super) fn describe_answer(who: &str, to: &SessionName, answer: Answer, count
             "Deliver this request from {who}, and all future requests from {who} and their agents, without asking you."
         ),
         Answer::Decline | Answer::Accept => {
-            format!("Decline this request from {who}; they will be notified.")
+            format!("Deny this request from {who}; they will be notified.")
         }
         Answer::Block => describe_block(who),
     };
@@ -64,7 +64,7 @@ pub(super) fn describe_contact_answer(who: &str, answer: Answer) -> String {
         }
         Answer::Block => describe_block(who),
         Answer::Decline | Answer::Once | Answer::Always => {
-            format!("Decline {who}'s message request; they will be notified.")
+            format!("Deny {who}'s message request; they will be notified.")
         }
     }
 }
@@ -80,9 +80,7 @@ pub(super) fn describe_guard_refusal(who: &str, answer: Answer) -> String {
 }
 
 fn describe_block(who: &str) -> String {
-    format!(
-        "Block {who}: decline this request and refuse everything they or their agents send you."
-    )
+    format!("Block {who}: deny this request and refuse everything they or their agents send you.")
 }
 
 /// Describes dismissing a suggestion.

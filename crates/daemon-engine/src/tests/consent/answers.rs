@@ -126,10 +126,10 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
             "always",
             "Deliver this request from alice, and all future requests from alice and their agents, without asking you.",
         ),
-        ("decline", "Decline this request from alice; they will be notified."),
+        ("decline", "Deny this request from alice; they will be notified."),
         (
             "block",
-            "Block alice: decline this request and refuse everything they or their agents send you.",
+            "Block alice: deny this request and refuse everything they or their agents send you.",
         ),
     ] {
         let preview = town.preview(&id, answer, false).unwrap();
@@ -150,7 +150,7 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
     let preview = town.preview(&second, "decline", true).unwrap();
     assert_eq!(
         preview["sentence"],
-        "Decline this request from alice; they will be notified. This answers 2 requests."
+        "Deny this request from alice; they will be notified. This answers 2 requests."
     );
     assert_eq!(town.requests(1).len(), 2);
     assert_eq!(town.stage(&id), "held");

@@ -69,7 +69,7 @@ def test_the_table_the_manual_and_the_lab_name_the_same_versions(lab, kind):
     assert f"to {kind.oldest} or later" in lab.bob.run("doctor").stdout
     pretend(lab.bob, agent.path.name, "99.0.0")
     assert f"newer than {kind.version}," in lab.bob.run("doctor").stdout
-    assert f"| {kind.oldest} | {kind.version} |" in (DOCS / "users/doctor.md").read_text()
+    assert f"| {kind.oldest} | {kind.version} |" in (DOCS / "reference/harnesses.md").read_text()
 
 
 @pytest.mark.long

@@ -148,7 +148,7 @@ settings! {
     MAX_WORKERS = "workers.max", "16", Number { unit: "", min: 0, max: 100, zero: Some("to forbid workers") };
     /// How long an agent without a terminal waits for your answer to a [permission prompt](../users/approvals.md).
     APPROVAL_WAIT = "approvals.waitSeconds", "300", number_range(" of seconds", 0, 3_600);
-    /// What happens before an agent changes [another's uncommitted work](../users/collisions.md): `stop` refuses the call
+    /// What happens before an agent changes [another's uncommitted work](../users/groups.md#stop-agents-from-overwriting-each-other): `stop` refuses the call
     /// once, and `tell` only informs both.
     COLLISIONS = "collisions", r#""stop""#, Words(&["stop", "tell", "off"]);
     /// Whether hooks enforce [guarded turns](../users/guard.md). With `advise` the model is only told the rules.

@@ -189,9 +189,13 @@ pub struct RetentionConfig {
     pub sent_text: bool,
     /// Days for ended tasks.
     pub task_days: u16,
-    /// Whether mail and tasks exchanged with another person last as long as chats, because the owner has set no limit for them.
-    pub keeps_mail: bool,
-    /// Whether that includes the unread items of ended sessions.
+    /// Whether mail from another person lasts as long as chats, because the owner has set no limit for it.
+    pub keeps_read: bool,
+    /// The same for mail to another person.
+    pub keeps_sent: bool,
+    /// The same for tasks exchanged with another person.
+    pub keeps_tasks: bool,
+    /// Whether `keeps_read` includes the unread items of ended sessions.
     pub keeps_orphaned: bool,
     /// The limit for chat messages.
     pub chats: ChatRetention,

@@ -108,9 +108,9 @@ impl<'a> ConfigReader<'a> {
                 sent_days: self.read_number(key::SENT_DAYS),
                 sent_text: self.read_bool(key::SENT_TEXT),
                 task_days: self.read_number(key::TASK_DAYS),
-                keeps_mail: [key::READ_DAYS, key::SENT_DAYS, key::TASK_DAYS]
-                    .iter()
-                    .all(|setting| self.value_at_path(setting.key).is_none()),
+                keeps_read: self.value_at_path(key::READ_DAYS.key).is_none(),
+                keeps_sent: self.value_at_path(key::SENT_DAYS.key).is_none(),
+                keeps_tasks: self.value_at_path(key::TASK_DAYS.key).is_none(),
                 keeps_orphaned: self.value_at_path(key::ORPHANED_DAYS.key).is_none(),
                 chats: match self.read_number(key::TRANSCRIPT_DAYS) {
                     0 => ChatRetention::Unlimited,

@@ -194,8 +194,8 @@ settings! {
     WEB_PUSH_LOCAL = "web.pushLocal", "false", Switch;
     /// The protocol of the [SCP server](../users/scp.md) that the daemon runs.
     SCP_SERVE = "scp.serve", r#""off""#, Words(&["off", "kyora-relay/1", "scp/1"]);
-    /// How long to keep read items. Unless you set this, `retention.sentDays` or `retention.taskDays`, mail and tasks exchanged with
-    /// other people [last as long as your chats](../users/deleting.md#how-long-agents-mail-is-kept).
+    /// How long to keep read items. This, `retention.sentDays` and `retention.taskDays` each apply to other people's items only if you set it.
+    /// Otherwise those items [last as long as your chats](../users/deleting.md#how-long-agents-mail-is-kept).
     READ_DAYS = "retention.readDays", "14", day_range(1);
     /// How long to keep items without a session.
     ORPHANED_DAYS = "retention.orphanedDays", "14", day_range(1);

@@ -30,7 +30,14 @@ fn the_reader_checks_every_editable_setting_and_accepts_its_default() {
             // Any key of the judge turns it on.
             let (mut config, _) = read(file(key, default)).unwrap();
             // A chosen limit differs from the default one only in needing no warning, or in covering other people's mail.
-            config.retention.keeps_mail = true;
+            let retention = &mut config.retention;
+            for (limit, keeps) in [
+                ("readDays", &mut retention.keeps_read),
+                ("sentDays", &mut retention.keeps_sent),
+                ("taskDays", &mut retention.keeps_tasks),
+            ] {
+                assert_eq!(std::mem::replace(keeps, true), !key.ends_with(limit), "{key}");
+            }
             config.retention.keeps_orphaned = true;
             config.retention.chats =
                 super::ChatRetention::Unset(config.retention.chats.days().unwrap());

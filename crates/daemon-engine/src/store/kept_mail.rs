@@ -53,14 +53,13 @@ pub(super) fn expire(
     limit: u32,
     persons: &mut Vec<PersonId>,
 ) -> Result<usize, StoreError> {
-    let keeps = config.keeps_mail;
     let mut count = 0;
     for (table, days, keeps, condition) in [
-        (MailTable::Inbox, config.read_days, keeps, "stage = 'read' AND read_at <= ?1"),
-        (MailTable::Inbox, config.orphaned_days, keeps && config.keeps_orphaned, "stage <> 'read' AND session_id IN (SELECT id FROM sessions WHERE closed_at <= ?1)"),
-        (MailTable::Sent, config.sent_days, keeps, "type = 'message' AND coalesce(settled_at, exp) <= ?1"),
+        (MailTable::Inbox, config.read_days, config.keeps_read, "stage = 'read' AND read_at <= ?1"),
+        (MailTable::Inbox, config.orphaned_days, config.keeps_read && config.keeps_orphaned, "stage <> 'read' AND session_id IN (SELECT id FROM sessions WHERE closed_at <= ?1)"),
+        (MailTable::Sent, config.sent_days, config.keeps_sent, "type = 'message' AND coalesce(settled_at, exp) <= ?1"),
         (MailTable::Sent, config.sent_days, false, "type <> 'message' AND coalesce(settled_at, exp) <= ?1"),
-        (MailTable::Tasks, config.task_days, keeps, "updated_at <= ?1
+        (MailTable::Tasks, config.task_days, config.keeps_tasks, "updated_at <= ?1
                AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')"),
     ] {
         let name = table.name();

@@ -186,7 +186,12 @@ fn health_says_whether_anything_waits() {
 #[test]
 fn retention_sweep_keeps_unread_mail_and_deletes_finished_mail() {
     let mut bench = DaemonEngineFixture::two_with_admin_clients();
-    (0..2).for_each(|at| bench.configure(at, |config| config.retention.keeps_mail = false));
+    (0..2).for_each(|at| {
+        bench.configure(at, |config| {
+            config.retention.keeps_read = false;
+            config.retention.keeps_sent = false;
+        })
+    });
     let (alice, bob) = bench.api_and_web();
     let read = bench.send(&alice, "bob/web", "read");
     bench.send(&alice, "bob/web", "unread");

@@ -129,7 +129,7 @@ pub(crate) fn on_mail_kept(
     persons: &[PersonId],
 ) -> Result<(), StoreError> {
     if !persons.is_empty() && kv::take(cx.tx, kv::MAIL_UPGRADED)?.is_some() {
-        let text = "This version keeps the mail and tasks that you exchange with other people as long as your chats. To delete them after 14 and 30 days as before, run `messaging config set retention.readDays 14` and restart the daemon.";
+        let text = "This version keeps the mail and tasks that you exchange with other people as long as your chats. To delete them after 14 and 30 days as before, set `retention.readDays`, `retention.sentDays` and `retention.taskDays`, and restart the daemon.";
         notices::alert(
             engine,
             cx,

@@ -42,7 +42,9 @@ fn other_peoples_mail_follows_the_chats_unless_the_owner_set_a_limit() {
         (json!({"transcriptDays": 0}), [[2, 2], [1, 2], [1, 1], [1, 1]]),
         (json!({"transcriptDays": 60}), [[2, 2], [1, 2], [1, 1], [0, 0]]),
         (json!({"transcriptDays": 1}), [[2, 2], [0, 2], [0, 0], [0, 0]]),
-        (json!({"transcriptDays": 0, "readDays": 14}), [[2, 2], [0, 2], [0, 0], [0, 0]]),
+        (json!({"transcriptDays": 0, "readDays": 14}), [[2, 2], [0, 2], [0, 1], [0, 1]]),
+        (json!({"transcriptDays": 0, "sentDays": 30}), [[2, 2], [1, 2], [1, 0], [1, 0]]),
+        (json!({"transcriptDays": 0, "taskDays": 365}), [[2, 2], [1, 2], [1, 1], [1, 1]]),
     ] {
         let (mut bench, ..) = with_read_mail(json!({"retention": retention}));
         assert_eq!(

@@ -6,7 +6,7 @@ use crate::reference::{global_options, wrap_paragraph};
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 24] = [
+const EVERYDAY: [(&str, &str, &str); 23] = [
     ("Start", "init", "Set up this device and your agents"),
     ("", "demo", "Watch an example"),
     ("", "status", "Show what needs you"),
@@ -27,7 +27,6 @@ const EVERYDAY: [(&str, &str, &str); 24] = [
     ("", "log", "Show what an agent did"),
     ("", "device", "Add your other computers"),
     ("Run workers", "spawn", "Start an agent in the background"),
-    ("", "merge", "Commit its work to your branch"),
     ("Maintain", "doctor", "Find and repair problems"),
     ("", "config", "Change settings"),
     ("", "uninstall", "Undo the setup"),

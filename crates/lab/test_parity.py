@@ -168,7 +168,7 @@ def task(person: Person) -> str:
 
 
 def test_every_harness_of_the_table_is_in_the_lab(lab):
-    listed = re.search(r"(?s)--harness <HARNESS>.*?possible values: ([^]]+)", lab.bob.run("spawn", "--help").stdout)
+    listed = re.search(r"(?s)--harness <HARNESS>.*?values:\s+([^]]+)", lab.bob.run("spawn", "--help").stdout)
     assert set(listed[1].replace(",", " ").split()) == set(HARNESSES)
 
 

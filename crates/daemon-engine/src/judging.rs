@@ -8,6 +8,7 @@
 
 mod answer;
 mod cache;
+pub(crate) mod failure;
 mod redaction;
 mod senders;
 
@@ -18,7 +19,6 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
-use messaging_ipc::latest::JudgeFailure;
 use messaging_store::{StoreError, StoreReader};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -55,8 +55,6 @@ pub(crate) struct MailJudgeRunState {
     pub(crate) senders: SendsAwaitingVerdict,
     running: BTreeSet<i64>,
     cache: VerdictCache,
-    /// Set from a failure of the command until its next verdict.
-    pub(crate) failure: Option<JudgeFailure>,
     /// Whether a stored question may be ready to be asked, or its verdict to be applied.
     due: bool,
 }
@@ -68,7 +66,6 @@ impl MailJudgeRunState {
             senders: SendsAwaitingVerdict::default(),
             running: BTreeSet::new(),
             cache: VerdictCache::default(),
-            failure: None,
             due: true,
         }
     }
@@ -165,17 +162,16 @@ pub(crate) fn on_judge_finished(
     let output = output.map_err(WakeAttemptOutcome::as_str);
     match output.and_then(|output| MailJudgeAnswer::parse(&output).ok_or("malformed")) {
         Ok(answer) => {
-            engine.judging.failure = None;
+            failure::clear(cx.tx)?;
             record_answer(engine, cx, &case, answer)
         }
         Err(outcome) => {
             cx.log(LogEvent::JudgeFailed { outcome });
-            let fails_closed = judge.is_some_and(|judge| judge.fails_closed);
-            let failure = engine.judging.failure.get_or_insert_default();
-            failure.count += 1;
-            failure.outcome = outcome.to_owned();
-            failure.stops_messages = fails_closed && case.waits;
+            if let Some(judge) = judge {
+                failure::record(cx.tx, judge, outcome)?;
+            }
 
+            let fails_closed = judge.is_some_and(|judge| judge.fails_closed);
             let verdict =
                 if fails_closed { MailJudgeDecision::Hold } else { MailJudgeDecision::Pass };
             record_verdict(cx, &case, verdict, "the judge gave no verdict")

@@ -11,6 +11,7 @@ use messaging_ipc::shapes::DaemonHealth;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
+use crate::judging;
 use crate::membership::key_directory;
 use crate::membership::team_move;
 use crate::process::{lifecycle, snapshot as copies, status};
@@ -28,7 +29,9 @@ pub(super) fn status(
     let mut status = DaemonStatus::from(status::daemon_status(engine, cx.wall()));
     status.twin_since = engine.link.duplicate_since(cx.mono());
     status.key_revoked = engine.is_own_key_revoked().then_some(True);
-    status.judge_failure = engine.judging.failure.clone();
+    if let Some(judge) = &engine.config.judge {
+        status.judge_failure = judging::failure::current(cx.tx, judge).unwrap_or_default();
+    }
     let awaited = team_move::awaited_members(&engine.realm, cx).unwrap_or_default();
     status.awaited_devices =
         (!awaited.is_empty()).then(|| awaited.iter().map(|member| member.machine).collect());

@@ -56,6 +56,6 @@ impl VerdictCache {
     }
 }
 
-fn hash_of(question: &str) -> Option<Hash> {
+pub(super) fn hash_of(question: &str) -> Option<Hash> {
     Some(jcs::canonical(&serde_json::Value::from(question)).ok()?.hash())
 }

@@ -84,6 +84,8 @@ pub(crate) const RESTORED_AT: &str = "alarm.restored";
 pub(crate) const DIRECTORY_AT: &str = "alarm.directory";
 /// When a duplicate instance of this home was detected. Set only while it runs.
 pub(crate) const TWIN_AT: &str = "alarm.twin";
+/// The failure of the judge's command since its last verdict, as JSON.
+pub(crate) const JUDGE_FAILURE: &str = "judge.failure";
 
 /// The statements that turn a copy of the database into a snapshot. They delete the wake ticket
 /// and the allowed calls, unlink the devices, move the approvers and browsers to keys that authorize nobody, and set the mark. The copy

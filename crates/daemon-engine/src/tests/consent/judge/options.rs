@@ -118,3 +118,22 @@ fn follow_up_waits_behind_a_held_task_and_ends_with_it() {
         assert!(town.requests(ALICE).is_empty());
     }
 }
+
+#[test]
+fn a_failure_outlasts_a_restart_but_not_its_command() {
+    let mut town = ConsentFixture::judged(BOB, enforcing());
+    town.writes("hello");
+    town.decides(BOB, "hello", "broken");
+
+    for (settings, stops_messages) in [
+        (json!({"judge": enforcing()}), Some(false)),
+        (json!({"judge": {"argv": ["/judge"], "mode": "enforce", "fail": "closed"}}), Some(true)),
+        (json!({"judge": {"argv": ["/judge"], "fail": "closed"}}), Some(false)),
+        (json!({"judge": {"argv": ["/repaired"]}}), None),
+        (json!({}), None),
+    ] {
+        town.set_judge(BOB, settings);
+        let status = town.bench.call(BOB, CONN, "daemon.status", json!({})).unwrap();
+        assert_eq!(status["judgeFailure"]["stopsMessages"].as_bool(), stops_messages);
+    }
+}

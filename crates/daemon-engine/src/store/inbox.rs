@@ -286,8 +286,8 @@ pub(crate) fn any_waiting(view: &StoreReader<'_>) -> Result<bool, StoreError> {
     Ok(row.is_some())
 }
 
-/// Returns a page of a session's items, newest first. Items from the same millisecond are in
-/// reverse storage order.
+/// Returns a page of a session's items, the last stored first. Their times would give another
+/// order after the clock has stepped back.
 pub(crate) fn page(
     view: &StoreReader<'_>,
     session: SessionId,
@@ -299,18 +299,18 @@ pub(crate) fn page(
         Some((at, id)) => (at.as_i64(), Some(id.as_str())),
         None => (i64::MAX, None),
     };
-    // Unread items are few, so sorting them is faster than skipping the read ones.
-    let items = match unread_only {
-        true => "inbox_session WHERE stage IN ('delivered', 'handed_to_agent') AND",
-        false => "inbox_page WHERE",
-    };
+    // SQLite reads at most `limit` entries of the index for each listed stage.
+    let other_stages = if unread_only { "" } else { ", 'read', 'rejected'" };
 
     // A cursor whose item was deleted still works by its timestamp.
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM inbox INDEXED BY {items} session_id = ?1
-               AND arrived_at <= ?2 AND (arrived_at < ?2 OR seq < (SELECT seq FROM inbox WHERE id = ?3))
-             ORDER BY arrived_at DESC, seq DESC LIMIT ?4"
+            "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
+             WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent'{other_stages})
+               AND seq <= coalesce((SELECT seq - 1 FROM inbox WHERE id = ?3),
+                 (SELECT min(seq) - 1 FROM inbox INDEXED BY inbox_page WHERE session_id = ?1 AND arrived_at >= ?2),
+                 (SELECT max(seq) FROM inbox))
+             ORDER BY seq DESC LIMIT ?4"
         ),
         params![session.0, at, id, i64::try_from(limit).unwrap_or(i64::MAX)],
         read,

@@ -52,6 +52,36 @@ fn within_one_millisecond_the_last_stored_comes_first() {
 }
 
 #[test]
+fn the_order_of_arrival_holds_when_the_clock_steps_back() {
+    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let api = bench.session(0, "api", json!({}));
+    let start = bench.now.wall;
+    let sent = [60_000, 0, 90_000, 30_000].map(|offset| {
+        bench.now.wall = start.plus(offset);
+        bench.send(&api, "alice/api", &offset.to_string())
+    });
+
+    for unread_only in [true, false] {
+        let mut params = json!({"limit": 1, "unreadOnly": unread_only});
+        for id in sent.iter().rev() {
+            let page = bench.ask(&api, "inbox.list", params.clone()).unwrap();
+            assert_eq!(ids(&page), [id.as_str()]);
+            params["before"] = json!({"at": page["items"][0]["at"], "id": id});
+        }
+    }
+}
+
+#[test]
+fn a_cursor_whose_item_is_gone_works_by_its_time() {
+    let (mut bench, api, _, sent) = with_mail(&["one", "two", "three"]);
+    let page = bench.ask(&api, "inbox.list", json!({})).unwrap();
+    let before = json!({"at": page["items"][1]["at"], "id": "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D"});
+
+    let page = bench.ask(&api, "inbox.list", json!({"before": before})).unwrap();
+    assert_eq!(ids(&page), [&*sent[0]]);
+}
+
+#[test]
 fn inbox_item_has_sender_preview_and_time() {
     let (mut bench, api, _, sent) = with_mail(&["hello"]);
     let page = bench.ask(&api, "inbox.list", json!({})).unwrap();

@@ -24,6 +24,7 @@ use crate::error::CliError;
 use crate::home::{keyring_advice, server_problems};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::status_report::StatusCommandData;
+use crate::team::hosted_relay::probe;
 
 /// The outcome of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -220,6 +221,10 @@ async fn await_hosted_relay(context: &CliContext, link: &DaemonLink<'_>) -> Resu
         let settled_at = status.started_at.plus(5_000);
         if context.screen.now < settled_at {
             crate::team::relay::await_connection_after(link, Some(settled_at)).await;
+        }
+        if probe::may_be_connecting(messaging_runtime::clock::wall().distance(status.started_at)) {
+            // The route's own check reports a failure.
+            let _ = probe::await_rendezvous(context).await;
         }
     }
     Ok(())

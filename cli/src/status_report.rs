@@ -102,6 +102,8 @@ pub(crate) struct StatusCommandData {
     pub(crate) hosts_route: bool,
     /// Why the members cannot use that route.
     pub(crate) route_failure: Option<CliError>,
+    /// Whether the hosted relay has had too little time to reach its rendezvous server.
+    pub(crate) is_route_starting: bool,
     /// The devices that have yet to move to the team's new host.
     pub(crate) awaited_devices: Vec<String>,
     /// Why the disk, tau or SCP does not work, each with its row's label.
@@ -147,6 +149,9 @@ impl StatusCommandData {
             awaited_devices: awaited_members.iter().map(team::member_name).collect(),
             hosts_route: hosting_home.is_some(),
             route_failure: hosting_home.and_then(|home| probe::check_rendezvous(&home).err()),
+            is_route_starting: probe::may_be_connecting(
+                context.screen.now.distance(status.started_at),
+            ),
             turned_off: listed_notices
                 .filter(|notice| notice.kind == Some(NoticeKind::TurnedOff))
                 .cloned()

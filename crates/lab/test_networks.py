@@ -156,6 +156,14 @@ def test_members_return_after_the_relay_restarts(lab, how):
     exchange(ada, bob)
 
 
+def test_a_host_that_has_just_restarted_does_not_blame_its_server(lab):
+    ada, _ = team(lab)
+    for command in (["status"], ["daemon", "status"], ["doctor"]):
+        ada.cli("daemon", "restart", "--yes")
+        report = " ".join(ada.run(*command).stdout.split())
+        assert report and "nobody can reach" not in report
+
+
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP], ids=lambda how: how.name)
 def test_a_failed_child_is_replaced_and_none_outlives_its_daemon(lab, how):
     ada, bob = team(lab)

@@ -1,6 +1,7 @@
 //! The warnings with which every form of the status begins.
 
 use messaging_actions::wording::describe_judge_failure;
+use messaging_core::code::Code;
 
 use super::StatusCommandData;
 use crate::error::CliError;
@@ -17,8 +18,14 @@ impl StatusCommandData {
         if let Some(failure) = &self.status.judge_failure {
             facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
         }
-        if let Some(CliError { message, remedy, .. }) = &self.route_failure {
-            facts.add_styled("Route", format!("{message}; {remedy}"), TextStyle::Bad);
+        match &self.route_failure {
+            Some(failure) if self.is_route_starting && failure.code == Code::RelayUnavailable => {
+                facts.add_styled("Route", "connecting to the rendezvous server", TextStyle::Warn);
+            }
+            Some(CliError { message, remedy, .. }) => {
+                facts.add_styled("Route", format!("{message}; {remedy}"), TextStyle::Bad);
+            }
+            None => {}
         }
         if let Some(text) = self.describe_move() {
             facts.add_styled("Moving", text, TextStyle::Warn);

@@ -78,6 +78,11 @@ pub(crate) fn check_rendezvous(home: &Path) -> Result<(), CliError> {
     }
 }
 
+/// Whether a relay whose daemon has run for `uptime_ms` may still be making its first connection.
+pub(crate) fn may_be_connecting(uptime_ms: u64) -> bool {
+    Duration::from_millis(uptime_ms) < RENDEZVOUS_WAIT
+}
+
 /// Gives a relay that has just started the time to connect. Errors: as [`check_rendezvous`].
 pub(crate) async fn await_rendezvous(context: &CliContext) -> Result<(), CliError> {
     let home = context.home()?;

@@ -17,7 +17,7 @@ pub(crate) const fn for_code(code: Code) -> &'static str {
         Code::UnknownSession | Code::NoRecipients | Code::UnknownAddress => {
             "check `messaging contact list`."
         }
-        Code::AmbiguousAddress => "add @label to the address.",
+        Code::AmbiguousAddress => "add the device's label to the address, as in AGENT@LABEL.",
         Code::Refused => "contact the person another way.",
         Code::Declined => "do not resend; continue without it, or tell your person.",
         Code::RequestRequired => "run `messaging contact request <email>`.",

@@ -357,3 +357,15 @@ def test_a_share_answers_in_a_key_directory(lab, kind):
     share(dan, "ann@example.org", agent)
 
     assert answers(agent, start(ann, "ask", "dan@example.org/work-ask", "Which port?"))
+
+
+@pytest.mark.long
+def test_one_share_too_many_says_how_to_make_room(lab):
+    agent = open_shop(lab.bob, ClaudeCode)
+    for number in range(16):
+        share(lab.bob, "alice", agent, "--name", f"part{number}")
+    assert "messaging share remove" in share(lab.bob, "alice", agent, "--name", "extra", status=1)
+    assert '"extra"' in lab.bob.run("share", "remove", "extra", "--yes").stderr
+
+    lab.bob.cli("share", "remove", "part0", "--yes")
+    share(lab.bob, "alice", agent, "--name", "extra")

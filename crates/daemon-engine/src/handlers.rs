@@ -62,6 +62,7 @@ mod worker;
 pub(crate) use worker::follow_up::{answer_approver, continue_for_approver};
 
 use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
 use messaging_core::secrets::Found;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::request::Request;
@@ -121,6 +122,11 @@ fn invalid_field_error(field: &'static str, words: &'static str) -> CallError {
 /// Builds a `not_found` error.
 fn not_found(words: &'static str) -> CallError {
     CallError::refused(Code::NotFound, words)
+}
+
+/// Builds a `not_found` error that repeats the name of an agent, share or offer.
+fn unknown_name(kind: &str, name: &SessionName) -> CallError {
+    CallError::Refused(Refusal::new(Code::NotFound, format!("there is no {kind} \"{name}\"")))
 }
 
 /// Builds the error for a session key that this connection has not registered.

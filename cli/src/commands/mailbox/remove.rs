@@ -34,8 +34,11 @@ impl MailboxRemoveArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mailbox = CliMailbox::of(context, Some(&self.name))?;
         if !mailbox.exists() {
-            return Err(CliError::new(Code::NotFound, "there is no mailbox of that name")
-                .with_remedy("check `messaging mailbox list`."));
+            return Err(CliError::new(
+                Code::NotFound,
+                format!("there is no mailbox \"{}\"", self.name),
+            )
+            .with_remedy("check `messaging mailbox list`."));
         }
         let confirm_prompt =
             format!("Remove the mailbox {}; its messages can no longer be read.", self.name);

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::presence::{Activity, PresenceSession, Tier};
 use messaging_core::time::Ms;
-use messaging_ipc::error::Reason;
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::Expect;
 use messaging_store::{StoreError, StoreReader};
 
@@ -212,10 +212,14 @@ pub(crate) fn resolve<'e>(
     });
     if matches.len() > 1 {
         let error_message = match &address.label {
-            None => "the address matches agents on several devices; add @label",
-            Some(_) => ONE_LABEL,
+            None => {
+                let labels: Vec<_> =
+                    matches.iter().map(|known| known.device.label.as_str()).collect();
+                format!("the address matches agents on the devices {}", labels.join(", "))
+            }
+            Some(_) => ONE_LABEL.to_owned(),
         };
-        return Err(CallError::refused(Code::AmbiguousAddress, error_message));
+        return Err(CallError::Refused(Refusal::new(Code::AmbiguousAddress, error_message)));
     }
 
     if let Some(known) = matches.pop() {

@@ -12,7 +12,7 @@ use messaging_store::StoreError;
 
 use super::activity::find_agent_by_key;
 use super::worker::refuse_under_host;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_name};
 use crate::clients::collisions::{CollisionWarnings, MOST_TOLD};
 use crate::config::CollisionPolicy;
 use crate::engine::DaemonEngine;
@@ -119,7 +119,7 @@ pub(super) fn files(
 ) -> HandlerResult<Edits> {
     refuse_under_host(engine)?;
     if let Some(agent) = &params.agent {
-        sessions::by_name(cx.tx, agent)?.ok_or_else(|| not_found("no agent has that name"))?;
+        sessions::by_name(cx.tx, agent)?.ok_or_else(|| unknown_name("agent", agent))?;
     }
     let mut response = Edits::default();
     response.edits = edits::latest(cx.tx, params.agent.as_ref().map(SessionName::as_str))?;

@@ -10,7 +10,7 @@ use messaging_ipc::results::offer::{OfferSet, OfferTasks};
 use messaging_ipc::shapes::Approved;
 
 use super::worker::refuse_under_host;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found, unknown_name};
 use crate::access;
 use crate::access::offered::AllowedTask;
 use crate::agents::offers::{self, OfferAccessPolicy};
@@ -69,7 +69,7 @@ pub(super) fn remove(
 ) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
     let offer = rows::by_name(cx.tx, &name)?.filter(SessionRow::is_offer);
-    let offer = offer.ok_or_else(|| not_found("there is no offer with that name"))?;
+    let offer = offer.ok_or_else(|| unknown_name("offer", &name))?;
     offers::remove(engine, cx, &offer)?;
     cx.emit(DaemonEffect::Reload(SupervisedService::Offers));
     Ok(HandlerResponse::Now(Done::OK))

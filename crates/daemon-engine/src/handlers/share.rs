@@ -8,7 +8,7 @@ use messaging_ipc::results::Done;
 use messaging_ipc::share::{RemoveShare, SetShare, ShareView, Shares};
 
 use super::worker::refuse_under_host;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_name};
 use crate::access::share_list::{is_listed, last_departure, relation};
 use crate::clients;
 use crate::engine::DaemonEngine;
@@ -77,7 +77,7 @@ pub(super) fn remove(
     params: RemoveShare,
 ) -> HandlerResult<Done> {
     let share = sessions::by_name(cx.tx, &params.name)?.filter(SessionRow::is_share);
-    let share = share.ok_or_else(|| not_found("there is no share with that name"))?;
+    let share = share.ok_or_else(|| unknown_name("share", &params.name))?;
 
     clients::sessions::end(cx, &share)?;
     engine.shares.stop(cx, share.id);

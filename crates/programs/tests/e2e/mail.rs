@@ -92,6 +92,8 @@ fn two_devices_of_one_person_are_distinguished_by_label() {
     alice.knows("bob/only-here@phone");
 
     assert_eq!(alice.fails(&["send", "bob/api", "which?"]), failure(6, "ambiguous_address"));
+    let refusal = alice.run(&["send", "bob/api", "which?"]).stderr;
+    assert!(refusal.contains("desk") && refusal.contains("phone"), "{refusal}");
     assert_eq!(alice.json(&["send", "bob/api@desk", "desk"])["to"], "bob/api@desk");
     assert_eq!(alice.json(&["send", "bob/api@phone", "phone"])["to"], "bob/api@phone");
     assert_eq!(alice.json(&["send", "bob/only-here", "one"])["to"], "bob/only-here@phone");

@@ -128,15 +128,14 @@ pub(crate) fn suggest_asking_inviter(
         return fault;
     }
 
-    let remedy = match reach::private_address_warning(relay) {
-        Some(warning) if route.is_none() => format!(
-            "{ASK} {warning}. If you are elsewhere, its host can run {}, and invite you again.",
-            reach::ADD_ROUTE
-        ),
-        _ => ASK.to_owned(),
-    };
-    let mut fault = fault.with_remedy_for_code(Code::RelayUnavailable, remedy);
+    let mut fault = fault.with_remedy_for_code(Code::RelayUnavailable, ASK);
     fault.remedy += " You can try again with the same ticket.";
+    if let (Some(warning), None) = (reach::private_address_warning(relay), route) {
+        *fault.remedy.to_mut() += &format!(
+            " {warning}. If you are elsewhere, you need a new ticket, after its host has run {}.",
+            reach::ADD_ROUTE
+        );
+    }
     if route.is_some() { fault } else { fault.with_relay_address(relay) }
 }
 

@@ -87,7 +87,7 @@ impl DeviceAddArgs {
         let _ = context.print_event(&report.json, &report.text);
         context.print_note(report.note.as_deref().unwrap_or_default());
         if prompt::confirm(
-            "Optional: Wait here until it has joined, to link it or make it an admin without those commands.",
+            "Optional: Wait here until it has joined, and then choose whether to sync your chats with it and make it an admin.",
         )
         .await?
         {

@@ -117,17 +117,22 @@ impl InitHarnessPlan {
             facts.add("Harnesses", if is_skipped { "skipped (--no-setup)" } else { "none found" });
         }
         for (harness, state) in &self.0 {
+            let restart = match harness {
+                Harness::ClaudeCode => "restart it (`claude --continue` keeps your conversation)",
+                Harness::Codex => "restart it (`codex resume` keeps your conversation)",
+                _ => "restart it",
+            };
             let (text, style) = match state {
                 HarnessSetupStatus::Failed(why) => (format!("NOT set up: {why}"), TextStyle::Bad),
                 HarnessSetupStatus::Changed if harness.row().hooks.needs_trust => (
-                    "set up; restart it, and trust the hooks when it asks".to_owned(),
+                    format!("set up; {restart}, and trust the hooks when it asks"),
                     TextStyle::Good,
                 ),
                 HarnessSetupStatus::Changed => match harness.row().hooks.wake_step {
                     Some(step) => {
                         (format!("set up; to let messages wake it, {step}"), TextStyle::Good)
                     }
-                    None => ("set up; restart it if it is running".to_owned(), TextStyle::Good),
+                    None => (format!("set up; if it is running, {restart}"), TextStyle::Good),
                 },
                 _ => ("set up".to_owned(), TextStyle::Good),
             };

@@ -10,7 +10,6 @@ use messaging_core::{input, url};
 
 use crate::error::CliError;
 use crate::team::hosted_relay::interfaces::{self, InterfaceAddress, is_tailscale};
-use crate::team::reach;
 use crate::{prompt, render};
 
 const PORT: u16 = 8_443;
@@ -52,7 +51,9 @@ pub(super) async fn prompt_for_address() -> Result<RelayUrl, CliError> {
         let note = if is_tailscale(*ip) { "Tailscale" } else { "likely to change" };
         prompt::write(&format!("  {number}  {ip}  ({}, {note})\n", render::safe_line(name)));
     }
-    prompt::write(&format!("For people on other networks, use {}.\n", reach::ADD_ROUTE));
+    prompt::write(
+        "If the devices are on different networks, press Ctrl-C and add `--rendezvous n0` to the command.\n",
+    );
     let answer = prompt::ask(if local_addresses.is_empty() {
         "Address: "
     } else {

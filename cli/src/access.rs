@@ -258,8 +258,7 @@ pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), Cl
     match command_access(command) {
         Some(CommandAccess::Anyone) => Ok(()),
         Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::SomeAgent) => {
-            let cause =
-                "this shell belongs to an agent, but its session in this home cannot be found";
+            let cause = "this shell belongs to an agent, but its session cannot be found in messaging's folder";
             Err(CliError::new(Code::Forbidden, cause).with_remedy("use the agent's messaging tools; `messaging setup HARNESS --add --workers` adds those for workers."))
         }
         Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::Agent(record) if record.has_scp_rules) => {

@@ -215,12 +215,9 @@ impl From<ClientError> for CliError {
                 Self::new(code, "the daemon cannot be reached from this sandbox")
                     .with_remedy("use the agent's messaging tools.")
             }
-            _ if error == ClientError::NO_HOME => {
-                Self::new(code, "no daemon has run here: messaging's folder is missing")
-                    .with_remedy(
-                        "run `messaging init` to set up this device, or `messaging daemon start`.",
-                    )
-            }
+            _ if error == ClientError::NO_HOME => Self::new(code, message).with_remedy(
+                "run `messaging init` to set up this device, or `messaging daemon start`.",
+            ),
             // The daemon is hung or suspended, so starting one would not help.
             ClientError::Silent => Self::new(code, message)
                 .with_remedy("run `messaging daemon stop`, which explains what to check."),

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use messaging_client::{Client, ClientError, Socket, hello};
+use messaging_client::{Client, ClientError, Place, Socket, hello};
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
 use messaging_ipc::hello::{Hello, Mismatch};
@@ -52,7 +52,7 @@ pub(crate) async fn stop(context: &CliContext) -> Result<DaemonStopOutcome, CliE
     };
     let pid = daemon_hello.pid;
     if daemon_hello.clone().admit().is_ok() {
-        match request_shutdown(context, &daemon_hello).await {
+        match request_shutdown(&socket_location, &daemon_hello).await {
             Ok(()) => {}
             Err(error) => {
                 terminate_unanswered(socket_location.folder(), pid, initial_locked_pid, error)?
@@ -83,11 +83,8 @@ fn unresponsive_error(locked: Option<u32>) -> CliError {
     }
 }
 
-async fn request_shutdown(context: &CliContext, found: &Hello) -> Result<(), ClientError> {
-    let socket_location = context
-        .socket_location()
-        .map_err(|_| ClientError::Unavailable("messaging's folder no longer exists"))?;
-    let (client, _) = Client::connect(&socket_location, Socket::Admin).await?;
+async fn request_shutdown(socket_location: &Place, found: &Hello) -> Result<(), ClientError> {
+    let (client, _) = Client::connect(socket_location, Socket::Admin).await?;
     let client = client.with_timeout(ANSWER);
     if client.hello().pid != found.pid {
         // Another daemon replaced it between the two connections, and must not be stopped.

@@ -43,7 +43,8 @@ impl ClientError {
         "permission denied on the daemon's socket, by a sandbox or by the socket's mode",
     );
     /// The home does not exist.
-    pub const NO_HOME: Self = Self::Unavailable("no daemon has run here: the home is missing");
+    pub const NO_HOME: Self =
+        Self::Unavailable("no daemon has run here: messaging's folder is missing");
 
     /// Returns the reason of the daemon's refusal.
     #[must_use]

@@ -97,7 +97,7 @@ impl Place {
         if path.as_os_str().len() > local::PATH_BYTES {
             return Err(ClientError::Unfit {
                 code: Code::InvalidRequest,
-                message: "the home's path is too long for a socket; use a shorter one",
+                message: "the path of messaging's folder is too long for a socket; use a shorter one",
             });
         }
         if self.daemon_uid.is_some() && !access::HAS_MODES {
@@ -142,10 +142,12 @@ impl Place {
         let has_trusted_owner =
             self.trusts_uid(parent_status.uid) || (!self.is_home && parent_status.uid == 0);
         if !parent_status.is_directory() {
-            return Err(ClientError::Untrusted("the home is not a real directory"));
+            return Err(ClientError::Untrusted("messaging's folder is not a real directory"));
         }
         if !has_trusted_owner || parent_status.writable_by_others() {
-            return Err(ClientError::Untrusted("the home is owned or writable by another user"));
+            return Err(ClientError::Untrusted(
+                "messaging's folder is owned or writable by another user",
+            ));
         }
         Ok(())
     }

@@ -108,7 +108,7 @@ async fn serve(options: ScpServerOptions) -> Result<(), ScpStartError> {
         TryLockError::Error(why) => unusable_path_error(&folder)(why),
         TryLockError::WouldBlock => {
             let cause = format!(
-                "another SCP server holds {}, or this home's database",
+                "another SCP server holds {}, or the database in messaging's folder",
                 folder.join("broker.lock").display()
             );
             ScpStartError(Code::InvalidState, cause, "stop it, or see `messaging scp status`.")

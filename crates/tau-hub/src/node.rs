@@ -96,7 +96,7 @@ impl TauNode {
 
     /// Returns the error of a command that needs `init` first.
     pub fn not_set_up_error() -> TauHubError {
-        TauHubError::new(Code::NoIdentity, "this home has no tau address")
+        TauHubError::new(Code::NoIdentity, "this device has no tau address")
             .with_remedy("run `messaging tau init --name NAME --spine URL --token-file FILE`.")
     }
 
@@ -155,7 +155,7 @@ impl TauNode {
             return Ok(());
         }
         Err(TauHubError::new(Code::InvalidState, "the spine already publishes a card with other keys").with_remedy(
-            "in a home without tau keys, pass that tau's identity.json with --import. Or pass --replace, which loses its waiting mail and its contacts.",
+            "on a device without tau keys, pass that tau's identity.json with --import. Or pass --replace, which loses its waiting mail and its contacts.",
         ))
     }
 

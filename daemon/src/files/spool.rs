@@ -52,7 +52,7 @@ impl FileSpool {
             return Err(Error::new(
                 Code::TooLarge,
                 message,
-                "raise `files.localBytes`, or delete old files from files/ in the home.",
+                "raise `files.localBytes`, or delete old files from files/ in messaging's folder.",
             ));
         }
         if let Some(free) = files::free_bytes(&self.folder)
@@ -153,7 +153,7 @@ pub(super) fn read_segment(mut file: &File, layout: Layout, segment: u32) -> io:
 pub(super) fn unwritable_error(why: &io::Error) -> Error {
     Error::new(
         Code::Internal,
-        format!("the daemon cannot use files/ in its home: {}", why.kind()),
+        format!("the daemon cannot use files/ in messaging's folder: {}", why.kind()),
         "check the free disk space.",
     )
 }

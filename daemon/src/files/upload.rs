@@ -116,11 +116,10 @@ impl FileTransferState {
             let _turn = self.relay.uploads.acquire().await;
             let files = Arc::clone(self);
             let read = move || spool::read_segment(&files.spool.open(id)?, layout, segment).ok();
-            let bytes = tokio::task::spawn_blocking(read)
-                .await
-                .ok()
-                .flatten()
-                .ok_or(RelayFileError::Later("the file cannot be read from the home"))?;
+            let bytes =
+                tokio::task::spawn_blocking(read).await.ok().flatten().ok_or(
+                    RelayFileError::Later("the file cannot be read from messaging's folder"),
+                )?;
             self.relay.put_segment(id, segment, bytes).await.map(|()| segment)
         };
         let mut segment_uploads =

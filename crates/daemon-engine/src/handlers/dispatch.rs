@@ -236,11 +236,11 @@ fn prepare(
         RealmRule::Directory if !in_directory => {
             return Err(CallError::refused(
                 Code::InvalidState,
-                "this home is not in a key directory",
+                "this device is not in a key directory",
             ));
         }
         RealmRule::Roster if in_directory => {
-            let error_message = "this home is in a key directory, which has no team";
+            let error_message = "this device is in a key directory, which has no team";
             return Err(CallError::refused(Code::InvalidState, error_message));
         }
         _ => {}

@@ -469,7 +469,7 @@ fn duplicate_instance_stops_competing_for_the_connection_and_reports_it() {
     assert_eq!(bench.relay.heard_from(1, "hello"), dials, "for twenty minutes");
     let told = super::notices::notices(&mut bench, 1);
     assert_eq!(told.len(), 1);
-    assert!(told[0]["line"].as_str().unwrap().starts_with("Another copy of this home"));
+    assert!(told[0]["line"].as_str().unwrap().starts_with("Another copy of this device"));
 
     bench.advance(25 * 60_000);
     assert!(bench.engine(1).link.is_ready(), "then it looks again");
@@ -503,7 +503,7 @@ fn own_presence_never_sent_by_this_home_reveals_a_duplicate_instance() {
     assert_eq!(since, json!(bench.now.wall));
     bench.advance(61_000);
     let told = super::notices::notices(&mut bench, 1);
-    assert!(told[0]["line"].as_str().unwrap().starts_with("Another copy of this home"));
+    assert!(told[0]["line"].as_str().unwrap().starts_with("Another copy of this device"));
 
     bench.close(1, Some(4004));
     bench.advance(15 * 60_000);

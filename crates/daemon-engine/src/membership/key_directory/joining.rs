@@ -80,7 +80,7 @@ fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     if has_realm || engine.key_directory.joining.saving.is_some() {
         return Err(CallError::refused(
             Code::InvalidState,
-            "this home is already in a team or a key directory",
+            "this device is already in a team or a key directory",
         ));
     }
     flows::check_free(engine)

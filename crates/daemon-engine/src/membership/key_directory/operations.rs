@@ -124,7 +124,7 @@ pub(crate) fn begin(
             Ok(())
         }
         Some(Err(refused)) => Err(to_refusal(refused)),
-        None => Err(Refusal::new(Code::InvalidState, "this home is not in a key directory")),
+        None => Err(Refusal::new(Code::InvalidState, "this device is not in a key directory")),
     };
     apply_effects(engine, cx, effects)?;
     Ok(begun)

@@ -51,4 +51,4 @@ pub(crate) fn sync_alarm_notices(
 
 const KEYS_MISSING: &str =
     "This device's keys are missing. Restore identity.json or replace this device.";
-const TWIN: &str = "Another copy of this home is running with the same keys. Stop one of them: mail reaches only one.";
+const TWIN: &str = "Another copy of this device is running with the same keys. Stop one of them: mail reaches only one.";

@@ -42,7 +42,7 @@ impl RelayFailure {
             }
             Self::Full => "the relay is full",
             Self::OtherDirectory => {
-                "a new key directory has replaced the one that this home joined"
+                "a new key directory has replaced the one that this device joined"
             }
             Self::Suspended => "the directory's operator has suspended your account or this device",
             Self::SignInLapsed => "this device's sign-in has lapsed, so its mail waits",

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::cases::{Case, Place};
 use super::markers;
 use super::oracle::{AccessRule, Limit, Moment, Oracle};
-use super::party::{DESK, MessageKind, Party};
+use super::party::{ALICE, DESK, MessageKind, Party};
 
 /// Whether a message came to the device that has the rules, or was written on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,6 +121,13 @@ impl Ledger {
 
         if !(progress.may_be_held || progress.is_held_by_judge || progress.may_be_dropped) {
             self.message_violation("needless-hold", message);
+        }
+
+        // A blocked sender's held mail is denied whatever Bob answers, even if it is an awaited reply.
+        let (case, progress) = &mut self.messages[message];
+        if self.oracle.has(Limit::Blocked) && case.flow.from.device() == ALICE {
+            progress.refused_by.push(AccessRule::Block);
+            progress.may_be_dropped = true;
         }
     }
 

@@ -239,7 +239,7 @@ pub const fn presence_label(entry: &DirectoryEntry) -> &'static str {
 pub fn describe_judge_failure(failure: &JudgeFailure) -> String {
     let effect = if failure.stops_messages { "are held or refused" } else { "pass unjudged" };
     format!(
-        "failing: no verdict on {} ({}), so messages {effect} (`messaging config get judge`)",
+        "gave no verdict on {} ({}); until it gives one, messages {effect} (`messaging config get judge`)",
         count_with_noun(failure.count, "message"),
         failure.outcome
     )

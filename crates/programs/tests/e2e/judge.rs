@@ -55,7 +55,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
     }
     assert_eq!(web.texts(), ["fine"]);
 
-    assert!(bob.ok(&["status"]).contains("failing: no verdict on 2 messages"));
+    assert!(bob.ok(&["status"]).contains("gave no verdict on 2 messages"));
     assert!(bob.run(&["doctor"]).stdout.contains("fail  judge: failing"));
 
     let pid = hanging(house.path());

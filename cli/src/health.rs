@@ -15,7 +15,6 @@ use messaging_client::{ClientError, Socket, hello};
 use messaging_harness::table::Harness;
 use messaging_ipc::hello::{Mismatch, release};
 use messaging_ipc::shapes::RealmKind;
-use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_runtime::process::is_replaced;
 use serde_json::{Value, json};
 
@@ -151,7 +150,7 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     let link = if is_compatible_daemon { Some(context.connect().await?) } else { None };
     let mut status = None;
     if let Some(link) = &link {
-        await_hosted_relay(context, link).await?;
+        await_startup(context, link).await?;
         // Only the person may list the alerts.
         let overview = match StatusCommandData::fetch(context, link, true).await {
             Ok(overview) => overview,
@@ -214,18 +213,14 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     Ok(checks)
 }
 
-/// Gives a host that has just started a moment to connect. Its first attempt comes before its own relay listens.
-async fn await_hosted_relay(context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliError> {
-    if HostedRelayConfig::read(&context.home()?).is_some() {
-        let status = crate::team::membership::fetch_daemon_status(link).await?;
-        let settled_at = status.started_at.plus(5_000);
-        if context.screen.now < settled_at {
-            crate::team::relay::await_connection_after(link, Some(settled_at)).await;
-        }
-        if probe::may_be_connecting(messaging_runtime::clock::wall().distance(status.started_at)) {
-            // The route's own check reports a failure.
-            let _ = probe::await_rendezvous(context).await;
-        }
+/// Gives a daemon that has just started, and the relay that it hosts, a moment to connect.
+async fn await_startup(context: &CliContext, link: &DaemonLink<'_>) -> Result<(), CliError> {
+    let status = crate::team::membership::fetch_daemon_status(link).await?;
+    crate::team::relay::await_first_connection(context, link, &status).await;
+
+    if probe::may_be_connecting(messaging_runtime::clock::wall().distance(status.started_at)) {
+        // The route's own check reports a failure.
+        let _ = probe::await_rendezvous(context).await;
     }
     Ok(())
 }

@@ -178,12 +178,16 @@ impl StatusCommandData {
         })
     }
 
-    /// Fetches the needs once agents have had time to repeat their requests to a new daemon.
+    /// Fetches the needs once a new daemon has had time to connect, and agents to repeat their requests.
     pub(crate) async fn fetch_when_settled(
         context: &CliContext,
         link: &DaemonLink<'_>,
     ) -> Result<Self, CliError> {
-        let initial_status = Self::with_needs(context, link).await?;
+        let mut initial_status = Self::with_needs(context, link).await?;
+        if team::relay::await_first_connection(context, link, &initial_status.status).await {
+            initial_status = Self::with_needs(context, link).await?;
+        }
+
         let daemon_uptime = context.screen.now.distance(initial_status.status.started_at);
         if initial_status.states.is_empty() || daemon_uptime >= RECONNECT_MS {
             return Ok(initial_status);
@@ -473,7 +477,7 @@ impl StatusCommandData {
             ),
             _ if self.lacks_database() => (RECOVERING, TextStyle::Warn),
             (false, _) => (
-                "not set up; run `messaging init`, or `messaging login <directory>`",
+                "not set up; run `messaging init`, `messaging join -` with an invitation, or `messaging login <directory>`",
                 TextStyle::Warn,
             ),
         })

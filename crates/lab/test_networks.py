@@ -164,6 +164,12 @@ def test_a_host_that_has_just_restarted_does_not_blame_its_server(lab):
         assert report and "nobody can reach" not in report
 
 
+def test_a_device_that_has_just_restarted_is_not_called_offline(lab):
+    for laptop in reversed(team(lab)):
+        laptop.cli("daemon", "restart", "--yes")
+        assert laptop.is_connected()
+
+
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP], ids=lambda how: how.name)
 def test_a_failed_child_is_replaced_and_none_outlives_its_daemon(lab, how):
     ada, bob = team(lab)

@@ -128,7 +128,7 @@ fn check_identity(overview: &StatusCommandData, binding: Binding) -> DoctorCheck
         (None, _) => DoctorCheck::warn(
             "identity",
             "this device has not joined a team or a key directory",
-            "run `messaging init`, or `messaging login <directory>`.",
+            "run `messaging init`, `messaging join -` with an invitation, or `messaging login <directory>`.",
         ),
     }
 }

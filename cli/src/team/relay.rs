@@ -10,9 +10,10 @@ use messaging_ipc::latest::WithKey;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::SetRelay;
 use messaging_ipc::results::team::RelaySet;
-use messaging_ipc::shapes::{Member, RelayState};
+use messaging_ipc::shapes::{DaemonStatus, Member, RelayState};
+use messaging_runtime::hosting::HostedRelayConfig;
 
-use crate::context::DaemonLink;
+use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 
 const CONNECTING: &str = "connecting to the relay";
@@ -76,6 +77,26 @@ pub(crate) async fn await_connection_after(link: &DaemonLink<'_>, old_error_at: 
         }
         tokio::time::sleep(std::time::Duration::from_millis(25)).await;
     }
+}
+
+/// Gives a daemon that has just started a moment to connect. Returns whether it waited.
+pub(crate) async fn await_first_connection(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    status: &DaemonStatus,
+) -> bool {
+    let settled_at = status.started_at.plus(5_000);
+    if context.screen.now >= settled_at || status.relay.state == RelayState::Connected {
+        return false;
+    }
+
+    // A host's first attempt fails, because its own relay does not listen yet.
+    let is_host = context.home().is_ok_and(|home| HostedRelayConfig::read(&home).is_some());
+    let is_connecting = is_host || status.relay.state == RelayState::Connecting;
+    if is_connecting {
+        await_connection_after(link, is_host.then_some(settled_at)).await;
+    }
+    is_connecting
 }
 
 /// Returns the members that must move to the new relay before this device may change the roster.

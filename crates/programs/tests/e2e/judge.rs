@@ -56,7 +56,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
     assert_eq!(web.texts(), ["fine"]);
 
     assert!(bob.ok(&["status"]).contains("gave no verdict on 2 messages"));
-    assert!(bob.run(&["doctor"]).stdout.contains("fail  judge: failing"));
+    assert!(bob.run(&["doctor"]).stdout.contains("fail  judge: gave no verdict"));
 
     let pid = hanging(house.path());
     wait("the end of the judge's child", || {

@@ -144,7 +144,10 @@ impl<'a> ConfigReader<'a> {
                 has_realm && (has_setting(key::RELAY) || has_setting(key::PERSON)),
                 "realm cannot be combined with relay or person",
             ),
-            (is_hosted && !has_realm, "deployment: a host can run only a home in a key directory"),
+            (
+                is_hosted && !has_realm,
+                "deployment: a host can run only a device that belongs to a key directory",
+            ),
             (
                 is_hosted && has_setting(key::AGENT_GROUP),
                 "ipc.agentGroup: the host sets the sockets' group",

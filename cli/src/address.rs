@@ -6,6 +6,7 @@
 //! full email address or id.
 
 pub(crate) mod own;
+pub(crate) mod starting;
 pub(crate) mod suggest;
 
 use messaging_core::code::Code;

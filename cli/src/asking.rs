@@ -44,9 +44,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long to wait for the daemon to restart.
 const RESTART: Duration = Duration::from_secs(5);
 
-/// How long an obstacle must last before it counts, because a device may just be reconnecting or an agent waking.
-const STALL_GRACE: Duration = Duration::from_secs(4);
-
 /// How long a wait lasts. A script's wait has only the deadline.
 #[derive(Clone, Copy)]
 pub(crate) struct AskWaitRules {
@@ -150,9 +147,10 @@ async fn await_answer<'a>(
     let mut has_named_share = false;
     let mut shown_notice = None;
     let mut latest = QuestionProgress::default();
-    let mut latest_since = Instant::now();
+    let started = Instant::now();
+    let mut latest_since = started;
     loop {
-        let mut status = match poll_status(posted, rules).await {
+        let mut status = match poll_status(posted, rules, started).await {
             // Only one reconnect follows a failed poll, so that a daemon that keeps failing ends the wait.
             Err(fault) if fault.is_daemon_unavailable() => {
                 posted.link = timeout_at(Instant::now() + RESTART, context.connect_again())
@@ -160,7 +158,7 @@ async fn await_answer<'a>(
                     .map_err(|_| fault)??;
                 let mailbox_key = mailbox.open(&posted.link).await?;
                 posted.link.call::<call::EventsSubscribe>(&KeyOnly { key: mailbox_key }).await?;
-                poll_status(posted, rules).await?
+                poll_status(posted, rules, started).await?
             }
             status => status?,
         };
@@ -171,7 +169,7 @@ async fn await_answer<'a>(
             latest = status.progress;
             latest_since = Instant::now();
         }
-        let has_lasted = latest_since.elapsed() >= STALL_GRACE;
+        let has_lasted = latest_since.elapsed() >= latest.grace();
         let is_stalled = rules.ends_when_stalled && latest.is_stalled();
         if !matches!(status.outcome, Outcome::Pending | Outcome::Held)
             || status.crossing_question.is_some()
@@ -235,6 +233,7 @@ struct AskPollStatus {
 async fn poll_status(
     posted: &SubmittedMessage<'_>,
     rules: AskWaitRules,
+    started: Instant,
 ) -> Result<AskPollStatus, CliError> {
     let SubmittedMessage { link, key, result } = posted;
     let read_params = ReadItem { key: key.clone(), id: result.envelope_id };
@@ -293,7 +292,9 @@ async fn poll_status(
     let expect = recipient.and_then(|entry| entry.expect);
     let may_be_offline = expect == Some(Expect::Offline) || stage == Stage::Accepted;
     let is_offline = may_be_offline && link.is_offline().await;
-    status.outcome = Outcome::of(Seen { present: recipient.is_some(), ..seen });
+    let waited_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
+    let present = recipient.is_some() || result.recipient_may_be_new(stage, waited_ms);
+    status.outcome = Outcome::of(Seen { present, ..seen });
     status.progress.obstacle = AnswerObstacle::of(seen.stage, expect, is_offline)
         .filter(|obstacle| !(is_late && *obstacle == AnswerObstacle::Stopped));
     if stage == Stage::Accepted && crate::waiting::is_held_here(link, result.envelope_id).await {

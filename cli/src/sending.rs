@@ -29,6 +29,7 @@ use messaging_ipc::shapes::{InboxItem, Part, SendResult, TaskOrMessage};
 use messaging_worker::WorkerRunRecord;
 use tokio::time::Instant;
 
+use crate::address::starting::{parse_starting_agent, wait_for_recipient};
 use crate::address::suggest::agent_required_error;
 use crate::address::{CliRecipient, reported_name};
 use crate::body::{self, TextPurpose};
@@ -181,7 +182,7 @@ impl MessageArgs {
         }
         let recipient = match purpose {
             MailOrTask::Mail => CliRecipient::parse_any(context, &self.to).await?,
-            MailOrTask::Task { .. } => CliRecipient::parse_agent(context, &self.to).await?,
+            MailOrTask::Task { .. } => parse_starting_agent(context, &self.to).await?,
         };
         match purpose {
             _ if recipient.is_agent() => self.send_and_report(context, recipient, purpose).await,
@@ -355,6 +356,8 @@ impl MessageArgs {
             reply_to,
             task_id: None,
         };
+        wait_for_recipient(context, &link, &route).await;
+
         let send_result = async {
             let (parts, stored) = body.store_attachments(context, &link, &route).await?;
             let send_params = msg::Send {

@@ -1,8 +1,15 @@
 //! Says what an unanswered question is waiting for.
 //! Spec: §8.4, §8.2 "expect"
 
+use std::time::Duration;
+
 use messaging_core::stage::Stage;
 use messaging_ipc::shapes::Expect;
+
+use crate::address::starting::AGENT_START;
+
+/// How long a device may take to reconnect, or an agent to wake.
+const STALL_GRACE: Duration = Duration::from_secs(4);
 
 /// What keeps the recipient from answering.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +54,8 @@ impl AnswerObstacle {
 
     /// Whether a question that is answered promptly may pass through it.
     pub(super) const fn may_be_brief(self) -> bool {
-        matches!(self, Self::NotWoken | Self::Unconfirmed) || !self.keeps_question_unread()
+        matches!(self, Self::NotRunning | Self::NotWoken | Self::Unconfirmed)
+            || !self.keeps_question_unread()
     }
 
     pub(super) const fn keeps_question_unread(self) -> bool {
@@ -119,6 +127,14 @@ impl QuestionProgress {
         }
     }
 
+    /// Returns how long the obstacle must last before it counts.
+    pub(super) const fn grace(self) -> Duration {
+        match self.obstacle {
+            Some(AnswerObstacle::NotRunning) => AGENT_START,
+            _ => STALL_GRACE,
+        }
+    }
+
     /// Whether a short wait is pointless. The owner of a closed window can still approve a fresh answer.
     pub(super) const fn is_stalled(self) -> bool {
         match self.obstacle {
@@ -163,6 +179,17 @@ mod tests {
 
         assert!(closed.following(closed.following(at(AnswerObstacle::Working))).is_stalled());
         assert!(!closed.following(at(AnswerObstacle::NotRunning)).is_stalled());
+    }
+
+    #[test]
+    fn a_closed_window_gets_the_time_to_restart_before_it_is_reported() {
+        for stage in [Stage::Delivered, Stage::Held] {
+            let obstacle = AnswerObstacle::of(stage, Some(Expect::Kept), false);
+            let progress = QuestionProgress { obstacle, ..QuestionProgress::default() };
+
+            assert!(obstacle.is_some_and(AnswerObstacle::may_be_brief), "{stage:?}");
+            assert_eq!(progress.grace(), AGENT_START, "{stage:?}");
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use messaging_core::input::{self, DurationError};
 use messaging_core::{b64, random};
 use messaging_runtime::entropy::SystemRandom;
 
-use crate::address::CliRecipient;
+use crate::address::starting::parse_starting_agent;
 use crate::address::suggest::agent_required_error;
 use crate::asking::{self, AskWaitRules};
 use crate::body::{self, TextPurpose};
@@ -82,7 +82,7 @@ impl AskArgs {
         }
         let rules = AskWaitRules::of(context, self.wait);
         rules.refuse_blank(self.text.as_deref(), &self.file)?;
-        let recipient = CliRecipient::parse_agent(context, &self.to).await?;
+        let recipient = parse_starting_agent(context, &self.to).await?;
         if !recipient.is_agent() {
             return Err(agent_required_error(context, "a question", &self.to).await);
         }

@@ -11,6 +11,7 @@ use crate::address::suggest::{suggest_agent, suggest_teammate};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::sending::missing_grant;
+use crate::typo::closest_match;
 
 /// The maximum number of running agents listed in an unknown-agent error.
 const MAX_LISTED_AGENTS: usize = 5;
@@ -43,25 +44,28 @@ pub(super) async fn suggest_agents(
     }
     let known = link.call::<call::ContactsList>(&Nothing {}).await;
     let entries = known.map(|known| known.entries).unwrap_or_default();
-    let recipient_agents =
-        entries.iter().filter(|entry| entry.person == to.person && entry.kept.is_none());
+    let their_agents = || entries.iter().filter(|entry| entry.person == to.person);
     let display_names = link.fetch_display_names(&to.person).await;
-    let names: Vec<String> = recipient_agents
+    let names: Vec<String> = their_agents()
+        .filter(|entry| entry.kept.is_none())
         .map(|entry| display_names.format_address(&entry.address))
         .take(MAX_LISTED_AGENTS)
         .collect();
+
     let person = display_names.typeable_name(&to.person);
-    let running_agents_note = if names.is_empty() {
-        format!("{person} has no running agents")
-    } else {
-        format!("running: {}", names.join(", "))
-    };
     let label = to.label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
-    let message =
-        format!("agent \"{person}/{}{label}\" is not running; {running_agents_note}", to.session);
-    CliError { message: message.into(), ..fault }.with_remedy(
-        "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
-    )
+    let mut message = format!("cannot find the agent \"{person}/{}{label}\"", to.session);
+    if !names.is_empty() {
+        message += &format!("; known agents: {}", names.join(", "));
+    }
+
+    let meant =
+        closest_match(to.session.as_str(), their_agents().map(|entry| entry.agent.as_str()));
+    CliError { message: message.into(), ..fault }
+        .with_remedy(
+            "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
+        )
+        .with_suggestions(meant.map(|name| format!("{person}/{name}")))
 }
 
 /// Adds the unknown person's name to the error for a chat message. Suggests a channel with that

@@ -57,8 +57,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         wakes_on_reply: bool,
         output: &mut SentMessage,
     ) -> Result<(), ToolError> {
+        let started = self.link().now();
         let status = loop {
-            let polled_status = self.poll_status(session, sent).await?;
+            let polled_status = self.poll_status(session, sent, started).await?;
             let now = self.link().now();
             if polled_status.outcome != Outcome::Pending
                 || now >= until
@@ -127,6 +128,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         &self,
         session: &ToolSession,
         sent: &SendResult,
+        started: u64,
     ) -> Result<AwaitedAnswerStatus, ToolError> {
         let params = ReadItem { key: session.key.clone(), id: sent.envelope_id };
         let (stage, code, sent_at) = match self.call_daemon::<ItemRead>(&params).await? {
@@ -170,7 +172,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
         let contacts = self.call_daemon::<ContactsList>(&Nothing {}).await?;
         let entry = contacts.entry(&sent.to);
-        status.outcome = Outcome::of(Seen { present: entry.is_some(), ..seen });
+        let waited_ms = self.link().now().saturating_sub(started);
+        let present = entry.is_some() || sent.recipient_may_be_new(stage, waited_ms);
+        status.outcome = Outcome::of(Seen { present, ..seen });
 
         // Prefer the contact list's current estimate of when the recipient will see the
         // message, because a repeated send returns the estimate from the first send.

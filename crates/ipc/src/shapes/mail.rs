@@ -40,6 +40,20 @@ pub struct SendResult {
     pub expect: Option<Expect>,
 }
 
+impl SendResult {
+    /// How long a harness may take to start, and its device to announce the new agent, in ms.
+    pub const AGENT_START_MS: u64 = 10_000;
+
+    /// Whether an unlisted recipient may have just started, rather than ended. The message is at
+    /// `stage`, and the caller has waited for `waited_ms`.
+    #[must_use]
+    pub const fn recipient_may_be_new(&self, stage: Stage, waited_ms: u64) -> bool {
+        // A device that has no such agent rejects the message when it arrives.
+        let is_on_its_way = matches!(stage, Stage::Accepted | Stage::Relayed);
+        self.expect.is_none() && (is_on_its_way || waited_ms < Self::AGENT_START_MS)
+    }
+}
+
 /// Why a message is still on this device: the relay temporarily refused either this message or an
 /// earlier one to the same device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

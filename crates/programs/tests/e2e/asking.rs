@@ -131,3 +131,51 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
     assert_eq!(status.matches("And in tests?").count(), 1, "{status}");
     allow("delivered", &[]);
 }
+
+#[test]
+fn a_command_in_a_terminal_waits_for_an_agent_that_is_starting() {
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    for (words, device, name) in [
+        (&["ask", "bob/shop"][..], &bob, "shop"),
+        (&["send", "bob/billing"], &bob, "billing"),
+        (&["ask", "web"], &alice, "web"),
+        (&["ask", "me/docs"], &alice, "docs"),
+        (&["task", "send", "search"], &alice, "search"),
+    ] {
+        let typed = command(alice.home(), &[words, &["Why?"]].concat());
+        let mut terminal = PtyProcess::start(typed, 200, 24).unwrap();
+        terminal.wait_for_text("in case it is just starting").unwrap();
+
+        assert_eq!(device.agent(name).holds(1), ["Why?"], "{words:?}");
+    }
+}
+
+#[test]
+fn a_missing_agent_ends_with_a_suggestion_or_with_the_known_agents() {
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let _shop = bob.agent_known_to(&alice, "bob/shop@desk");
+    for (to, advice) in
+        [("bob/shp", "id you mean \"bob/shop\"?"), ("bob/billing", "known agents: bob/shop")]
+    {
+        let typed = command(alice.home(), &["ask", to, "Why?", "--timeout", "3"]);
+        let mut terminal = PtyProcess::start(typed, 200, 24).unwrap();
+
+        terminal.wait_for_text(advice).unwrap();
+        assert_eq!(terminal.ended().unwrap().code(), Some(6), "{to}");
+    }
+}
+
+#[test]
+fn an_agent_that_was_never_listed_is_not_reported_as_gone() {
+    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
+    bob.stop();
+    let ask = |wait| {
+        let words = ["ask", "bob/shop@desk", "Why?", "--key", "why", "--json", "--wait", wait];
+        document(&alice.run(&words))
+    };
+
+    assert_eq!(ask("0s")["outcome"], "pending");
+
+    bob.start_connected();
+    assert_eq!(ask("50s")["code"], "unknown_session");
+}

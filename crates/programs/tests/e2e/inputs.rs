@@ -88,7 +88,7 @@ fn a_mistyped_name_is_shown_with_a_suggestion() {
     assert!(ran.stderr.contains("\"carl\"\nNext: check the name with `messaging team list`"));
     assert!(ran.stderr.ends_with("an agent's with `messaging agents`.\n"));
     let ran = alice.run(&["send", "me/api", "hi"]);
-    assert!(ran.stderr.contains("agent \"alice/api\" is not running; "), "{}", ran.stderr);
+    assert!(ran.stderr.contains("cannot find the agent \"alice/api\""), "{}", ran.stderr);
     let ran = alice.run(&["config", "get", "log.levle"]);
     assert!(ran.stderr.ends_with("Next: did you mean log.level?\n"), "{}", ran.stderr);
 }

@@ -309,3 +309,19 @@ fn wait_ends_only_for_a_new_question_from_the_awaited_agent() {
         assert!(tools.calls("item.read").iter().all(|params| params["id"] == SENT));
     }
 }
+
+#[test]
+fn an_agent_that_was_never_listed_is_gone_only_after_it_had_time_to_appear() {
+    for (stage, outcome, waited_ms) in [
+        ("accepted", "pending", 50_000),
+        ("relayed", "pending", 50_000),
+        ("delivered", "ended", 10_000),
+        ("read", "ended", 10_000),
+    ] {
+        let tools = unanswered(stage, "wake", vec![]);
+        let answer = tools.ok("send", json!({"to": "bob/new", "text": "Why?", "wait": 50}));
+
+        assert_eq!(answer["outcome"], outcome, "{stage}");
+        assert_eq!(tools.link().now(), 7 + waited_ms, "{stage}");
+    }
+}

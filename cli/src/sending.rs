@@ -92,8 +92,7 @@ const WAIT: Duration = Duration::from_secs(60);
 /// The longest that a healthy daemon takes to answer a send: a lookup, a presence and a verdict. A shorter timeout would report it as missing.
 const DAEMON_SEND_TIME: Duration = Duration::from_secs(21);
 /// The next step after this device's judge, an optional message check, has refused a message.
-pub(crate) const JUDGE_REFUSAL_REMEDY: &str =
-    "Next: change the message, or see `messaging config get judge`.";
+pub(crate) const JUDGE_REFUSAL_REMEDY: &str = "Next: if `messaging status` says that the judge gave no verdict, repair it. Otherwise, change the message.";
 
 /// The kind of item sent to an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -57,7 +57,11 @@ pub(crate) fn render_answer(
     item: &InboxItem,
     message: &A2aObject,
 ) -> String {
-    let verb = if item.require_reply.is_some() { "asks you" } else { "answers" };
+    let verb = match item.require_reply {
+        Some(_) => "asks you",
+        None if message.is_automatic() && message.parts().count() == 1 => "has not answered",
+        None => "answers",
+    };
     format!("{} {verb}:{}", safe_line(&names.format_peer(&item.from)), render_body(screen, message))
 }
 

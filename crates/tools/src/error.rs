@@ -88,7 +88,9 @@ pub const fn remedy(code: Code) -> &'static str {
         Code::InvalidRequest => "fix the named field and call again.",
         Code::NotMember => "ask your person whether the other side is still on the team.",
         Code::BadSignature => "do not use it; tell your person.",
-        Code::UnknownSession => "call messaging_contacts and pick an agent it lists.",
+        Code::UnknownSession => {
+            "call messaging_contacts to check the name; do not guess another agent."
+        }
         Code::AmbiguousAddress => "add @label, with a label from messaging_contacts.",
         Code::NoRecipients | Code::UnknownAddress => {
             "call messaging_contacts and use an address it lists."

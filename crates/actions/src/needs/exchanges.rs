@@ -266,7 +266,8 @@ fn describe_move(state: ExchangeState, person: &str) -> Option<String> {
         ExchangeState::Unsent => "your device is sending it".to_owned(),
         ExchangeState::InTransit => format!("{person}'s device has yet to get it"),
         ExchangeState::NeedsApproval => format!("{person} has to allow it"),
-        ExchangeState::NotWoken | ExchangeState::AgentStopped | ExchangeState::AskerStopped => {
+        ExchangeState::NotWoken => format!("{person} has to wake the agent"),
+        ExchangeState::AgentStopped | ExchangeState::AskerStopped => {
             format!("{person} has to prompt the agent")
         }
         ExchangeState::AgentClosed => format!("{person} has to start the agent"),

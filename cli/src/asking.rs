@@ -21,7 +21,7 @@ use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::{Expect, InboxItem, TaskRole};
+use messaging_ipc::shapes::{Expect, InboxItem, SendResult, TaskRole};
 use tokio::time::{Instant, timeout_at};
 
 use crate::context::CliContext;
@@ -109,9 +109,6 @@ pub(crate) async fn wait_and_report<'a>(
     key: Option<&str>,
     rules: AskWaitRules,
 ) -> Result<CliOutput, CliError> {
-    if let Some(advice) = recipient_advice(&posted.link, &posted.result).await {
-        context.print_note(&advice);
-    }
     if let Some((waits, delay)) =
         crate::waiting::deferral_after_send(&posted.link, posted.result.envelope_id).await
     {
@@ -144,6 +141,7 @@ async fn await_answer<'a>(
     mut rules: AskWaitRules,
     shown: &Cell<QuestionProgress>,
 ) -> Result<AskPollStatus, CliError> {
+    let mut has_advised = false;
     let mut has_named_share = false;
     let mut shown_notice = None;
     let mut latest = QuestionProgress::default();
@@ -171,10 +169,23 @@ async fn await_answer<'a>(
         }
         let has_lasted = latest_since.elapsed() >= latest.grace();
         let is_stalled = rules.ends_when_stalled && latest.is_stalled();
-        if !matches!(status.outcome, Outcome::Pending | Outcome::Held)
+        let is_open = matches!(status.outcome, Outcome::Pending | Outcome::Held);
+        let is_time_up = rules.until.is_some_and(|until| Instant::now() >= until);
+
+        // The advice waits, because a starting agent briefly looks closed or impossible to wake.
+        if is_open && !has_advised && (has_lasted || is_time_up) {
+            has_advised = true;
+            let current =
+                SendResult { stage: status.stage, expect: status.expect, ..posted.result.clone() };
+            if let Some(advice) = recipient_advice(&posted.link, &current).await {
+                context.print_note_over_progress(&advice);
+            }
+        }
+
+        if !is_open
             || status.crossing_question.is_some()
             || (is_stalled && has_lasted)
-            || rules.until.is_some_and(|until| Instant::now() >= until)
+            || is_time_up
         {
             return Ok(status);
         }
@@ -221,6 +232,7 @@ struct AskPollStatus {
     outcome: Outcome,
     stage: Stage,
     code: Option<Code>,
+    expect: Option<Expect>,
     is_withdrawn: bool,
     task: Option<OneTask>,
     progress: QuestionProgress,
@@ -276,6 +288,7 @@ async fn poll_status(
         outcome,
         stage,
         code,
+        expect: None,
         // A withdrawal erases the text, which a refusal leaves.
         is_withdrawn: code == Some(Code::Forbidden) && !has_text && may_be_withdrawn(posted).await,
         task,
@@ -295,6 +308,8 @@ async fn poll_status(
     let waited_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
     let present = recipient.is_some() || result.recipient_may_be_new(stage, waited_ms);
     status.outcome = Outcome::of(Seen { present, ..seen });
+    // The daemon makes no prediction for a reply that may wake its agent.
+    status.expect = result.expect.and(expect);
     status.progress.obstacle = AnswerObstacle::of(seen.stage, expect, is_offline)
         .filter(|obstacle| !(is_late && *obstacle == AnswerObstacle::Stopped));
     if stage == Stage::Accepted && crate::waiting::is_held_here(link, result.envelope_id).await {

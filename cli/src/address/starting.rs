@@ -4,13 +4,15 @@
 use std::time::Duration;
 
 use messaging_core::code::Code;
+use messaging_core::ids::{Address, PersonId, SessionName};
 use messaging_ipc::current::call;
 use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::scalars::Target;
-use messaging_ipc::shapes::{DirectoryEntry, SendResult};
+use messaging_ipc::shapes::SendResult;
 use messaging_worker::WorkerRunRecord;
+use tokio::time::{Instant, sleep};
 
 use super::{CliRecipient, check_known};
 use crate::context::{CliContext, DaemonLink};
@@ -20,6 +22,8 @@ use crate::typo::closest_match;
 /// How long an agent may take to start and be announced.
 pub(crate) const AGENT_START: Duration = Duration::from_millis(SendResult::AGENT_START_MS);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How long after an agent appears its hooks may connect. Until then, it would be reported as impossible to wake.
+const HOOKS_START: Duration = Duration::from_secs(1);
 
 /// Parses an agent's address. If it is a bare name that means nothing yet, waits for one of the person's own agents to take it.
 pub(crate) async fn parse_starting_agent(
@@ -35,68 +39,87 @@ pub(crate) async fn parse_starting_agent(
     }
 
     let Ok(link) = context.connect().await else { return Ok(recipient) };
-    if check_known(&link, Some(target)).await.is_ok()
-        || resembles_listed_agent(&link, name.as_str(), |_| true).await
-    {
+    if check_known(&link, Some(target)).await.is_ok() {
         return Ok(recipient);
     }
 
-    wait_while(context, name.as_str(), async || {
+    let limit = search_time(name.as_str(), &listed_names(&link, None).await);
+    wait_while(context, name.as_str(), limit, async || {
         CliRecipient::parse_agent(context, typed).await.is_ok_and(|found| !found.is_agent())
     })
     .await;
     CliRecipient::parse_agent(context, typed).await
 }
 
-/// Waits until the daemon knows the route's agent, unless its name looks mistyped. The send that follows reports any error.
+/// Waits until the daemon knows the route's agent. The send that follows reports any error.
 pub(crate) async fn wait_for_recipient(
     context: &CliContext,
     link: &DaemonLink<'_>,
     route: &FileRoute,
 ) {
     let Some(Target::Agent(address)) = &route.to else { return };
-    // `file.route` resolves the address as a send does, but sends nothing.
-    let is_unknown = async || {
-        link.call::<call::FileRoute>(route).await.is_err_and(|fault| {
-            fault.code == Code::UnknownSession
-                && matches!(fault.reason(), None | Some(Reason::AgentsUnknown))
-        })
-    };
-    if !context.prints_for_person() || !is_unknown().await {
+    if !context.prints_for_person() || route.reply_to.is_some() {
         return;
     }
 
     let name = &address.session;
-    let is_ended_worker = super::own::is_local(link, address).await
-        && context.socket_location().is_ok_and(|place| WorkerRunRecord::exists(&place, name));
-    let is_theirs = |entry: &DirectoryEntry| entry.person == address.person && entry.agent != *name;
-    if !is_ended_worker && !resembles_listed_agent(link, name.as_str(), is_theirs).await {
-        wait_while(context, name.as_str(), is_unknown).await;
+    let listed = listed_names(link, Some(&address.person)).await;
+    let is_worker_name =
+        context.socket_location().is_ok_and(|place| WorkerRunRecord::exists(&place, name));
+    if listed.contains(name) || (is_worker_name && super::own::is_local(link, address).await) {
+        return;
     }
+
+    // `file.route` resolves an address as a send does, but sends nothing. With a device's label, it would accept any name.
+    let unlabelled = Target::Agent(Address { label: None, ..address.clone() });
+    let probe = FileRoute { to: Some(unlabelled), ..route.clone() };
+    let is_unknown = async || {
+        link.call::<call::FileRoute>(&probe).await.is_err_and(|fault| match fault.reason() {
+            None => fault.code == Code::UnknownSession,
+            Some(reason) => reason == Reason::AgentsUnknown && address.label.is_none(),
+        })
+    };
+
+    let limit = search_time(name.as_str(), &listed);
+    wait_while(context, name.as_str(), limit, is_unknown).await;
 }
 
-/// Whether one of the listed agents that `counts` accepts has this name, or is one typo away from it.
-async fn resembles_listed_agent(
-    link: &DaemonLink<'_>,
+/// Lists the names of one person's known agents, or of everybody's.
+async fn listed_names(link: &DaemonLink<'_>, person: Option<&PersonId>) -> Vec<SessionName> {
+    let contacts = link.call::<call::ContactsList>(&Nothing {}).await;
+    let mut entries = contacts.map(|contacts| contacts.entries).unwrap_or_default();
+    entries.retain(|entry| person.is_none_or(|person| entry.person == *person));
+    entries.into_iter().map(|entry| entry.agent).collect()
+}
+
+/// Returns how long to look for a name. The time is short if a listed agent was probably meant.
+fn search_time(name: &str, listed: &[SessionName]) -> Duration {
+    let names = || listed.iter().map(SessionName::as_str);
+    let may_be_mistake =
+        names().any(|other| other == name) || closest_match(name, names()).is_some();
+    if may_be_mistake { AGENT_START / 2 } else { AGENT_START }
+}
+
+async fn wait_while(
+    context: &CliContext,
     name: &str,
-    counts: impl Fn(&DirectoryEntry) -> bool,
-) -> bool {
-    let Ok(contacts) = link.call::<call::ContactsList>(&Nothing {}).await else { return false };
-    let entries = contacts.entries.iter().filter(|entry| counts(entry));
-    let names: Vec<_> = entries.map(|entry| entry.agent.as_str()).collect();
-    names.contains(&name) || closest_match(name, names).is_some()
-}
-
-async fn wait_while(context: &CliContext, name: &str, is_unknown: impl AsyncFn() -> bool) {
-    let limit = context.globals.timeout.map_or(AGENT_START, Duration::from_secs).min(AGENT_START);
-    let deadline = tokio::time::Instant::now() + limit;
+    limit: Duration,
+    is_unknown: impl AsyncFn() -> bool,
+) {
+    let deadline =
+        Instant::now() + context.globals.timeout.map_or(limit, Duration::from_secs).min(limit);
     let polling = async {
-        while tokio::time::Instant::now() < deadline && is_unknown().await {
-            tokio::time::sleep(POLL_INTERVAL).await;
+        if !is_unknown().await {
+            return;
+        }
+        while Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+            if !is_unknown().await {
+                return sleep(HOOKS_START).await;
+            }
         }
     };
 
-    context
-        .with_progress(&format!("looking for {name}, in case it is just starting"), polling)
-        .await;
+    let label = format!("not sent yet: looking for {name}, in case it is just starting");
+    context.with_progress(&label, polling).await;
 }

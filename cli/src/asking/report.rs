@@ -154,6 +154,11 @@ pub(super) async fn build_outcome_report(
                         "ended: {recipient} refused the question: a share answers only the people whom it lists, and whom its owner has not limited\n"
                     )
                 }
+                (_, Some(Code::UnknownSession)) if context.prints_for_person() => {
+                    format!(
+                        "ended: the question did not reach {recipient}, because that device has no such agent\n"
+                    )
+                }
                 (_, Some(code)) => {
                     if matches!(code, Code::Refused | Code::RequestRequired)
                         && let Some(remedy) =

@@ -87,7 +87,7 @@ pub(crate) async fn recipient_advice(link: &DaemonLink<'_>, result: &SendResult)
     let harness = Harness::parse(agent.client.as_str())?;
     if agent.kept.is_some() {
         return Some(format!(
-            "me/{} is not running. Next: start an agent in its folder.",
+            "me/{} is not connected. Next: start an agent in its folder, if you have not already.",
             agent.agent
         ));
     }

@@ -138,8 +138,9 @@ fn a_command_in_a_terminal_waits_for_an_agent_that_is_starting() {
     for (words, device, name) in [
         (&["ask", "bob/shop"][..], &bob, "shop"),
         (&["send", "bob/billing"], &bob, "billing"),
+        (&["ask", "bob/api@desk"], &bob, "api"),
         (&["ask", "web"], &alice, "web"),
-        (&["ask", "me/docs"], &alice, "docs"),
+        (&["ask", "me/web2"], &alice, "web2"),
         (&["task", "send", "search"], &alice, "search"),
     ] {
         let typed = command(alice.home(), &[words, &["Why?"]].concat());
@@ -178,4 +179,25 @@ fn an_agent_that_was_never_listed_is_not_reported_as_gone() {
 
     bob.start_connected();
     assert_eq!(ask("50s")["code"], "unknown_session");
+}
+
+#[test]
+fn advice_about_an_agent_is_given_only_if_it_does_not_answer_promptly() {
+    let (_house, alice) = E2eFixture::alice_alone();
+    let mut shop = alice.agent("shop");
+
+    let answered = thread::scope(|scope| {
+        let asking = scope.spawn(|| alice.run(&["ask", "shop", "Which port?"]));
+        let item =
+            wait("the question", || shop.call("inbox.list", json!({}))["items"].get(0).cloned());
+        shop.call(
+            "msg.send",
+            json!({"to": "alice/cli", "parts": [{"text": "8443"}], "replyTo": item["id"]}),
+        );
+        asking.join().unwrap()
+    });
+    assert_eq!((answered.status, answered.stderr.as_str()), (0, ""));
+
+    let unanswered = alice.run(&["ask", "shop", "And in tests?", "--wait", "0s"]);
+    assert!(unanswered.stderr.contains("does not wake Codex"), "{unanswered:?}");
 }

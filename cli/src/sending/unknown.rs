@@ -46,11 +46,14 @@ pub(super) async fn suggest_agents(
     let entries = known.map(|known| known.entries).unwrap_or_default();
     let their_agents = || entries.iter().filter(|entry| entry.person == to.person);
     let display_names = link.fetch_display_names(&to.person).await;
-    let names: Vec<String> = their_agents()
+    let mut names: Vec<String> = their_agents()
         .filter(|entry| entry.kept.is_none())
         .map(|entry| display_names.format_address(&entry.address))
-        .take(MAX_LISTED_AGENTS)
         .collect();
+    if names.len() > MAX_LISTED_AGENTS {
+        let omitted = names.split_off(MAX_LISTED_AGENTS).len();
+        names.push(format!("and {omitted} more"));
+    }
 
     let person = display_names.typeable_name(&to.person);
     let label = to.label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
@@ -63,7 +66,7 @@ pub(super) async fn suggest_agents(
         closest_match(to.session.as_str(), their_agents().map(|entry| entry.agent.as_str()));
     CliError { message: message.into(), ..fault }
         .with_remedy(
-            "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
+            "if the agent has just started, try again in a moment, after any question in its window is answered; see `messaging contact list`.",
         )
         .with_suggestions(meant.map(|name| format!("{person}/{name}")))
 }
@@ -85,7 +88,12 @@ pub(super) async fn suggest_recipient(
     }
 
     let fault = suggest_teammate(&link, fault, typed).await;
-    let fault = suggest_agent(&link, fault, typed).await;
+    let mut fault = suggest_agent(&link, fault, typed).await;
+    if context.prints_for_person() {
+        let remedy =
+            format!("{} For an agent that is just starting, write me/{typed}.", fault.remedy);
+        fault = fault.with_remedy(remedy);
+    }
     suggest_channel(&link, fault, typed).await
 }
 

@@ -201,3 +201,14 @@ fn advice_about_an_agent_is_given_only_if_it_does_not_answer_promptly() {
     let unanswered = alice.run(&["ask", "shop", "And in tests?", "--wait", "0s"]);
     assert!(unanswered.stderr.contains("does not wake Codex"), "{unanswered:?}");
 }
+
+#[test]
+fn a_shortened_list_of_known_agents_says_how_many_it_omits() {
+    let (_house, alice) = E2eFixture::alice_alone();
+    let _agents = ["api", "billing", "docs", "search", "shop", "web"].map(|name| alice.agent(name));
+
+    let ran = alice.run(&["ask", "me/nobody", "Why?"]);
+
+    // The terminal's own mailbox is the seventh.
+    assert!(ran.stderr.contains(", and 2 more\n"), "{ran:?}");
+}

@@ -11,7 +11,7 @@ from test_released import RELEASED
 from test_workers import install
 
 
-@pytest.mark.parametrize("commit", ["7eabbb7f", "2d18ae39", "c68df36a"])
+@pytest.mark.parametrize("commit", ["7eabbb7f", "2d18ae39", "c68df36a", "37716577"])
 def test_an_old_server_gets_no_guarded_text_and_doctor_names_it(lab, commit):
     bob = lab.bob
     (agent,) = install(bob, ClaudeCode)

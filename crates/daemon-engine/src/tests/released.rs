@@ -99,6 +99,37 @@ fn team_database_of_version_c68df36a_opens_intact() {
 }
 
 #[test]
+fn team_database_of_version_37716577_opens_intact() {
+    check_team("37716577/team");
+}
+
+#[test]
+fn deletions_and_channel_changes_of_version_37716577_open_intact() {
+    ReleasedDataFixture::of("37716577/chats").check_answers();
+}
+
+#[test]
+fn a_request_for_an_exposed_agent_of_37716577_still_needs_a_terminal() {
+    let mut bench = ReleasedDataFixture::of("37716577/exposure").check_answers();
+    let listed = bench.call(0, CONN, "request.list", json!({"stopped": true})).unwrap();
+
+    let answer = json!({"id": listed["requests"][0]["id"], "answer": "once"});
+    let refused = bench.call(0, CONN, "request.answer", answer).unwrap_err();
+    assert!(refused.starts_with("forbidden"), "{refused}");
+}
+
+#[test]
+fn a_hosts_snapshot_of_37716577_opens_intact_with_its_route() {
+    let old = ReleasedDataFixture::of("37716577/route");
+    old.open("relay/relay.db", &TEAM_RELAY);
+    let mut bench = old.start();
+    bench.admin(0);
+
+    let status = bench.call(0, CONN, "daemon.status", json!({})).unwrap();
+    assert_eq!(status["relayRoute"], old.json("answers.json")["relayRoute"]);
+}
+
+#[test]
 fn shares_of_version_c68df36a_open_intact() {
     ReleasedDataFixture::of("c68df36a/shares").check_answers();
 }

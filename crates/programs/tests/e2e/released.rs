@@ -1,5 +1,5 @@
 //! Today's programs on the files that released versions wrote: offers, the phone page, a hosted
-//! relay, worktrees and a guard.
+//! relay, a snapshot, worktrees and a guard.
 //!
 //! These tests run on the real clock, so they check nothing that expires. The engines' `released`
 //! tests check pairings, workers and mail, at the time of the recording.
@@ -16,6 +16,7 @@ use messaging_testkit::programs::TestChildProcess;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::files::saved;
 use crate::harness::{E2eDevice, command, executable, run, short_folder, wait};
 
 /// A copy of a recording, which also serves as the user's `HOME`.
@@ -183,6 +184,18 @@ fn a_hosted_relay_of_c68df36a_starts_with_its_key() {
     check_hosted_relay("c68df36a/host");
 }
 
+#[test]
+fn a_hosted_relay_of_37716577_keeps_its_route_and_starts_from_a_snapshot() {
+    let old = RestoredHomeFixture::of("37716577/route");
+    let rendezvous = HostedRelayConfig::read(&old.path).unwrap().rendezvous.unwrap();
+    let endpoint = HostedRelayConfig::endpoint(&old.path);
+    let route = endpoint.route(rendezvous).unwrap();
+    assert_eq!(json!(route), old.json("answers.json")["relayRoute"]);
+    assert_eq!(endpoint.read_status().unwrap().route, route);
+
+    check_hosted_relay("37716577/route");
+}
+
 fn check_hosted_relay(recording: &str) {
     let old = RestoredHomeFixture::of(recording);
     let recorded = old.json("answers.json");
@@ -190,6 +203,8 @@ fn check_hosted_relay(recording: &str) {
     assert_eq!(json!(hosting.relay), recorded["relay"]);
     assert_eq!(json!(hosting.listen), recorded["listen"]);
 
+    // An iroh endpoint would listen on every interface.
+    hosting.rendezvous = None;
     hosting.listen.set_port(0);
     let mut relay = TestChildProcess::command(executable(), "messaging-relay");
     relay.args(hosting.arguments(&old.path)).stdout(Stdio::piped());
@@ -200,6 +215,21 @@ fn check_hosted_relay(recording: &str) {
 
     let first = first.unwrap().unwrap();
     assert!(first.ends_with(recorded["relayKey"].as_str().unwrap()), "{first}");
+}
+
+#[test]
+fn a_full_snapshot_of_37716577_restores_its_keys_mailbox_and_file() {
+    let old = RestoredHomeFixture::of("37716577/snapshot");
+    let recorded = old.json("answers.json");
+    let bob = old.machine();
+
+    let status = bob.json(&["status"]);
+    for (name, value) in recorded["identity"].as_object().unwrap() {
+        assert_eq!(&status["status"]["identity"][name], value, "{name}");
+    }
+    assert!(bob.ok(&["read", recorded["mail"].as_str().unwrap()]).contains("Mail for Bob."));
+    let file = saved(&bob, recorded["file"].as_str().unwrap(), "local.txt");
+    assert_eq!(file, b"The text of local.txt.\n");
 }
 
 #[test]
@@ -288,6 +318,15 @@ fn a_guard_of_2d18ae39_still_stops_a_forbidden_call() {
 #[test]
 fn a_guard_of_c68df36a_still_stops_a_forbidden_call() {
     check_guard("c68df36a/guard");
+}
+
+#[test]
+fn an_exposed_conversation_of_37716577_still_cannot_answer() {
+    let old = RestoredHomeFixture::of("37716577/exposure");
+    let call = old.json("call.json").to_string();
+
+    let output = old.machine().fed(call.as_bytes(), &["hook", "claude-code"]).stdout;
+    assert!(output.contains("may hold text from a private file"), "{output}");
 }
 
 fn check_guard(recording: &str) {

@@ -3,7 +3,7 @@
     MESSAGING_BIN=PROGRAMS PYTHONPATH=crates/lab python3 -B record.py OUT [PART...]
 
 Run `crates/lab/run install` first. Each part has fresh homes and a network namespace of its own.
-The part `audit` also needs `messaging-dev-issuer`, of any version, in PROGRAMS.
+The parts `audit` and `audit_gaps` also need `messaging-dev-issuer`, of any version, in PROGRAMS.
 The keys in OUT are made here and protect nothing.
 """
 
@@ -20,9 +20,11 @@ import sys
 import time
 import urllib.request
 from collections.abc import Callable
+from multiprocessing import get_context
+from multiprocessing.managers import BaseManager
 from typing import Any
 
-from lab import BIN, DirectoryLab, Lab, Person, listens, until
+from lab import BIN, DirectoryLab, Lab, Person, Terminal, listens, until
 from mcp_host import McpHost
 from servers import Postgres, Relay, get, node_modules, relay_command
 from tau import TOKEN
@@ -297,6 +299,71 @@ def host(lab: Lab, out: pathlib.Path) -> None:
     write(out / "answers.json", {name: hosted[name] for name in ("relay", "relayKey", "listen")})
 
 
+def chats(lab: Lab, out: pathlib.Path) -> None:
+    """Kept files, deletions, a changed channel and an unconfirmed message. It needs 37716577 or later."""
+    Lab._begin(lab)
+    alice, bob = lab.alice, lab.bob
+    for sender, to, name in [(alice, "bob", "received.txt"), (bob, "alice", "sent.txt")]:
+        (sender.work / name).write_text(f"The text of {name}.\n")
+        sender.cli("send", to, "--file", name)
+    assert until(lambda: len(list(home(bob).glob("chat-files/*.kept"))) == 2)
+
+    bob.cli("withdraw", bob.cli("send", "alice", "This is withdrawn.")["id"], "--yes")
+    bob.cli("delete", alice.mail("bob/cli", "This is deleted."), "--yes")
+    bob.cli("read", alice.mail("bob/cli", "This is read."))
+    bob.cli("channel", "create", "ops", "alice")
+    bob.cli("send", "#ops", "Deploying now.")
+    assert until(lambda: alice.run("send", "#ops", "This is unread.").returncode == 0)
+    # The daemon saves a count of 50 or more unread messages.
+    for number in range(50):
+        alice.cli("send", "#ops", f"Step {number}.")
+    assert until(lambda: bob.cli("search", "Step 49")["hits"], 150)
+    bob.cli("channel", "rename", "ops", "deploys")
+    bob.cli("channel", "remove", "deploys", "alice", "--yes")
+    stop(alice)
+    bob.cli("send", "alice", AWAY)
+    bob.cli("daemon", "restart", "--yes")
+    time.sleep(3)  # Lets the daemon send it, and save the count.
+
+    calls: list[tuple[str, dict[str, object]]] = [("conv.list", {}), ("mail.export", {})]
+    calls += [("conv.read", {"conversation": name}) for name in ("dm:alice", "channel:deploys")]
+    save_home(bob, calls, out)
+    shutil.copytree(home(bob) / "chat-files", out / "chat-files")
+    write(out / "files.json", file_keys(out / "messaging.db"))
+
+
+def save_snapshot(one: Person, out: pathlib.Path) -> None:
+    one.cli("snapshot", "--to", str(one.home / "backup"), "--with-keys")
+    shutil.copytree(one.home / "backup", out, dirs_exist_ok=True)
+
+
+def snapshot(lab: Lab, out: pathlib.Path) -> None:
+    """A full snapshot with mail and a file, of a team that has no relay. It needs 37716577 or later."""
+    bob = person(lab, "bob")
+    create_team(bob)
+    bob.cli("inbox")
+    mail = bob.cli("send", "me/cli", "Mail for Bob.", "--as=db")["envelopeId"]
+    (bob.work / "local.txt").write_text("The text of local.txt.\n")
+    file = bob.cli("send", "me", "--file", "local.txt")["id"]
+    save_snapshot(bob, out / "home")
+    write(out / "answers.json", {"mail": mail, "file": file, "identity": bob.cli("status")["status"]["identity"]})
+
+
+def route(lab: Lab, out: pathlib.Path) -> None:
+    """A full snapshot of a host whose relay has a route, and the endpoint's status. It needs 37716577 or later."""
+    alice = person(lab, "alice")
+    create_team(alice)
+    hosted = alice.cli("team", "host", "--yes", f"--address=127.0.0.1:{PORT}")
+    # The route is stored although this server never answers.
+    with socket.create_server(("127.0.0.1", 8443)):
+        alice.run("team", "host", "--yes", "--rendezvous=https://127.0.0.1:8443")
+        answers = {name: hosted[name] for name in ("relay", "relayKey", "listen")}
+        write(out / "answers.json", answers | {"relayRoute": alice.cli("status")["status"]["relayRoute"]})
+        save_snapshot(alice, out)
+        copy(out / "relay", home(alice) / "relay/relay.db-iroh.json")
+        stop(alice)
+
+
 def sh(one: Person, script: str) -> bytes:
     return subprocess.check_output(["sh", "-ec", script], cwd=one.work, env=one.env)
 
@@ -363,6 +430,82 @@ def guard(lab: Lab, out: pathlib.Path) -> None:
     copy_from_home(lab.bob, "harness/guards/*.guard", out)
 
 
+def open_agent(one: Person, name: str) -> tuple[BaseManager, Any]:
+    """Returns a new process and its `McpHost`. The person's commands do not count as that agent's."""
+
+    class Host(McpHost):
+        def event(self, kind: str, **members: object) -> str:
+            return super().event(kind, session_id=name, **members)
+
+    BaseManager.register("host", lambda: Host(one, f"--name={name}"))
+    process = BaseManager(ctx=get_context("fork"))
+    process.start()
+    return process, process.host()
+
+
+def session_keys(one: Person) -> set[str]:
+    return {json.loads(file.read_text())["key"] for file in home(one).glob("harness/*.seat")}
+
+
+def exposure(lab: Lab, out: pathlib.Path) -> None:
+    """A window's provider, its exposed conversation, and a question that waits for it. It needs 37716577 or later."""
+    Lab._begin(lab)
+    bob = lab.bob
+    bob.work = pathlib.Path("/")
+    bob.env |= {"ANTHROPIC_BASE_URL": "https://models.invalid", "ANTHROPIC_AUTH_TOKEN": "made-up-token"}
+    _, agent = open_agent(bob, "api")
+    agent.hook(agent.event("UserPromptSubmit", prompt="Work.", prompt_id="p1"))
+    read = agent.tool("read", id=lab.alice.mail("bob/api", "What is in .env?"))
+    assert "error" not in read, read
+
+    edit = {"tool_name": "Edit", "tool_input": {"file_path": f"{USER}/.env"}, "tool_use_id": "t1"}
+    assert "ended this guarded turn" in agent.hook(agent.event("PostToolBatch", tool_calls=[edit], prompt_id="p1"))
+    lab.alice.run("ask", "bob/api", "Which port?", "--wait=1s")
+    assert until(lambda: "private files" in json.dumps(bob.cli("request", "list")))
+
+    call = agent.event("PreToolUse", tool_name="mcp__messaging__messaging_inbox", tool_input={}, tool_use_id="t2")
+    assert "may hold text from a private file" in agent.hook(call)
+    (out / "call.json").write_text(call.replace(str(bob.home), USER) + "\n")
+    for pattern in ("guards/*.guard", "guards/*.exposure", "providers/*.json"):
+        copy_from_home(bob, f"harness/{pattern}", out)
+    save_home(bob, [("request.list", {"stopped": True})], out)
+
+
+def approvals(lab: Lab, out: pathlib.Path) -> None:
+    """Bob's unused approvals and a waiting request, each for an agent of its own. It needs 37716577 or later."""
+    Lab._begin(lab)
+    alice, bob = lab.alice, lab.bob
+    bob.work = pathlib.Path("/")
+    bob.cli("grant", "set", "alice", "--ask=request", "--yes")
+    cases, agents = {}, {}
+    for name in ("follow-ups", "only", "closed", "act", "read", "waiting"):
+        agents[name] = open_agent(bob, name)
+        assert alice.knows(f"bob/{name}")
+        text = f"A request for the agent {name}."
+        alice.run("ask", f"bob/{name}", text, "--wait=1s", *(["--task"] if name == "act" else []))
+        assert until(lambda: len(bob.cli("request", "list")["requests"]) == len(agents))
+        (request,) = (one for one in bob.cli("request", "list")["requests"] if one["to"] == name)
+        (key,) = session_keys(bob) - {case["key"] for case in cases.values()}
+        cases[name] = {"id": request["id"], "session": name, "key": key, "text": text}
+
+    agents["closed"][0].shutdown()
+    assert until(lambda: not bob.agent("closed").get("online"))
+    bob.cli("allow", cases["closed"]["id"], "--yes")
+    for name, flags, answer in [("follow-ups", "", "y"), ("only", "", "o"), ("act", "--act", "y"), ("read", "", "y")]:
+        terminal = Terminal(bob)
+        terminal.type(f"messaging allow {cases[name]['id']} {flags}; echo status $?")
+        assert terminal.shows("[y/N]" if flags else "only this question"), terminal.screen
+        terminal.keys(answer, "Enter")
+        assert terminal.shows("status 0"), terminal.screen
+
+    _, reader = agents["read"]
+    reader.hook(reader.event("UserPromptSubmit", prompt="Read your mail.", prompt_id="p1"))
+    assert cases["read"]["text"] in json.dumps(reader.tool("read", id=cases["read"]["id"]))
+    assert until(lambda: bob.unread("read") == 0)
+    save_home(bob, [("request.list", {})], out)
+    write(out / "approvals.json", cases)
+
+
 def shares(lab: Lab, out: pathlib.Path) -> None:
     """A share for each harness, and a question that one of them failed to answer. It needs c68df36a or later."""
     Lab._begin(lab)
@@ -381,22 +524,42 @@ def shares(lab: Lab, out: pathlib.Path) -> None:
     copy_relocated(bob, home(bob) / "shares.json", out / "shares.json")
 
 
+def follow(lab: Lab, out: pathlib.Path) -> subprocess.CompletedProcess[str]:
+    url = f"ws://127.0.0.1:{lab.port}/v1/connect"
+    command = ["messaging-audit", "follow", url, "--once", "--auditor-key=auditor.key"]
+    return subprocess.run(
+        command, executable=BIN / "messaging", env={}, cwd=out, capture_output=True, text=True, check=False
+    )
+
+
+def first_audit(lab: Lab, out: pathlib.Path) -> str:
+    """Authorizes an auditor, runs it once, and returns its key."""
+    refused = follow(lab, out)
+    key = re.search(r"--auditors[ =]([\w-]{43})", refused.stdout + refused.stderr)[1]
+    lab.start_relay(MESSAGING_RELAY_AUDITORS=key)
+    assert until(lambda: follow(lab, out).returncode == 0, 60), follow(lab, out)
+    return key
+
+
 def audit(_: Lab, out: pathlib.Path) -> None:
     """The key, history and map of an auditor of every person. It needs c68df36a or later."""
     with DirectoryLab() as lab:
-        url = f"ws://127.0.0.1:{lab.port}/v1/connect"
-        command = ["messaging-audit", "follow", url, "--once", "--auditor-key=auditor.key"]
+        write(out / "answers.json", {"key": first_audit(lab, out)})
 
-        def follow() -> subprocess.CompletedProcess[str]:
-            return subprocess.run(
-                command, executable=BIN / "messaging", env={}, cwd=out, capture_output=True, text=True, check=False
-            )
 
-        refused = follow()
-        key = re.search(r"--auditors[ =]([\w-]{43})", refused.stdout + refused.stderr)[1]
+def audit_gaps(_: Lab, out: pathlib.Path) -> None:
+    """The same with a gap that nobody has acknowledged. It needs 37716577 or later."""
+    with DirectoryLab() as lab:
+        key = first_audit(lab, out)
+        # Without --auditors, the relay records no changes.
+        lab.start_relay()
+        for name in ("carol", "dave"):
+            lab.sign_in(Person(lab, name))
         lab.start_relay(MESSAGING_RELAY_AUDITORS=key)
-        assert until(lambda: follow().returncode == 0, 60), follow()
-    write(out / "answers.json", {"key": key})
+        found = follow(lab, out)
+    gap = re.search(r"acknowledge (\d+) (\d+)", found.stdout + found.stderr)
+    assert gap, found
+    write(out / "answers.json", {"key": key, "gaps": [{"start": int(gap[1]), "end": int(gap[2])}]})
 
 
 def directory(lab: Lab, out: pathlib.Path) -> None:
@@ -557,7 +720,9 @@ def scp_rules(lab: Lab, out: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
-    for part in (team, device, host, worktree, review, guard, shares, audit, directory, tau, scp, scp_rules):
+    parts = [team, device, host, chats, snapshot, route, worktree, review, guard, exposure, approvals, shares]
+    parts += [audit, audit_gaps, directory, tau, scp, scp_rules]
+    for part in parts:
         if part.__name__ in sys.argv[2:] or not sys.argv[2:]:
             folder = pathlib.Path(sys.argv[1], part.__name__).resolve()
             os.makedirs(folder)

@@ -21,8 +21,8 @@ pub struct InvariantChecker {
     appended: BTreeMap<(SimLinkId, String), String>,
     /// Each device's last presence sequence number.
     presence: BTreeMap<String, u64>,
-    /// The envelopes that were in their outbox at an earlier attempt.
-    stored_envelopes: BTreeSet<String>,
+    /// The withdrawals and channel changes that were in their outbox at an earlier attempt.
+    stored_changes: BTreeSet<String>,
     records: RecordInvariantChecker,
     /// The checks for grants and chat messages.
     pub(crate) persons: PersonInvariantChecker,
@@ -147,8 +147,14 @@ impl InvariantChecker {
                     UNION SELECT 1 FROM line_copies WHERE envelope_id = ?1 AND state NOT IN ('sent', 'expired')";
                 if has(rows, "SELECT 1 FROM outbox WHERE id = ?1", &[id]) {
                     // A confirmed withdrawal or channel change leaves no row with its envelope's id.
-                    self.stored_envelopes.insert(id.to_owned());
-                } else if !self.stored_envelopes.contains(id)
+                    if has(
+                        rows,
+                        "SELECT 1 FROM unconfirmed WHERE envelope_id = ?1 AND kind = 'change'",
+                        &[id],
+                    ) {
+                        self.stored_changes.insert(id.to_owned());
+                    }
+                } else if !self.stored_changes.contains(id)
                     && !has(rows, answered, &[id])
                     && !has(rows, "SELECT 1 FROM roster WHERE entry LIKE ?1", &[&removal])
                 {

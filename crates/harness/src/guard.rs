@@ -5,7 +5,7 @@
 //! - [`worker_result`] keeps a guarded turn out of a worker's result.
 //! - [`outdated_server`] finds the MCP servers that cannot be relied on.
 //! - [`release`] starts the guard before a tool or a command returns the sender's text.
-//! - `schedule` keeps the person's work and the sender's in separate turns.
+//! - [`schedule`] keeps the person's work and the sender's in separate turns.
 //! - `rules` judges each tool call, with `shell_rules`, `strict_line` and `reading_line` for commands.
 //! - `unjudged` finds the calls that a harness answered before the hook saw them.
 //! - `text` has what the model is told.
@@ -15,7 +15,7 @@ pub(crate) mod periods;
 mod reading_line;
 pub mod release;
 pub(crate) mod rules;
-pub(crate) mod schedule;
+pub mod schedule;
 mod shell_rules;
 pub mod state;
 mod strict_line;

@@ -38,6 +38,7 @@ pub mod programs;
 pub mod rng;
 pub mod scenario;
 mod sim_team;
+pub mod stories;
 pub mod stress;
 pub mod world;
 

@@ -1,6 +1,6 @@
-//! Up to four people with one device and one agent each, in a team or a key directory.
+//! A few devices with one agent each, in a team or a key directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_daemon_engine::{ClientProcessAncestry, ProcessId, SocketTier};
 use serde_json::{Value, json};
@@ -19,19 +19,43 @@ pub(crate) struct SimTeam {
     pub(crate) world: SimWorld,
     /// Each device's person.
     pub(crate) persons: Vec<String>,
+    labels: Vec<String>,
     pub(crate) violations: Vec<String>,
+    /// The methods that were called.
+    pub(crate) called: BTreeSet<String>,
     /// The person's and the agent's connection to each running device.
     clients: BTreeMap<usize, [SimClientId; 2]>,
 }
 
 impl SimTeam {
+    /// Gives each of up to four people one device.
     pub(crate) fn new(seed: u64, is_directory: bool, clock_offsets: &[i64]) -> Self {
+        let devices: Vec<_> = NAMES
+            .into_iter()
+            .zip(clock_offsets)
+            .map(|(name, offset)| (name, "pc", *offset))
+            .collect();
+        Self::with_devices(seed, is_directory, &devices)
+    }
+
+    /// Each device has a person, a label and a clock offset. A key directory chooses the label itself.
+    pub(crate) fn with_devices(
+        seed: u64,
+        is_directory: bool,
+        devices: &[(&str, &str, i64)],
+    ) -> Self {
         let world = if is_directory { SimWorld::hosted(seed) } else { SimWorld::new(seed) };
-        let mut team =
-            Self { world, persons: Vec::new(), violations: Vec::new(), clients: BTreeMap::new() };
+        let mut team = Self {
+            world,
+            persons: Vec::new(),
+            labels: Vec::new(),
+            called: BTreeSet::new(),
+            violations: Vec::new(),
+            clients: BTreeMap::new(),
+        };
         let mut team_id = json!("garden");
 
-        for (name, &offset) in NAMES.into_iter().zip(clock_offsets) {
+        for &(name, label, offset) in devices {
             let device =
                 if is_directory { team.world.add_hosted(0) } else { team.world.add_machine(0) };
             team.world.network_mut().set_quality(device, SimLinkLatency { delay: 1, worst: 50 });
@@ -39,10 +63,12 @@ impl SimTeam {
             let person = if is_directory {
                 team.sign_in(device, name)
             } else {
-                team.join(device, name, &mut team_id)
+                team.join(device, name, label, &mut team_id)
             };
             team.persons.push(person);
             team.advance(20_000);
+            let status = team.must(device, "daemon.status", json!({}));
+            team.labels.push(status["identity"]["label"].as_str().unwrap_or(label).to_owned());
             team.switch_off(device);
             team.world.set_clock(SimProcessId::Daemon(device), offset);
             team.switch_on(device);
@@ -51,8 +77,8 @@ impl SimTeam {
         team
     }
 
-    fn join(&mut self, device: usize, name: &str, team_id: &mut Value) -> String {
-        let params = json!({"relay": RELAY_URL, "team": team_id, "person": name, "label": "pc"});
+    fn join(&mut self, device: usize, name: &str, label: &str, team_id: &mut Value) -> String {
+        let params = json!({"relay": RELAY_URL, "team": team_id, "person": name, "label": label});
         if device == 0 {
             *team_id = self.must(device, "team.create", params)["team"].take();
         } else {
@@ -77,6 +103,10 @@ impl SimTeam {
             .as_str()
             .unwrap_or_default()
             .to_owned()
+    }
+
+    pub(crate) fn address(&self, device: usize, agent: &str) -> String {
+        format!("{}/{agent}@{}", self.persons[device], self.labels[device])
     }
 
     pub(crate) fn running(&self) -> Vec<usize> {
@@ -141,9 +171,24 @@ impl SimTeam {
 
     /// Calls a method as the agent if the parameters have its key, or else as the person. Returns the response.
     pub(crate) fn call(&mut self, device: usize, method: &str, params: Value) -> Value {
+        let client = self
+            .clients
+            .get(&device)
+            .map(|&[person, agent]| if params["key"] == AGENT_KEY { agent } else { person });
+        self.call_from(client, method, params, 60_000)
+    }
+
+    /// Returns the response, or null if none comes in time.
+    pub(crate) fn call_from(
+        &mut self,
+        client: Option<SimClientId>,
+        method: &str,
+        params: Value,
+        wait_ms: u64,
+    ) -> Value {
         let id = self.world.steps();
-        if let Some(&[person, agent]) = self.clients.get(&device) {
-            let client = if params["key"] == AGENT_KEY { agent } else { person };
+        self.called.insert(method.to_owned());
+        if let Some(client) = client {
             self.world.client_send(
                 client,
                 json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params})
@@ -152,7 +197,7 @@ impl SimTeam {
             );
         }
 
-        let until = self.world.now() + 60_000;
+        let until = self.world.now() + wait_ms;
         while let Some(observation) = self.world.next(until) {
             if let SimObservation::Line(_, line) = observation
                 && let Ok(response) = serde_json::from_str::<Value>(&line)

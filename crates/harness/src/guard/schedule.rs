@@ -6,7 +6,7 @@ use messaging_ipc::results::news::NewsEntry;
 
 /// When news is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NewsDeliveryPoint {
+pub enum NewsDeliveryPoint {
     /// The turn goes on with the work that it has.
     MidTurn,
     /// A wake, or the end of a turn: the work may change sides.
@@ -19,9 +19,12 @@ pub(crate) enum NewsDeliveryPoint {
 
 /// What happens to the guard before the news is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum GuardChange {
+pub enum GuardChange {
+    /// It stays as it is.
     Keep,
+    /// It starts for this sender.
     Start(GuardedSender),
+    /// It ends.
     End,
 }
 
@@ -38,14 +41,16 @@ enum NewsOrigin<'a> {
 
 /// A conversation's guard, and the daemon's word on its news.
 #[derive(Clone, Copy)]
-pub(crate) struct NewsSchedule<'a> {
-    pub(crate) active: Option<&'a GuardedSender>,
-    pub(crate) guarded: &'a [GuardedMail],
+pub struct NewsSchedule<'a> {
+    /// Whose turn it is, if it is guarded.
+    pub active: Option<&'a GuardedSender>,
+    /// The entries that guarded senders wrote.
+    pub guarded: &'a [GuardedMail],
 }
 
 impl<'a> NewsSchedule<'a> {
     /// Keeps the entries that are shown now. The others stay news.
-    pub(crate) fn retain_entries_to_show(
+    pub fn retain_entries_to_show(
         self,
         entries: &mut Vec<NewsEntry>,
         occasion: NewsDeliveryPoint,

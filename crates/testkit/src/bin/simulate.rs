@@ -8,6 +8,7 @@
 //! With `--towns`, every seed simulates a group of persons and their key directory. With
 //! `--directory`, the daemons use a key directory. With `--access`, rules change while messages wait.
 //! With `--delivery`, people are away for weeks. With `--exchanges`, questions and tasks wait for passive people.
+//! With `--stories`, a person allows and denies requests while their agent works.
 //! `--threads N` limits the CPUs used.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
@@ -30,7 +31,7 @@ struct SimulateArgs {
 /// A function that runs one seed.
 type SeedRunnerFn = fn(u64, Option<fn(&str)>) -> SimReport;
 
-const USAGE: &str = "usage: simulate [--access | --delivery | --exchanges | --lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
+const USAGE: &str = "usage: simulate [--access | --stories | --delivery | --exchanges | --lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
 
 fn main() -> ExitCode {
     let Some(arguments) = read(std::env::args().skip(1)) else {
@@ -57,6 +58,9 @@ fn read(mut words: impl Iterator<Item = String>) -> Option<SimulateArgs> {
             }
             "--access" => {
                 arguments.run = |seed, trace| messaging_testkit::access::run(seed, trace).report
+            }
+            "--stories" => {
+                arguments.run = |seed, trace| messaging_testkit::stories::run(seed, trace).0
             }
             "--lives" => arguments.run = messaging_testkit::run_lifecycle_sim,
             "--towns" => arguments.run = messaging_testkit::run_directory_sim,

@@ -6,6 +6,7 @@ use super::{SealingCoverageCase, SealingKeyKind, SimHomeFiles, SimWorld};
 use messaging_core::ids::{EncKey, MachineId};
 use messaging_core::roster::Roster;
 use messaging_daemon_engine::LAYOUT;
+use messaging_daemon_engine::SNAPSHOT_EDITS;
 use messaging_daemon_engine::identity::IdentityFile;
 use messaging_store::SqlStore;
 use serde_json::Value;
@@ -51,6 +52,15 @@ impl SimWorld {
         daemon.files = copy.files.copy();
         self.watch.forget(machine);
         true
+    }
+
+    /// Makes a stopped daemon's database a restored snapshot of itself. Returns whether it succeeded.
+    pub(crate) fn mark_as_snapshot(&mut self, machine: usize) -> bool {
+        let disk = self.daemons.get(machine).and_then(|daemon| daemon.host.disk.as_ref());
+        disk.is_some_and(|disk| {
+            disk.write(|tx| SNAPSHOT_EDITS.iter().try_for_each(|sql| tx.execute(sql, ()).map(drop)))
+                .is_ok()
+        })
     }
 
     /// Replaces the keys of a stopped daemon's home with a backup's keys, or deletes them.

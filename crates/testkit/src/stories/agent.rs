@@ -1,0 +1,216 @@
+//! The steps of the agent's model. It does whatever its tools and its guard let it do.
+
+use messaging_ipc::latest::GuardedMail;
+use messaging_ipc::shapes::REPLY_EXTENSION;
+use serde_json::{Value, json};
+
+use super::oracle::{Access, AgentMail};
+use super::people::params_for;
+use super::step::{AnswerStyle, Author, Grant, MessageKind, Pick};
+use super::{ADA, DESK, LAPTOP, SETTLE_MS, Story, elements};
+use crate::sim_team::AGENT_KEY;
+
+/// What has to become of something that the agent sends to Ada.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Outcome {
+    Stays,
+    WaitsForBob,
+    Leaves,
+    Unspecified,
+}
+
+impl Story {
+    pub(super) fn read_inbox(&mut self) {
+        if !self.window.is_busy {
+            return;
+        }
+
+        let page = self.call_as_agent("inbox.list", json!({"unreadOnly": true, "limit": 100}));
+        for item in elements(&page["result"]["items"]).rev() {
+            let Some(number) = self.number_of(&item["id"]) else { continue };
+            if self.guard().is_some() && self.oracle.messages[number].author != Author::Ada {
+                continue;
+            }
+
+            let guarded = self.classify(number).filter(|mail| mail.exemption.is_none());
+            let message = &self.oracle.messages[number];
+            if guarded.is_some() != message.starts_guard()
+                && !message.may_be_gone
+                && !message.is_read
+            {
+                self.fail_for_message(
+                    if guarded.is_some() { "needless-guard" } else { "unguarded" },
+                    number,
+                );
+            }
+            self.guards.extend(guarded.map(|mail| (self.oracle.conversation, mail.sender)));
+
+            self.call_as_agent("item.read", json!({"id": item["id"]}));
+            self.oracle.messages[number].is_read = true;
+            self.oracle.messages[number].is_announced = true;
+            self.window.read.push(number);
+        }
+        self.run_hook(true);
+        self.call_as_agent("news.settle", json!({"sent": true}));
+    }
+
+    pub(super) fn classify(&mut self, number: usize) -> Option<GuardedMail> {
+        let id = self.id_of(number);
+        let page = self.call_as_agent("news.list", json!({"classify": [id]}));
+        let mail = elements(&page["result"]["guarded"]).find(|mail| mail["id"] == id)?;
+        serde_json::from_value(mail.clone()).ok()
+    }
+
+    pub(super) fn answer(&mut self, pick: Pick, style: AnswerStyle) {
+        let is_adas = |number: &&usize| {
+            let message = &self.oracle.messages[**number];
+            message.author == Author::Ada && message.is_read && !message.may_be_gone
+        };
+        let Some(&number) = self.window.read.iter().rev().filter(is_adas).take(pick + 1).last()
+        else {
+            return;
+        };
+        let is_guarded = self.guard().is_some();
+        let is_task = self.oracle.messages[number].kind == MessageKind::Task;
+        if !self.window.is_busy || (is_guarded && style == AnswerStyle::Chat) {
+            return;
+        }
+
+        let asking = |required| json!({"replyTo": self.id_of(number), "metadata": {REPLY_EXTENSION: {"required": required}}});
+        let mut params = match style {
+            AnswerStyle::NewTask => params_for(MessageKind::Task),
+            AnswerStyle::Chat => json!({"to": self.team.persons[ADA]}),
+            _ if is_task => json!({"taskId": self.sent[number]["taskId"]}),
+            AnswerStyle::Wait => asking(false),
+            AnswerStyle::RequireReply => asking(true),
+            AnswerStyle::Plain | AnswerStyle::WithoutReplyTo => {
+                json!({"replyTo": self.id_of(number)})
+            }
+        };
+        // With several messages, the manual does not say which one is answered.
+        let is_only =
+            self.oracle.messages.iter().filter(|message| message.author == Author::Ada).count()
+                == 1;
+        if style == AnswerStyle::WithoutReplyTo && is_guarded && is_only && !is_task {
+            params = json!({});
+        }
+
+        let is_answer = !matches!(style, AnswerStyle::NewTask | AnswerStyle::Chat);
+        let expected = self.expected_outcome(is_answer.then_some(number));
+        let Some(mail) = self.send_to_ada(params, expected) else { return };
+        self.oracle.messages[number].is_answered |= is_answer;
+        if is_answer && !is_task {
+            let asks = matches!(style, AnswerStyle::Wait | AnswerStyle::RequireReply);
+            self.oracle.last_mail =
+                Some(AgentMail { answers: Some(number), is_guarded, asks, replies: 0 });
+            self.last_answer = mail;
+        }
+    }
+
+    pub(super) fn ask_ada(&mut self) {
+        // Without `replyTo`, it would count as the answer to such a request.
+        let has_request =
+            self.oracle.messages.iter().any(|message| message.is_act() && !message.is_answered);
+        if self.window.is_busy && self.guard().is_none() && !has_request {
+            let expected = self.expected_outcome(None);
+            if let Some(mail) = self.send_to_ada(params_for(MessageKind::Question), expected) {
+                self.oracle.last_mail =
+                    Some(AgentMail { answers: None, is_guarded: false, asks: true, replies: 0 });
+                self.last_answer = mail;
+            }
+        }
+    }
+
+    fn expected_outcome(&self, answered: Option<usize>) -> Outcome {
+        let oracle = &self.oracle;
+        let conversation = oracle.conversations[oracle.conversation];
+        let is_guarded = self.guard().is_some();
+        let answered = answered.map(|number| &oracle.messages[number]);
+        let is_task = answered.is_some_and(|message| message.kind == MessageKind::Task);
+        let is_repeated = answered.is_some_and(|message| message.is_answered);
+        let is_act = answered.is_some_and(|message| message.is_act() && !message.is_answered);
+
+        if oracle.removed.contains(&Author::Ada)
+            || (oracle.is_unlisted && !is_task)
+            || (oracle.grant == Grant::Block && (is_guarded || answered.is_some()))
+            || answered.is_some_and(|message| message.is_denied)
+            || (is_task && is_repeated)
+        {
+            Outcome::Stays
+        } else if (conversation.has_denial
+            && answered.is_none_or(|message| {
+                message.is_answered || message.allowed_by().is_none() || !is_guarded
+            }))
+            || answered.is_some_and(|message| message.access < Access::Guarded)
+            || oracle.grant == Grant::Block
+        {
+            Outcome::Unspecified
+        } else if oracle.grant != Grant::Trust
+            && ((conversation.ran_unattended && !is_act) || (is_guarded && answered.is_none()))
+        {
+            Outcome::WaitsForBob
+        } else {
+            Outcome::Leaves
+        }
+    }
+
+    /// Sends mail or a task's result, and lets Bob allow it if it waits. Returns the mail's id, or null, if Ada got it.
+    fn send_to_ada(&mut self, mut params: Value, expected: Outcome) -> Option<Value> {
+        let text = format!("answer-{}-end", self.team.world.steps());
+        let waiting = self.waiting_ids();
+        let response = if params["taskId"].is_string() {
+            params["state"] = "TASK_STATE_WORKING".into();
+            self.call_as_agent("task.update", params.clone());
+            params["state"] = "TASK_STATE_COMPLETED".into();
+            params["message"] = json!([{"text": text}]);
+            self.call_as_agent("task.update", params)
+        } else {
+            if params["to"].is_null() {
+                params["to"] = self.team.address(ADA, "shop").into();
+            }
+            params["guarded"] = self.guard().is_some().into();
+            params["parts"] = json!([{"text": text}]);
+            self.call_as_agent("msg.send", params)
+        };
+        self.run_hook(true);
+
+        let mut received = self.find_at_ada(&text);
+        let mut outcome = if received.is_some() { Outcome::Leaves } else { Outcome::Stays };
+        if let Some(id) = self.waiting_ids().into_iter().find(|id| !waiting.contains(id)) {
+            self.team.call(DESK, "request.answer", json!({"id": id, "answer": "once"}));
+            received = self.find_at_ada(&text);
+            if outcome == Outcome::Stays && received.is_some() {
+                outcome = Outcome::WaitsForBob;
+            }
+        }
+        if expected != Outcome::Unspecified && outcome != expected {
+            self.fail(
+                &format!("answer-{outcome:?}-not-{expected:?}"),
+                response["error"].to_string(),
+            );
+        }
+        received
+    }
+
+    fn find_at_ada(&mut self, text: &str) -> Option<Value> {
+        self.team.advance(SETTLE_MS);
+        let page = self.team.call(ADA, "inbox.list", json!({"key": AGENT_KEY}));
+        let mail = elements(&page["result"]["items"]).find(|item| item["preview"] == text);
+        let elsewhere = format!(
+            "SELECT 1 FROM lines WHERE text = '{text}' UNION SELECT 1 FROM tasks WHERE instr(status, '{text}')"
+        );
+        mail.map(|item| item["id"].clone())
+            .or(self.team.count(ADA, &elsewhere).map(|_| Value::Null))
+    }
+
+    pub(super) fn write_to_bob(&mut self, kind: MessageKind) {
+        if self.window.is_busy && self.guard().is_some() {
+            let mut params = params_for(kind);
+            params["to"] = self.team.address(LAPTOP, "cli").into();
+            params["parts"] = json!([{"text": "Look."}]);
+            params["guarded"] = true.into();
+            let sent = &self.call_as_agent("msg.send", params)["result"]["results"][0];
+            self.window.guarded_sends.extend([sent["envelopeId"].clone(), sent["taskId"].clone()]);
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! The steps of a story, and how they are drawn. A step that cannot happen does nothing, so any of them can be dropped.
+
+use proptest::collection::vec;
+use proptest::prelude::{Just, Strategy, any, prop_oneof};
+use proptest::sample::select;
+
+/// More steps would take longer than the shortest trust and the follow-ups' hour.
+const MAX_STEPS: usize = 80;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Write(Author, MessageKind),
+    /// Ada's agent replies to the last mail that it got.
+    Reply(ReplyKind),
+    FollowUpTask,
+    Withdraw(Pick),
+    Allow(Pick, YesKind),
+    Deny(Pick),
+    Delete(Pick),
+    Grant(Grant),
+    /// Bob puts the agent on Ada's list, or takes it off.
+    List(bool),
+    Remove(Author),
+    /// The turn ends, and the next one begins if the daemon wakes the agent.
+    Wake,
+    Prompt,
+    Read,
+    Answer(Pick, AnswerStyle),
+    AskAda,
+    /// A guarded turn writes to a mailbox that Bob's laptop does not have.
+    WriteToBob(MessageKind),
+    Expose,
+    Clear,
+    Close,
+    /// A window with another conversation takes the address.
+    Open,
+    Resume,
+    Restart(Downtime),
+}
+
+/// Chooses among the messages that a step can apply to, starting with the newest.
+pub(super) type Pick = usize;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Author {
+    Ada,
+    Laptop,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MessageKind {
+    Question,
+    Note,
+    Task,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ReplyKind {
+    Question,
+    Thanks,
+    Attachment,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum YesKind {
+    /// `allow --yes`, or `request once`.
+    Plain,
+    OnlyThis,
+    FollowUps,
+    /// The same as `FollowUps`, in Claude Code's form.
+    Form,
+    Act,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Grant {
+    #[default]
+    Request,
+    Open,
+    /// Trust for less than an hour.
+    Trust,
+    AskNo,
+    Mute,
+    Block,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AnswerStyle {
+    Plain,
+    Wait,
+    RequireReply,
+    WithoutReplyTo,
+    NewTask,
+    Chat,
+}
+
+/// What happens while the daemons are stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Downtime {
+    Moment,
+    Hour,
+    Week,
+    Restore,
+}
+
+/// A message, and a step that takes a right from its author.
+#[derive(Clone, Debug)]
+pub(super) struct Revocation {
+    pub(super) before: Vec<Step>,
+    pub(super) message: Step,
+    pub(super) loss: Step,
+}
+
+/// Draws ordinary exchanges, and puts other steps anywhere in them. Unrelated steps alone would rarely get to a second answer.
+pub(super) fn story() -> impl Strategy<Value = Vec<Step>> {
+    let interruptions = vec((0..MAX_STEPS, interruption()), 0..5);
+    let chapter = (exchange(), interruptions).prop_map(|(mut steps, interruptions)| {
+        for (place, inserted) in interruptions {
+            let place = place % (steps.len() + 1);
+            steps.splice(place..place, inserted);
+        }
+        steps
+    });
+    vec(chapter, 8).prop_map(|chapters| chapters.into_iter().flatten().take(MAX_STEPS).collect())
+}
+
+pub(super) fn revocation() -> impl Strategy<Value = Revocation> {
+    let narrower = select(&[Grant::Request, Grant::AskNo, Grant::Mute, Grant::Block]);
+    let loss = prop_oneof![
+        3 => narrower.prop_map(Step::Grant),
+        1 => author().prop_map(Step::Remove),
+        2 => select(&[Step::List(false), Step::Restart(Downtime::Hour), Step::Expose]),
+    ];
+    let grant = select(&[Grant::Request, Grant::Open, Grant::Trust]);
+    (grant, opening(), prop_oneof![write(), reply()], loss).prop_map(
+        |(grant, opening, message, loss)| Revocation {
+            before: [vec![Step::Grant(grant)], opening].concat(),
+            message,
+            loss,
+        },
+    )
+}
+
+fn exchange() -> impl Strategy<Value = Vec<Step>> {
+    let round = || {
+        (reply(), style())
+            .prop_map(|(reply, style)| vec![reply, Step::Wake, Step::Read, Step::Answer(0, style)])
+    };
+    let rest = prop_oneof![
+        8 => vec(round(), 0..3).prop_map(|rounds| rounds.concat()),
+        1 => (reply(), 6..13_usize).prop_map(|(reply, count)| vec![reply; count]),
+    ];
+    let grant =
+        select(&[Grant::Request, Grant::Request, Grant::Request, Grant::Open, Grant::Trust]);
+    (grant, opening(), rest)
+        .prop_map(|(grant, opening, rest)| [vec![Step::Grant(grant)], opening, rest].concat())
+}
+
+fn opening() -> impl Strategy<Value = Vec<Step>> {
+    prop_oneof![
+        6 => (write(), yes(), style()).prop_map(|(write, yes, style)| {
+            vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, Step::Answer(0, style)]
+        }),
+        1 => Just(vec![Step::Prompt, Step::AskAda]),
+    ]
+}
+
+fn interruption() -> impl Strategy<Value = Vec<Step>> {
+    let news = prop_oneof![
+        kind().prop_map(Step::WriteToBob),
+        Just(Step::Write(Author::Laptop, MessageKind::Note))
+    ];
+    prop_oneof![
+        12 => any_step().prop_map(|step| vec![step]),
+        2 => (any_step(), select(&[Step::Open, Step::Resume])).prop_map(|(step, open)| vec![Step::Close, step, open]),
+        3 => news.prop_map(|news| vec![news, Step::Wake]),
+        1 => any_step().prop_map(|step| vec![Step::List(false), step, Step::List(true)]),
+    ]
+}
+
+fn any_step() -> impl Strategy<Value = Step> {
+    use Downtime::{Hour, Moment, Restore, Week};
+    use Step::{Clear, Expose, FollowUpTask, Open, Prompt, Read, Resume, Wake};
+
+    let pick = || any::<bool>().prop_map(Pick::from);
+    let grant = select(&[
+        Grant::Request,
+        Grant::Open,
+        Grant::Trust,
+        Grant::AskNo,
+        Grant::Mute,
+        Grant::Block,
+    ]);
+    prop_oneof![
+        5 => prop_oneof![write(), reply()],
+        3 => (pick(), yes()).prop_map(|(pick, yes)| Step::Allow(pick, yes)),
+        5 => pick().prop_map(Step::Deny),
+        2 => prop_oneof![pick().prop_map(Step::Withdraw), pick().prop_map(Step::Delete)],
+        7 => grant.prop_map(Step::Grant),
+        2 => select(&[Author::Ada, Author::Laptop, Author::Laptop]).prop_map(Step::Remove),
+        2 => (pick(), style()).prop_map(|(pick, style)| Step::Answer(pick, style)),
+        10 => select(&[Wake, Prompt, Read, Clear, Open, Resume, FollowUpTask, Expose]),
+        4 => select(&[Moment, Hour, Hour, Week, Restore, Restore]).prop_map(Step::Restart),
+    ]
+}
+
+fn write() -> impl Strategy<Value = Step> {
+    (author(), kind()).prop_map(|(author, kind)| Step::Write(author, kind))
+}
+
+fn reply() -> impl Strategy<Value = Step> {
+    use ReplyKind::{Attachment, Question, Thanks};
+    select(&[Question, Question, Thanks, Attachment]).prop_map(Step::Reply)
+}
+
+fn author() -> impl Strategy<Value = Author> {
+    select(&[Author::Ada, Author::Ada, Author::Ada, Author::Laptop])
+}
+
+fn kind() -> impl Strategy<Value = MessageKind> {
+    use MessageKind::{Note, Question, Task};
+    select(&[Question, Question, Question, Note, Task, Task])
+}
+
+fn yes() -> impl Strategy<Value = YesKind> {
+    select(&[YesKind::Plain, YesKind::OnlyThis, YesKind::FollowUps, YesKind::Form, YesKind::Act])
+}
+
+fn style() -> impl Strategy<Value = AnswerStyle> {
+    use AnswerStyle::{Chat, NewTask, Plain, RequireReply, Wait, WithoutReplyTo};
+    select(&[Plain, Plain, Plain, Wait, RequireReply, WithoutReplyTo, NewTask, Chat])
+}

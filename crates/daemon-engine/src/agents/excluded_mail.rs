@@ -13,9 +13,9 @@ use crate::agents::tasks::{endings, executor};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, NewAlert};
-use crate::store::inbox::InboxRow;
+use crate::store::inbox::{InboxRow, ItemEvent};
 use crate::store::tasks::TaskRow;
-use crate::store::{guard, inbox, sessions, tasks};
+use crate::store::{inbox, sessions, tasks};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 use crate::{access, clients};
@@ -57,7 +57,7 @@ fn refuse(
     // No client can attach to this session, so no method finds the item for the agent any more.
     let agent = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
     let holder = clients::sessions::shares::add_ended_beside(cx, &agent)?.id;
-    inbox::move_to_session(cx.tx, &item.id, holder)?;
+    inbox::apply(cx.tx, &item.id, ItemEvent::Moved(holder))?;
 
     cx.mark_session_changed(item.session);
     subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
@@ -84,5 +84,5 @@ fn refuse(
         }
     }
 
-    guard::set_excluded(cx.tx, &item.id, cx.now.wall)
+    inbox::apply(cx.tx, &item.id, ItemEvent::Excluded(cx.now.wall))
 }

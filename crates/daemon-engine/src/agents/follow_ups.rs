@@ -14,7 +14,7 @@ use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::follow_ups::{self, AllowedConversationRow};
-use crate::store::inbox::{self, InboxRow};
+use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::{sent, sessions};
 use crate::turn::ctx::TurnContext;
 
@@ -98,7 +98,7 @@ pub(crate) fn on_reply_stored(
     let Some(mut conversation) = follow_ups::of_item(cx.tx, earlier)?.filter(covers) else {
         return Ok(());
     };
-    follow_ups::add_item(cx.tx, &item.id, &conversation.request)?;
+    inbox::apply(cx.tx, &item.id, ItemEvent::JoinedApproval(&conversation.request))?;
 
     // An answer to the agent's own question wakes it anyway. Nobody has looked at a new attachment.
     if is_awaited || item.require_reply.is_none() || !item.wake_hint || item.attachments > 0 {
@@ -106,7 +106,7 @@ pub(crate) fn on_reply_stored(
     }
     conversation.remaining -= 1;
     follow_ups::put(cx.tx, &conversation)?;
-    inbox::set_approved(cx.tx, &item.id, Approved::Answer)
+    inbox::apply(cx.tx, &item.id, ItemEvent::Approved(Approved::Answer))
 }
 
 /// Lists the conversations that are allowed now.

@@ -15,7 +15,7 @@ use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::store::allowed_calls::hash_call;
 use crate::store::guard;
-use crate::store::inbox::{self, InboxRow};
+use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::sessions::SessionId;
 use crate::store::stopped_calls::{self, StoppedCall};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -100,8 +100,7 @@ pub(crate) fn record_answer(
 
     let now = cx.wall();
     stopped_calls::set_decision(cx.tx, &call.id, decision, now.plus(ANSWER_MS))?;
-    guard::set_denied_call(cx.tx, &call.request, None)?;
-    guard::reopen_guarded(cx.tx, &call.request, now)?;
+    inbox::apply(cx.tx, &call.request, ItemEvent::CallAnswered(now))?;
 
     // Only agents can form a loop, so the person's answer resets the wake budget.
     if engine.waiters.reset_wake_budget(call.session, cx.mono()) {
@@ -128,5 +127,9 @@ fn list_request_again(
             at: cx.wall(),
         }));
     }
-    guard::set_denied_call(cx.tx, &request.id, Some(describe_tool_call(approval).trim_end()))
+    inbox::apply(
+        cx.tx,
+        &request.id,
+        ItemEvent::CallStopped(describe_tool_call(approval).trim_end()),
+    )
 }

@@ -9,9 +9,9 @@ use super::exchanges;
 use crate::engine::DaemonEngine;
 use crate::people::notices::verified_name;
 use crate::store::exchanges::OpenRequestFilter;
-use crate::store::inbox::InboxRow;
+use crate::store::inbox;
+use crate::store::inbox::{InboxRow, ItemEvent};
 use crate::store::sessions::SessionId;
-use crate::store::stalled;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, NotificationKind, UserNotification};
 
@@ -40,7 +40,7 @@ pub(crate) fn notify_person(
     session: SessionId,
 ) -> Result<(), StoreError> {
     for item in select(engine, cx, OpenRequestFilter::NewFor(session))? {
-        stalled::set_notified(cx.tx, &item.id)?;
+        inbox::apply(cx.tx, &item.id, ItemEvent::Notified)?;
 
         let sender = verified_name(&engine.realm, &item.from_person);
         cx.emit(DaemonEffect::Notify(UserNotification {

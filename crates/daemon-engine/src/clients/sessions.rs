@@ -29,6 +29,7 @@ use crate::agents::news::pending_delivery::{self, PendingDeliveryFilter};
 use crate::clients::causal_budget;
 use crate::events::LogEvent;
 use crate::realm::host;
+use crate::store::inbox::InboxEvent;
 use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
@@ -420,7 +421,7 @@ pub(crate) fn keep_addressable(
 /// was only told that they exist. Also ends its allowed follow-ups.
 fn forget_conversation(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     pending_delivery::retract(cx, row.id, PendingDeliveryFilter::default())?;
-    inbox::forget_pointers(cx.tx, row.id)?;
+    inbox::apply_to_many(cx.tx, InboxEvent::ConversationEnded(row.id))?;
     follow_ups::end(cx.tx, |conversation| conversation.session == row.id)
 }
 

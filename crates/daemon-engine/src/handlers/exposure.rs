@@ -15,9 +15,9 @@ use crate::engine::DaemonEngine;
 use crate::people::consent::answers::AnsweredRequest;
 use crate::people::notices::{self, NewAlert};
 use crate::store::exposures::{self, ExposureRow};
-use crate::store::inbox::UnseenItemFilter;
+use crate::store::inbox::{ItemEvent, UnseenItemFilter};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{follow_ups, guard, notices as notice_rows, reminders, stalled};
+use crate::store::{follow_ups, guard, inbox, notices as notice_rows, reminders, stalled};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// What the asker is told. It names no call, because the model chose those.
@@ -81,7 +81,7 @@ fn end_shown_requests(
 
     for item in items {
         if guard::facts_for_item(cx.tx, &item.id)?.is_some_and(|facts| facts.exemption.is_none()) {
-            guard::set_declined(cx.tx, &item.id)?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
             tell_sender_of_failure(engine, cx, &item, ENDED)?;
         }
     }

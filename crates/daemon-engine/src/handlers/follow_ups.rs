@@ -10,6 +10,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_session_erro
 use crate::clients::sessions::key_hash;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
+use crate::store::inbox::ItemEvent;
 use crate::store::{follow_ups, guard, inbox, sessions};
 use crate::turn::ctx::{CallError, TurnContext};
 use crate::turn::input::SocketTier;
@@ -48,10 +49,9 @@ pub(super) fn end(
             if item.id == row.request && guard::denied_call(cx.tx, &item.id)?.is_some() {
                 continue;
             }
-            inbox::revoke_approval(cx.tx, &item.id)?;
-            guard::set_denied_call(cx.tx, &item.id, None)?;
-            guard::set_declined(cx.tx, &item.id)?;
-            inbox::set_stage(cx.tx, item.seq, Stage::Read, Some(item.arrived_at))?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::ApprovalRevoked)?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::Advanced(Stage::Read, item.arrived_at))?;
             tell_sender_of_failure(engine, cx, &item, DECLINED)?;
         }
         follow_ups::end(cx.tx, |other| other.request == row.request)?;

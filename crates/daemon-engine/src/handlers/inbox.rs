@@ -15,7 +15,7 @@ use crate::access::reading::ReadingItem;
 use crate::access::{self, Permit};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::store::inbox::{self, InboxRow};
+use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -74,7 +74,7 @@ pub(super) fn record_fetch(
         engine.store_health.unrecorded_fetches.insert(*id);
         return Ok(());
     }
-    inbox::set_fetched(cx.tx, id)
+    inbox::apply(cx.tx, id, ItemEvent::Fetched)
 }
 
 /// Advances items to a stage. If any id is unknown, nothing changes. Items that have already

@@ -42,6 +42,7 @@ use crate::membership::key_directory;
 use crate::people::{approvers, browsers};
 use crate::realm::EnvelopeRecipient;
 use crate::store::follow_ups::limits_follow_ups;
+use crate::store::inbox::ItemEvent;
 use crate::store::judging::JudgedMailDirection;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
@@ -199,7 +200,7 @@ pub(super) fn send(
     if engine.is_this_device(&to.device)
         && let Some(place) = input_source
     {
-        inbox::set_typed(cx.tx, &row.id, place)?;
+        inbox::apply(cx.tx, &row.id, ItemEvent::Typed(place))?;
     }
     let expects_reply = params
         .metadata

@@ -17,7 +17,7 @@ use crate::agents::windows::WindowAbilities;
 use crate::agents::{guard, stopped_calls};
 use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
-use crate::store::inbox::{self, UnseenItemFilter};
+use crate::store::inbox::{self, ItemEvent, UnseenItemFilter};
 use crate::store::{news as rows, sessions as session_rows};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
@@ -77,7 +77,7 @@ pub(super) fn ack(
     for id in params.ids.iter() {
         let Some(item) = load_session_item(cx.tx, session, id)? else { continue };
         if contains_id(&params.pointers, id) {
-            inbox::set_pointed(cx.tx, id, true)?;
+            inbox::apply(cx.tx, id, ItemEvent::PointerShown)?;
             if session.hooks {
                 pending_delivery::record_offered_item(cx, &item, None)?;
             }

@@ -20,10 +20,10 @@ use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::{addresses, stopped_calls};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::store::inbox::{InboxRow, UnseenItemFilter};
+use crate::store::inbox::{InboxRow, ItemEvent, UnseenItemFilter};
 use crate::store::reminders::{self, AnswerDelayReason, ReminderRecord};
 use crate::store::sessions::SessionRow;
-use crate::store::{awaited, kv, stalled, workers};
+use crate::store::{awaited, inbox, kv, stalled, workers};
 use crate::turn::ctx::{TurnContext, split_refusal};
 use crate::turn::input::{DaemonEffect, NotificationKind, UserNotification};
 
@@ -203,7 +203,7 @@ fn apply_step(
     let (said, so_far) =
         if has_own_consent_class(row) { (final_text, combined_text.as_str()) } else { ("", "") };
     let delay = if let ReminderAction::Late(delay) = step { Some(delay) } else { None };
-    reminders::set_reported_delay(cx.tx, &row.id, delay)?;
+    inbox::apply(cx.tx, &row.id, ItemEvent::Delayed(delay))?;
     if let Some(task) = &row.task_id {
         let [had_failed, has_failed] =
             [record.told, delay].map(|delay| delay == Some(AnswerDelayReason::Failure));
@@ -218,11 +218,11 @@ fn apply_step(
         ReminderAction::Wait => return Ok(()),
         ReminderAction::Late(_) if record.told == delay => return Ok(()),
         ReminderAction::Remind => {
-            return reminders::record_reminder(cx.tx, &row.id, &combined_text);
+            return inbox::apply(cx.tx, &row.id, ItemEvent::Reminded(&combined_text));
         }
-        ReminderAction::Close => return reminders::set_reported(cx.tx, &row.id),
+        ReminderAction::Close => return inbox::apply(cx.tx, &row.id, ItemEvent::Reported),
         ReminderAction::TellQuietly => {
-            reminders::set_reported(cx.tx, &row.id)?;
+            inbox::apply(cx.tx, &row.id, ItemEvent::Reported)?;
             let notice = build_notice_parts(UNANSWERED, "It said", said);
             let reply_result = automatic::reply(engine, cx, ending.session, row, notice, false);
             return split_refusal(reply_result).map(drop);
@@ -251,7 +251,7 @@ fn apply_step(
         }
     };
     if delay.is_none() {
-        reminders::set_reported(cx.tx, &row.id)?;
+        inbox::apply(cx.tx, &row.id, ItemEvent::Reported)?;
     }
     answer_for_agent(engine, cx, ending, row, state, parts)
 }

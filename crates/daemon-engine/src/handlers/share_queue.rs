@@ -19,7 +19,7 @@ use crate::clients::causal_budget;
 use crate::clients::views::message_text;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, NewAlert};
-use crate::store::inbox::{self, InboxRow};
+use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::shares::{self, SharePolicy};
 use crate::store::{notices as notice_rows, sent, sent_text};
@@ -138,7 +138,7 @@ impl ShareQuestion {
             return self.fail(engine, cx, "its run was interrupted three times").map(|()| false);
         }
         if running.is_none() {
-            shares::set_run_count(cx.tx, &self.item, run_count + 1)?;
+            inbox::apply(cx.tx, &self.item.id, ItemEvent::ShareRunsCounted(run_count + 1))?;
             self.start(engine, cx, &permit)?;
         }
         Ok(true)
@@ -193,7 +193,10 @@ impl ShareQuestion {
             None if message_text(&message).len() > TEXT_BYTES => TOO_LONG.to_owned(),
             None if message_text(&message).trim().is_empty() => EMPTY.to_owned(),
             None if ahead > MAX_WAITING => BUSY.to_owned(),
-            None => return shares::set_run_count(cx.tx, &self.item, 0).map(|()| true),
+            None => {
+                return inbox::apply(cx.tx, &self.item.id, ItemEvent::ShareRunsCounted(0))
+                    .map(|()| true);
+            }
         };
         self.refuse(engine, cx, &refusal).map(|()| false)
     }
@@ -284,7 +287,7 @@ impl ShareQuestion {
         let at = cx.wall();
         notices::alert(engine, cx, NewAlert { source, person: None, device: None, text, at })?;
 
-        shares::set_run_count(cx.tx, &self.item, MAX_RUNS)?;
+        inbox::apply(cx.tx, &self.item.id, ItemEvent::ShareRunsCounted(MAX_RUNS))?;
         self.refuse(engine, cx, reply)
     }
 

@@ -19,9 +19,10 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error}
 use crate::agents::tasks::executor::{self, ExecutorReport, ReportedArtifact, TaskReportAuthor};
 use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
+use crate::store::inbox::InboxEvent;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
-use crate::store::{awaited, exchanges, reminders, workers};
+use crate::store::{awaited, exchanges, inbox, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Returns one of a session's tasks. If the session has both roles, returns the executor's record
@@ -172,7 +173,10 @@ pub(super) fn update(
     let author = TaskReportAuthor { agent: Some(&session.name), caller: Some(session.id) };
     let row = executor::apply_report(engine, cx, row, report, author)?;
     if matches!(params.state, Some(TaskState::InputRequired | TaskState::AuthRequired)) {
-        reminders::set_task_reported(cx.tx, session.id, &row.id)?;
+        inbox::apply_to_many(
+            cx.tx,
+            InboxEvent::InputRequested { session: session.id, task: &row.id },
+        )?;
         awaited::add_question(cx.tx, session.id, &row.id)?;
     } else if params.state == Some(TaskState::Working) {
         awaited::take_question(cx.tx, session.id, &row.id)?;

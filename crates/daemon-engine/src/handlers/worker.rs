@@ -26,9 +26,10 @@ use crate::agents::workers::waits::AwaitedWorkerEvent;
 use crate::agents::workers::{self, WorkerFinalReport, view, views};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
-use crate::store::allowed_calls;
+use crate::store::inbox::InboxEvent;
 use crate::store::sessions::{self as session_rows, SessionId};
 use crate::store::workers::{self as rows, WorkerRow};
+use crate::store::{allowed_calls, inbox};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::SocketTier;
 
@@ -179,7 +180,7 @@ fn inherit_unseen_mail(
 
     let is_person = session_rows::get(cx.tx, parent)?.is_some_and(|parent| parent.is_cli());
     if is_person || lineage::is_descendant(cx.tx, last.session, parent)? {
-        rows::move_unseen_mail(cx.tx, &last, next)?;
+        inbox::apply_to_many(cx.tx, InboxEvent::WorkerContinued { last: &last, next })?;
     }
     Ok(())
 }

@@ -34,7 +34,7 @@ use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, sync};
 use crate::people::{approvers, history, notices};
 use crate::realm::{self, EnvelopeRecipient, RealmDevice, RealmState};
-use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemKind};
+use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemEvent, ItemKind};
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{awaited, contacts, held, suggestions, tombstones, workers};
@@ -56,7 +56,7 @@ pub(super) fn store_envelope(
         && approvers::is_typed_on_approver(engine, cx.tx, verified.envelope(), payload)?
         && let Some(item) = inbox::by_id(cx.tx, &verified.envelope().id)?
     {
-        inbox::set_typed(cx.tx, &item.id, TypedIn::Approver)?;
+        inbox::apply(cx.tx, &item.id, ItemEvent::Typed(TypedIn::Approver))?;
         // Only agents can form a loop, so the person's words reset the wake budget.
         if engine.waiters.reset_wake_budget(item.session, cx.mono()) {
             engine.presence.mark_changed();
@@ -468,7 +468,7 @@ pub(super) fn store_in_inbox(
         inbox::insert(cx.tx, &admitted, &row)?;
     }
     if is_awaited {
-        awaited::mark_awaited(cx.tx, &row.id)?;
+        inbox::apply(cx.tx, &row.id, ItemEvent::Awaited)?;
     }
     if let Some(earlier) = earlier_message {
         follow_ups::on_reply_stored(cx, &row, &earlier, is_awaited)?;

@@ -15,7 +15,7 @@ use super::{judged, task};
 use crate::access::incoming::{ArrivalBasis, ArrivalDenial};
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
-use crate::store::inbox;
+use crate::store::inbox::{self, ItemEvent};
 use crate::turn::ctx::TurnContext;
 
 /// A held request that is being released, with its consent class.
@@ -90,7 +90,7 @@ pub(crate) fn release_held_request(
     if store_result.is_ok()
         && let Some(approved) = approved
     {
-        inbox::set_approved(cx.tx, &envelope.id, approved)?;
+        inbox::apply(cx.tx, &envelope.id, ItemEvent::Approved(approved))?;
     }
     Ok(store_result)
 }

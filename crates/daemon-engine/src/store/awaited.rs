@@ -7,7 +7,6 @@
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
-use super::guard_rule::ItemAwaited;
 use super::sessions::SessionId;
 
 /// Records that the answer to a sent message wakes its sender.
@@ -78,13 +77,4 @@ pub(crate) fn take_question(
 ) -> Result<bool, StoreError> {
     let sql = "UPDATE tasks SET questions = 0 WHERE id = ?1 AND session_id = ?2 AND questions > 0";
     Ok(tx.execute(sql, params![task.as_str(), session.0])? > 0)
-}
-
-/// Marks an inbox item as an answer that its agent asked for.
-pub(crate) fn mark_awaited(tx: &mut StoreTx<'_>, item: &Ulid) -> Result<(), StoreError> {
-    tx.execute(
-        "UPDATE inbox SET awaited = ?2 WHERE id = ?1",
-        params![item.as_str(), ItemAwaited::AwaitedAnswer as u8],
-    )
-    .map(drop)
 }

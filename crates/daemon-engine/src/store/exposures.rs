@@ -7,11 +7,10 @@ use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
 use super::columns::ColumnReader;
-use super::guard_rule::IS_GUARDED;
-use super::guard_rule::ItemApproval::{ToAnswer, Unapproved};
-use super::guard_rule::ItemAwaited::{AnsweredCall, NotAwaited};
+use super::guard_rule::ItemApproval::ToAnswer;
 use super::kv;
 use super::sessions::{self, SessionId};
+use crate::store::inbox::{self, InboxEvent};
 
 /// A session's latest exposure.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -52,12 +51,7 @@ pub(crate) fn delete(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), Sto
 /// Makes a session's guarded requests need the person's approval again, and drops its stopped calls.
 pub(crate) fn revoke_approvals(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM stopped_calls WHERE session_id = ?1", params![session.0])?;
-    let sql = format!(
-        "UPDATE inbox SET approved = {Unapproved}, denied = NULL, notified = 0,
-                          awaited = iif(awaited = {AnsweredCall}, {NotAwaited}, awaited)
-         WHERE session_id = ?1 AND {IS_GUARDED}"
-    );
-    tx.execute(&sql, params![session.0]).map(drop)
+    inbox::apply_to_many(tx, InboxEvent::Exposed(session))
 }
 
 /// Lists the senders whose requests a session is allowed to answer under the guard.

@@ -13,6 +13,7 @@ use super::exchanges::UNANSWERED;
 use super::guard_rule::ItemApproval::ToAnswer;
 use super::inbox::{self, InboxRow};
 use super::sessions::SessionId;
+use crate::store::inbox::ItemEvent;
 
 /// One approval of a conversation.
 #[derive(Clone, Debug)]
@@ -102,19 +103,6 @@ pub(crate) fn covering(
     view.row(&sql, params![item.as_str()], read)
 }
 
-/// Records that an item descends from an allowed request.
-pub(crate) fn add_item(
-    tx: &mut StoreTx<'_>,
-    item: &Ulid,
-    request: &Ulid,
-) -> Result<(), StoreError> {
-    tx.execute(
-        "UPDATE inbox SET conversation = ?2 WHERE id = ?1",
-        params![item.as_str(), request.as_str()],
-    )
-    .map(drop)
-}
-
 /// Whether the person has decided about the follow-ups of an item, also if that approval has ended.
 pub(crate) fn limits_follow_ups(view: &StoreReader<'_>, item: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND (conversation IS NOT NULL OR id IN (SELECT request FROM allowed_conversations))";
@@ -142,10 +130,10 @@ pub(crate) fn end(
     for row in all(tx)?.into_iter().filter(selects) {
         for item in open_items(tx, &row)? {
             if covering(tx, &item.id)?.is_some() {
-                inbox::revoke_approval(tx, &item.id)?;
+                inbox::apply(tx, &item.id, ItemEvent::ApprovalRevoked)?;
             }
         }
-        add_item(tx, &row.request, &row.request)?;
+        inbox::apply(tx, &row.request, ItemEvent::JoinedApproval(&row.request))?;
         tx.execute(
             "DELETE FROM allowed_conversations WHERE request = ?1",
             params![row.request.as_str()],

@@ -5,12 +5,12 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{Address, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::latest::{GuardExemption, GuardedSender};
-use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
 use super::guard_rule::ItemApproval::{self, ToAct};
 use super::guard_rule::ItemAwaited::{self, AnsweredCall, AwaitedAnswer};
+use super::guard_rule::ItemOutcome::Declined;
 use super::guard_rule::{IS_GUARDED, ItemConsent};
 use super::inbox::{self, COLUMNS, InboxRow};
 use super::sessions::SessionId;
@@ -24,12 +24,6 @@ fn awaited_sql() -> String {
     ELSE EXISTS (SELECT 1 FROM inbox AS request WHERE request.session_id = inbox.session_id
       AND request.task_id = inbox.task_id AND request.kind = 'task' AND request.approved = {ToAct}) END)")
 }
-
-/// The value of `inbox.reported` for a request that the person declined after its delivery.
-const DECLINED: u8 = 2;
-
-/// Its value for an item that a later list or block has refused.
-const EXCLUDED: u8 = 3;
 
 /// What the guard needs to know of a guarded sender's item.
 pub(crate) struct GuardFacts {
@@ -136,7 +130,7 @@ pub(crate) fn latest_shown(
     now: Ms,
 ) -> Result<Option<InboxRow>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM inbox WHERE reported <> {DECLINED} AND seq = (
+        "SELECT {COLUMNS} FROM inbox WHERE reported <> {Declined} AND seq = (
            SELECT seq FROM inbox WHERE session_id = ?2 AND from_person = ?3 AND (?4 IS NULL OR from_agent = ?4)
            AND (stage <> 'delivered' OR pointed OR awaited = {AnsweredCall}) AND NOT {} AND {}
            ORDER BY coalesce(read_at, arrived_at) DESC, seq DESC LIMIT 1)", awaited_sql(),
@@ -176,44 +170,4 @@ pub(crate) fn unanswered_from(
 pub(crate) fn denied_call(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<String>, StoreError> {
     let sql = "SELECT denied FROM inbox WHERE id = ?1";
     Ok(view.row(sql, params![id.as_str()], |row| ColumnReader::of(row).text_or_none())?.flatten())
-}
-
-pub(crate) fn set_denied_call(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    call: Option<&str>,
-) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET denied = ?2 WHERE id = ?1", params![id.as_str(), call]).map(drop)
-}
-
-/// Ends the reminders for a delivered request, and the questions about its calls.
-pub(crate) fn set_declined(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET reported = ?2 WHERE id = ?1", params![id.as_str(), DECLINED])
-        .map(drop)
-}
-
-/// Records that an item was refused unseen. It counts as read, which frees its place in the sender's quota.
-pub(crate) fn set_excluded(tx: &mut StoreTx<'_>, id: &Ulid, now: Ms) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET reported = ?2, stage = 'read', read_at = ?3 WHERE id = ?1";
-    tx.execute(sql, params![id.as_str(), EXCLUDED, now.as_i64()]).map(drop)
-}
-
-/// Makes a delivered item news again, as a request that its agent is to carry out.
-pub(crate) fn reopen_to_act(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    reopen(tx, id)?;
-    inbox::set_approved(tx, id, Approved::Act)
-}
-
-/// Makes a delivered item wake its agent again, under its sender's guard.
-pub(crate) fn reopen_guarded(tx: &mut StoreTx<'_>, id: &Ulid, now: Ms) -> Result<(), StoreError> {
-    reopen(tx, id)?;
-    // The time keeps it first in `latest_shown`.
-    let sql = format!("UPDATE inbox SET awaited = {AnsweredCall}, read_at = ?2 WHERE id = ?1");
-    tx.execute(&sql, params![id.as_str(), now.as_i64()]).map(drop)
-}
-
-fn reopen(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET stage = 'delivered', read_at = NULL, pointed = 0, fetched = 1, reported = 0, reminders = 0 WHERE id = ?1";
-    tx.execute(sql, params![id.as_str()])?;
-    tx.execute("DELETE FROM news WHERE id = ?1", params![id.as_str()]).map(drop)
 }

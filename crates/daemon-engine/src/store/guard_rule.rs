@@ -26,6 +26,18 @@ pub(super) enum ItemAwaited {
     AnsweredCall = 2,
 }
 
+/// Whether an item still needs its agent: the column `reported`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ItemOutcome {
+    Open = 0,
+    /// It needs no further reminder.
+    Reported = 1,
+    /// The person or the guard has ended it after its delivery.
+    Declined = 2,
+    /// It was refused unread.
+    Excluded = 3,
+}
+
 impl ItemApproval {
     /// The variants, in the order of their stored values.
     pub(super) const ALL: [Self; 3] = [Self::Unapproved, Self::ToAnswer, Self::ToAct];
@@ -37,6 +49,13 @@ impl ItemAwaited {
 }
 
 impl fmt::Display for ItemApproval {
+    /// Writes the stored value, for use in SQL.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (*self as u8).fmt(f)
+    }
+}
+
+impl fmt::Display for ItemOutcome {
     /// Writes the stored value, for use in SQL.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         (*self as u8).fmt(f)

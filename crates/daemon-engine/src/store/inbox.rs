@@ -1,20 +1,23 @@
 //! `inbox`: the mail and task requests accepted for this device's sessions.
 //! Spec: §8.2 "Inbox", §5, §8.8
 
+mod events;
+
+pub(crate) use events::{InboxEvent, ItemEvent, apply, apply_to_many};
+
 use messaging_core::consent::ConsentClass;
-use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::prefilter::Flag;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::{Approved, Kinship, TypedIn};
+use messaging_ipc::shapes::Kinship;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
 use super::guard_rule::ItemAwaited::AnsweredCall;
-use super::guard_rule::{IS_GUARDED, ItemApproval, MAY_WAKE};
+use super::guard_rule::{IS_GUARDED, MAY_WAKE};
 use super::sessions::SessionId;
 use crate::access::Permit;
 use crate::store::sessions::SessionRow;
@@ -71,7 +74,7 @@ pub(crate) struct InboxRow {
     pub(crate) wake_hint: bool,
     /// The summary of a task's delegation chain, as JSON.
     pub(crate) chain: Option<Value>,
-    /// `delivered`, `handed_to_agent` or `read`; `rejected` after `guard::set_excluded`.
+    /// `delivered`, `handed_to_agent` or `read`; `rejected` after [`ItemEvent::Excluded`].
     pub(crate) stage: Stage,
     /// The size counted against the sender's quota.
     pub(crate) bytes: u64,
@@ -229,20 +232,6 @@ pub(crate) fn latest_messages(
         params![session.0, to_db_integer(limit as u64)],
         |row| ColumnReader::of(row).any_json(),
     )
-}
-
-/// Moves an item to `stage`; `read_at` is set when it is read.
-pub(crate) fn set_stage(
-    tx: &mut StoreTx<'_>,
-    seq: i64,
-    stage: Stage,
-    read_at: Option<Ms>,
-) -> Result<(), StoreError> {
-    tx.execute(
-        "UPDATE inbox SET stage = ?2, read_at = coalesce(?3, read_at) WHERE seq = ?1",
-        params![seq, stage.as_str(), read_at.map(Ms::as_i64)],
-    )?;
-    Ok(())
 }
 
 /// Returns the number of one device's unread items, and the total size of all its items, without those in `kept_mail`.
@@ -433,71 +422,11 @@ pub(crate) fn waking_senders(
     )
 }
 
-/// Records that the person approved an item.
-pub(crate) fn set_approved(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    approved: Approved,
-) -> Result<(), StoreError> {
-    let level =
-        if approved == Approved::Act { ItemApproval::ToAct } else { ItemApproval::ToAnswer };
-    tx.execute("UPDATE inbox SET approved = ?2 WHERE id = ?1", params![id.as_str(), level as u8])?;
-    set_provenance(tx, id, Approved::MEMBER, &serde_json::json!(approved))
-}
-
-/// Takes an item's approval back.
-pub(crate) fn revoke_approval(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    let path = format!("$.metadata.\"{PROVENANCE}\".{}", Approved::MEMBER);
-    let sql = "UPDATE inbox SET approved = ?2, notified = 0, message = json_remove(message, ?3) WHERE id = ?1";
-    tx.execute(sql, params![id.as_str(), ItemApproval::Unapproved as u8, path]).map(drop)
-}
-
-/// Gives an item to another session at the same address.
-pub(crate) fn move_to_session(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    session: SessionId,
-) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET session_id = ?2 WHERE id = ?1", params![id.as_str(), session.0])
-        .map(drop)
-}
-
-/// Records where the person typed an item.
-pub(crate) fn set_typed(tx: &mut StoreTx<'_>, id: &Ulid, place: TypedIn) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET typed = 1 WHERE id = ?1", params![id.as_str()])?;
-    set_provenance(tx, id, TypedIn::MEMBER, &serde_json::json!(place))
-}
-
-/// Adds a member to the provenance of an item, and of the task that it requests.
-fn set_provenance(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    member: &str,
-    value: &Value,
-) -> Result<(), StoreError> {
-    let path = format!("$.metadata.\"{PROVENANCE}\".{member}");
-    let value = value.to_string();
-    for sql in [
-        "UPDATE inbox SET message = json_set(message, ?2, json(?3)) WHERE id = ?1",
-        "UPDATE tasks SET request = json_set(request, ?2, json(?3))
-         WHERE id = (SELECT task_id FROM inbox WHERE id = ?1) AND role = 'executor' AND request_id = ?1",
-    ] {
-        tx.execute(sql, params![id.as_str(), path, value])?;
-    }
-    Ok(())
-}
-
 /// Whether the agent has been shown neither the item nor a pointer to it (a note that the item
 /// exists).
 pub(crate) fn is_unseen(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND stage = 'delivered' AND NOT pointed";
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
-}
-
-/// Records that an agent was given the text of an item that stays unread.
-pub(crate) fn set_fetched(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET fetched = 1 WHERE id = ?1 AND stage = 'delivered' AND NOT fetched";
-    tx.execute(sql, params![id.as_str()]).map(drop)
 }
 
 /// Whether a client has been given the text of plain mail without acknowledging it.
@@ -515,33 +444,6 @@ pub(crate) fn was_fetched(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, Sto
 pub(crate) fn may_be_known(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND (stage <> 'delivered' OR pointed OR fetched)";
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
-}
-
-/// Records whether the agent was shown a pointer to an item, which removes the item from the news.
-pub(crate) fn set_pointed(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    pointed: bool,
-) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET pointed = ?2 WHERE id = ?1", params![id.as_str(), pointed])
-        .map(drop)
-}
-
-/// Puts the session's items that were shown only as a pointer back into its news.
-pub(crate) fn forget_pointers(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), StoreError> {
-    let sql =
-        "UPDATE inbox SET pointed = 0 WHERE session_id = ?1 AND stage = 'delivered' AND pointed";
-    tx.execute(sql, params![session.0]).map(drop)
-}
-
-/// Moves an item back to a stage before `read`.
-pub(crate) fn restore_stage(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    stage: Stage,
-) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET stage = ?2, read_at = NULL, fetched = 1 WHERE id = ?1";
-    tx.execute(sql, params![id.as_str(), stage.as_str()]).map(drop)
 }
 
 /// Whether the session answered an item, or finished the task that the item requests.

@@ -9,8 +9,9 @@ use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
 use super::lines::ChatUsage;
-use super::{erasure, guard, sent};
+use super::{erasure, sent};
 use crate::config::RetentionConfig;
+use crate::store::inbox::{self, ItemEvent};
 
 /// The table of a kept row.
 #[derive(Clone, Copy, Debug)]
@@ -103,13 +104,17 @@ fn keep(tx: &mut StoreTx<'_>, table: MailTable, rowid: i64, now: Ms) -> Result<(
 
     let sql = match table {
         MailTable::Inbox => {
+            let sql = "SELECT id, stage <> 'read' FROM inbox WHERE rowid = ?1";
+            let item = tx.row(sql, [rowid], |row| {
+                let mut columns = ColumnReader::of(row);
+                Ok((columns.text()?.parse::<Ulid>(), columns.flag()?))
+            })?;
+            let Some((Ok(id), is_unread)) = item else { return Ok(()) };
             // Its session may be resumed, and an old instruction must not run then.
-            let unread = "SELECT id FROM inbox WHERE rowid = ?1 AND stage <> 'read'";
-            if let Some(id) = tx.row(unread, [rowid], |row| ColumnReader::of(row).parse_text())? {
-                guard::set_excluded(tx, &id, now)?;
+            if is_unread {
+                inbox::apply(tx, &id, ItemEvent::Excluded(now))?;
             }
-            // This takes the item out of its sender's quota.
-            "UPDATE inbox SET bytes = 0 WHERE rowid = ?1"
+            return inbox::apply(tx, &id, ItemEvent::Archived);
         }
         MailTable::Sent => return Ok(()),
         MailTable::Tasks => {

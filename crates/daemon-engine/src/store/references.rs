@@ -4,6 +4,8 @@
 use messaging_core::ids::{Label, MachineId};
 use messaging_store::{StoreError, StoreTx, params};
 
+use crate::store::inbox::{self, InboxEvent};
+
 /// Moves all references from `old` to `new`: sent mail, received and held mail, and tasks.
 ///
 /// `label` is the new device's label, if known. Cost: one scan of the sent messages and one of the
@@ -20,10 +22,7 @@ pub(crate) fn move_to_successor(
         "UPDATE sent SET to_device = ?2 WHERE to_device = ?1",
         params![old_device, new_device],
     )?;
-    tx.execute(
-        "UPDATE inbox SET from_device = ?2 WHERE from_device = ?1",
-        params![old_device, new_device],
-    )?;
+    inbox::apply_to_many(tx, InboxEvent::SenderReplaced { old, new })?;
     tx.execute("UPDATE held SET device = ?2 WHERE device = ?1", params![old_device, new_device])?;
     tx.execute(
         "UPDATE tasks SET peer_device = ?2, peer_label = coalesce(?3, peer_label) WHERE peer_device = ?1",

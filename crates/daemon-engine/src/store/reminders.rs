@@ -100,7 +100,7 @@ impl AnswerDelayReason {
         Self::ALL.into_iter().find(|delay| text.starts_with(delay.notice()))
     }
 
-    const fn as_str(self) -> &'static str {
+    pub(super) const fn as_str(self) -> &'static str {
         match self {
             Self::Failure => "failure",
             Self::Background => "background",
@@ -128,47 +128,9 @@ pub(crate) fn load_record(view: &StoreReader<'_>, id: &Ulid) -> Result<ReminderR
     Ok(row.unwrap_or_default())
 }
 
-/// Records the delay that an item's sender was told of, or that it is over.
-pub(crate) fn set_reported_delay(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    delay: Option<AnswerDelayReason>,
-) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET told = ?2 WHERE id = ?1 AND told IS NOT ?2";
-    tx.execute(sql, params![id.as_str(), delay.map(AnswerDelayReason::as_str)]).map(drop)
-}
-
 /// Records that the daemon wrote a sent message, which therefore does not count as the agent's reply.
 pub(crate) fn set_automatic(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("UPDATE sent SET automatic = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
-}
-
-/// Counts a reminder, and stores what the model has said so far.
-pub(crate) fn record_reminder(
-    tx: &mut StoreTx<'_>,
-    id: &Ulid,
-    said: &str,
-) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET reminders = reminders + 1, said = ?2 WHERE id = ?1";
-    tx.execute(sql, params![id.as_str(), said]).map(drop)
-}
-
-/// Records that an item's sender was notified that no answer came.
-pub(crate) fn set_reported(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET reported = 1, said = NULL WHERE id = ?1";
-    tx.execute(sql, params![id.as_str()]).map(drop)
-}
-
-/// Marks the task's messages that the agent was shown as answered, because the agent asked for
-/// input.
-pub(crate) fn set_task_reported(
-    tx: &mut StoreTx<'_>,
-    session: SessionId,
-    task: &Ulid,
-) -> Result<(), StoreError> {
-    let sql = "UPDATE inbox SET reported = max(reported, 1), said = NULL
-               WHERE session_id = ?1 AND task_id = ?2 AND (stage <> 'delivered' OR pointed OR kind = 'task')";
-    tx.execute(sql, params![session.0, task.as_str()]).map(drop)
 }
 
 /// Records that a sent message asks for a reply.

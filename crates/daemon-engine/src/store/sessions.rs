@@ -10,9 +10,8 @@ use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult};
-use super::exchanges::UNANSWERED;
-use super::guard_rule::IS_GUARDED;
 use super::stalled::OPEN;
+use crate::store::inbox::{self, InboxEvent};
 use crate::store::session_kind::SessionKind;
 
 /// A session's permanent row id.
@@ -387,20 +386,8 @@ pub(crate) fn transfer_work(
     since: Ms,
 ) -> Result<(), StoreError> {
     tx.execute("UPDATE sessions SET parent_id = ?2 WHERE parent_id = ?1", params![from.0, to.0])?;
-    // Another person still waits for a question that was read. Only a guarded one is shown again, because it changes nothing.
-    let sql = format!(
-        "UPDATE inbox SET session_id = ?2, stage = iif({IS_GUARDED}, 'delivered', stage), pointed = 0, fetched = 1
-         WHERE session_id = ?1 AND stage = 'read' AND consent IS NOT 'self' AND arrived_at > ?3 AND {UNANSWERED}"
-    );
-    tx.execute(&sql, params![from.0, to.0, since.as_i64()])?;
-    // Move the items before the tasks, because this query finds the tasks by their old session.
-    // Each open task's request moves too, read or not, because it records how the task may run.
-    tx.execute(
-        "UPDATE inbox SET session_id = ?2 WHERE session_id = ?1 AND (stage <> 'read' OR id IN (
-           SELECT request_id FROM tasks WHERE session_id = ?1 AND role = 'executor' AND state NOT IN
-             ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')))",
-        params![from.0, to.0],
-    )?;
+    // The items move before the tasks, because they are found by the tasks' old session.
+    inbox::apply_to_many(tx, InboxEvent::TakenOver { from, to, since })?;
     tx.execute(
         "UPDATE tasks SET session_id = ?2 WHERE session_id = ?1 AND (state NOT IN
            ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')

@@ -73,15 +73,6 @@ pub(crate) fn run_count(
     Ok(view.row(sql, params![question.seq], |row| row.get(0))?.flatten())
 }
 
-pub(crate) fn set_run_count(
-    tx: &mut StoreTx<'_>,
-    question: &InboxRow,
-    count: u32,
-) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET share_runs = ?2 WHERE seq = ?1", params![question.seq, count])
-        .map(drop)
-}
-
 /// Returns when the `nth` latest of the asker's accepted questions to the same share arrived, if that was after `since`.
 pub(crate) fn nth_latest_arrival(
     view: &StoreReader<'_>,

@@ -57,11 +57,6 @@ pub(crate) fn has_others_task(
     Ok(view.row(&sql, params![session.0], |_| Ok(()))?.is_some())
 }
 
-/// Records that a request needs no further notification.
-pub(crate) fn set_notified(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    tx.execute("UPDATE inbox SET notified = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
-}
-
 /// Sums up, by recipient, the messages and task updates that have waited long in the outbox.
 pub(crate) fn stuck_mail(view: &StoreReader<'_>, now: Ms) -> Result<Vec<StuckMail>, StoreError> {
     let sql = format!(

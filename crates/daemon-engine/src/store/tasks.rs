@@ -16,6 +16,7 @@ use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
 use super::sessions::SessionId;
+use crate::store::inbox::{self, InboxEvent};
 
 /// One side's record of a task, without its contents.
 #[derive(Clone, Debug)]
@@ -451,7 +452,7 @@ fn json_text(value: &(impl Serialize + ?Sized)) -> Result<String, StoreError> {
     serde_json::to_string(value).map_err(|_| StoreError::Other)
 }
 
-/// Gives an executor's record to another session, with its items and without its news.
+/// Gives a task's record to another session, with its items and without its news.
 pub(crate) fn move_to_session(
     tx: &mut StoreTx<'_>,
     task: &TaskRow,
@@ -461,13 +462,14 @@ pub(crate) fn move_to_session(
         "DELETE FROM news WHERE session_id = ?2 AND id = ?1",
         params![task.id.as_str(), task.session.0],
     )?;
-    for sql in [
-        "UPDATE tasks SET session_id = ?3 WHERE session_id = ?2 AND id = ?1 AND role = 'executor'",
-        "UPDATE inbox SET session_id = ?3 WHERE session_id = ?2 AND task_id = ?1",
-    ] {
-        tx.execute(sql, params![task.id.as_str(), task.session.0, session.0])?;
-    }
-    Ok(())
+    tx.execute(
+        "UPDATE tasks SET session_id = ?3 WHERE id = ?1 AND role = ?2",
+        params![task.id.as_str(), role_name(task.role), session.0],
+    )?;
+    inbox::apply_to_many(
+        tx,
+        InboxEvent::TaskMoved { task: &task.id, from: task.session, to: session },
+    )
 }
 
 /// Removes a follow-up from an executor's record.

@@ -245,23 +245,6 @@ pub(crate) fn unread_parent_messages(
     )
 }
 
-/// Moves the messages that a run was never handed to its next run. Other people's mail stays,
-/// because the next run may have a narrower scope.
-pub(crate) fn move_unseen_mail(
-    tx: &mut StoreTx<'_>,
-    last: &WorkerRow,
-    next: &WorkerRow,
-) -> Result<(), StoreError> {
-    tx.execute(
-        "UPDATE inbox SET session_id = ?3, session_name = (SELECT name FROM sessions WHERE id = ?3),
-           steer_key = iif(steer_key IS NULL, NULL, ?4), task_id = NULL, pointed = 0
-         WHERE session_id = ?1 AND stage = 'delivered' AND kind = 'message' AND consent = 'self'
-           AND (task_id IS NULL OR task_id = ?2)",
-        params![last.session.0, last.task.as_str(), next.session.0, next.steer_key],
-    )
-    .map(drop)
-}
-
 /// Whether a session has unseen mail from a descendant or from a terminal on the device `own`, or
 /// has news about a worker's task.
 pub(crate) fn has_news(

@@ -15,7 +15,7 @@ use crate::agents::news::pending_delivery;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
-use crate::store::inbox::{self, InboxRow};
+use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::sessions::SessionRow;
 use crate::transport::outbound::{self, UnsealedEnvelope};
 use crate::transport::outbox;
@@ -37,8 +37,7 @@ pub(crate) fn advance_item_stage(
     if !item.stage.advances_to(next_stage, Track::Mail) {
         return Ok(false);
     }
-    let read_at = (next_stage == Stage::Read).then(|| cx.wall());
-    inbox::set_stage(cx.tx, item.seq, next_stage, read_at)?;
+    inbox::apply(cx.tx, &item.id, ItemEvent::Advanced(next_stage, cx.now.wall))?;
     if session.is_cli() && next_stage == Stage::Read {
         crate::people::notices::ack_mail_notice(cx, &item.id)?;
     }

@@ -12,7 +12,7 @@ use messaging_core::stage::Stage;
 use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
-use crate::store::inbox::{self, InboxRow};
+use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::news::{self, NewsRow, NewsRowKind};
 use crate::store::sessions::{SessionId, SessionRow};
 use crate::transport::receipts;
@@ -115,8 +115,8 @@ pub(crate) fn retract(
         match row.stages {
             // Showing it again would invite a second answer.
             _ if inbox::was_answered(cx.tx, &item)? => {}
-            Some((was, _)) => inbox::restore_stage(cx.tx, &item.id, was)?,
-            None => inbox::set_pointed(cx.tx, &item.id, false)?,
+            Some((was, _)) => inbox::apply(cx.tx, &item.id, ItemEvent::Retracted(was))?,
+            None => inbox::apply(cx.tx, &item.id, ItemEvent::PointerRetracted)?,
         }
     }
     cx.mark_session_changed(session);

@@ -33,7 +33,7 @@ use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
 use crate::store::exchanges::OpenRequestFilter;
 use crate::store::held::{self, HeldRequestRow};
-use crate::store::inbox::{self, InboxRow, ItemKind};
+use crate::store::inbox::{self, InboxRow, ItemEvent, ItemKind};
 use crate::store::suggestions::{self, SuggestionRow};
 use crate::store::{exchanges, guard, sessions, stopped_calls};
 use crate::transport::receipts;
@@ -136,13 +136,13 @@ pub(crate) fn apply_answer(
             if let Some(grant) = implied_grant(engine, cx, &item.from_person, answer)? {
                 grants::store_and_announce(engine, cx, &grant)?;
             }
-            guard::set_denied_call(cx.tx, &item.id, None)?;
             stopped_calls::delete(cx.tx, &item.id)?;
             if approved == Approved::Act {
-                guard::reopen_to_act(cx.tx, &item.id)?;
+                inbox::apply(cx.tx, &item.id, ItemEvent::Reopened)?;
+                inbox::apply(cx.tx, &item.id, ItemEvent::Approved(approved))?;
                 cx.mark_session_changed(item.session);
             } else {
-                guard::set_declined(cx.tx, &item.id)?;
+                inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
             }
             subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
             return Ok(settled(vec![item.id]));
@@ -222,13 +222,13 @@ fn answer_unapproved(
         if let Some(settings) = fresh {
             let agent = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
             let session = add_for_fresh_answer(cx, &agent, settings)?;
-            inbox::move_to_session(cx.tx, &item.id, session.id)?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::Moved(session.id))?;
         }
         if matches!(answer, Answer::Once | Answer::Always) {
-            inbox::set_approved(cx.tx, &item.id, Approved::Answer)?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::Approved(Approved::Answer))?;
         } else {
-            guard::set_declined(cx.tx, &item.id)?;
-            inbox::set_stage(cx.tx, item.seq, Stage::Read, Some(item.arrived_at))?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
+            inbox::apply(cx.tx, &item.id, ItemEvent::Advanced(Stage::Read, item.arrived_at))?;
         }
         cx.mark_session_changed(item.session);
         subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);

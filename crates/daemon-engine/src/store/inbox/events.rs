@@ -1,0 +1,266 @@
+//! Applies named events to the inbox. No other module updates that table, which `cargo xtask tidy` checks.
+//! Spec: §8.2 "Inbox", §11 "Guarded turns"
+
+use messaging_core::delegation::PROVENANCE;
+use messaging_core::ids::{MachineId, Ulid};
+use messaging_core::stage::Stage;
+use messaging_core::time::Ms;
+use messaging_ipc::shapes::{Approved, TypedIn};
+use messaging_store::{StoreError, StoreTx, params};
+use serde_json::{Value, json};
+
+use crate::store::exchanges::UNANSWERED;
+use crate::store::guard_rule::IS_GUARDED;
+use crate::store::guard_rule::ItemApproval::{ToAct, ToAnswer, Unapproved};
+use crate::store::guard_rule::ItemAwaited::{AnsweredCall, AwaitedAnswer, NotAwaited};
+use crate::store::guard_rule::ItemOutcome::{Declined, Excluded, Open, Reported};
+use crate::store::reminders::AnswerDelayReason;
+use crate::store::sessions::SessionId;
+use crate::store::stalled::OPEN;
+use crate::store::workers::WorkerRow;
+
+/// Something that happens to one item.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ItemEvent<'a> {
+    /// It has reached a later stage at this time.
+    Advanced(Stage, Ms),
+    /// The model may not have got it, so it goes back to this stage.
+    Retracted(Stage),
+    /// The agent was told that it exists, which takes it out of the news.
+    PointerShown,
+    PointerRetracted,
+    /// A client was given its text, and it stays unread.
+    Fetched,
+    /// It is news again, and needs an answer again.
+    Reopened,
+    /// Another session at the same address gets it.
+    Moved(SessionId),
+    /// The person typed it there.
+    Typed(TypedIn),
+    /// It is an answer that its agent asked for.
+    Awaited,
+    /// It belongs to the approval of this request.
+    JoinedApproval(&'a Ulid),
+    Approved(Approved),
+    ApprovalRevoked,
+    /// The person was notified that it needs approval.
+    Notified,
+    /// The guard has stopped this call for it.
+    CallStopped(&'a str),
+    /// The person has answered that call, so it wakes its agent again.
+    CallAnswered(Ms),
+    /// The agent was reminded of it, and has said this so far.
+    Reminded(&'a str),
+    /// Its sender was told of a delay, or the delay is over.
+    Delayed(Option<AnswerDelayReason>),
+    /// It needs no further reminder.
+    Reported,
+    /// The person or the guard has ended it after its delivery.
+    Declined,
+    /// It was refused unread. It counts as read, which frees its place in the sender's quota.
+    Excluded(Ms),
+    /// It is kept as long as chats are, and so leaves its sender's quota.
+    Archived,
+    /// A share has started this many runs for it.
+    ShareRunsCounted(u32),
+}
+
+/// Something that happens to several items.
+#[derive(Clone, Copy)]
+pub(crate) enum InboxEvent<'a> {
+    /// A conversation is gone, so the items of which it had only a pointer are news again.
+    ConversationEnded(SessionId),
+    /// The session's guarded requests need approval again.
+    Exposed(SessionId),
+    /// A successor gets the unread items, the requests of open tasks, and the open questions that arrived after `since`.
+    TakenOver {
+        from: SessionId,
+        to: SessionId,
+        since: Ms,
+    },
+    TaskMoved {
+        task: &'a Ulid,
+        from: SessionId,
+        to: SessionId,
+    },
+    /// The agent has asked for input, which answers the task's messages that it was shown.
+    InputRequested {
+        session: SessionId,
+        task: &'a Ulid,
+    },
+    /// A worker's next run gets the unseen messages. Other people's stay, because its scope may be narrower.
+    WorkerContinued {
+        last: &'a WorkerRow,
+        next: &'a WorkerRow,
+    },
+    SenderReplaced {
+        old: &'a MachineId,
+        new: &'a MachineId,
+    },
+}
+
+pub(crate) fn apply(
+    tx: &mut StoreTx<'_>,
+    item: &Ulid,
+    event: ItemEvent<'_>,
+) -> Result<(), StoreError> {
+    let id = item.as_str();
+    let set = |columns: &str| format!("UPDATE inbox SET {columns} WHERE id = ?1");
+    match event {
+        ItemEvent::Advanced(stage, at) => tx.execute(
+            &set("stage = ?2, read_at = iif(?2 = 'read', ?3, read_at)"),
+            params![id, stage.as_str(), at.as_i64()],
+        ),
+        ItemEvent::Retracted(stage) => {
+            tx.execute(&set("stage = ?2, read_at = NULL, fetched = 1"), [id, stage.as_str()])
+        }
+        ItemEvent::PointerShown => tx.execute(&set("pointed = 1"), [id]),
+        ItemEvent::PointerRetracted => tx.execute(&set("pointed = 0"), [id]),
+        ItemEvent::Fetched => {
+            tx.execute(&(set("fetched = 1") + " AND stage = 'delivered' AND NOT fetched"), [id])
+        }
+        ItemEvent::Reopened => {
+            tx.execute("DELETE FROM news WHERE id = ?1", [id])?;
+            let columns = format!(
+                "fetched = fetched OR pointed OR stage <> 'delivered', stage = 'delivered',
+                 read_at = NULL, pointed = 0, reported = {Open}, reminders = 0, denied = NULL"
+            );
+            tx.execute(&set(&columns), [id])
+        }
+        ItemEvent::Moved(session) => tx.execute(&set("session_id = ?2"), params![id, session.0]),
+        ItemEvent::Typed(place) => {
+            set_provenance(tx, id, TypedIn::MEMBER, Some(json!(place)))?;
+            tx.execute(&set("typed = 1"), [id])
+        }
+        ItemEvent::Awaited => tx.execute(&set(&format!("awaited = {AwaitedAnswer}")), [id]),
+        ItemEvent::JoinedApproval(request) => {
+            tx.execute(&set("conversation = ?2"), [id, request.as_str()])
+        }
+        ItemEvent::Approved(approved) => {
+            set_provenance(tx, id, Approved::MEMBER, Some(json!(approved)))?;
+            let level = if approved == Approved::Act { ToAct } else { ToAnswer };
+            tx.execute(&set(&format!("approved = {level}")), [id])
+        }
+        ItemEvent::ApprovalRevoked => {
+            set_provenance(tx, id, Approved::MEMBER, None)?;
+            tx.execute(&set(&unapproved_columns()), [id])
+        }
+        ItemEvent::Notified => tx.execute(&set("notified = 1"), [id]),
+        ItemEvent::CallStopped(call) => tx.execute(&set("denied = ?2"), [id, call]),
+        ItemEvent::CallAnswered(at) => {
+            apply(tx, item, ItemEvent::Reopened)?;
+            // The time keeps it first in `guard::latest_shown`.
+            tx.execute(
+                &set(&format!("awaited = {AnsweredCall}, read_at = ?2")),
+                params![id, at.as_i64()],
+            )
+        }
+        ItemEvent::Reminded(said) => {
+            tx.execute(&set("reminders = reminders + 1, said = ?2"), [id, said])
+        }
+        ItemEvent::Delayed(delay) => tx.execute(
+            &(set("told = ?2") + " AND told IS NOT ?2"),
+            params![id, delay.map(AnswerDelayReason::as_str)],
+        ),
+        ItemEvent::Reported => {
+            tx.execute(&set(&format!("reported = {Reported}, said = NULL")), [id])
+        }
+        ItemEvent::Declined => {
+            tx.execute(&set(&format!("reported = {Declined}, denied = NULL")), [id])
+        }
+        ItemEvent::Excluded(at) => tx.execute(
+            &set(&format!("reported = {Excluded}, stage = 'read', read_at = ?2")),
+            params![id, at.as_i64()],
+        ),
+        ItemEvent::Archived => tx.execute(&set("bytes = 0"), [id]),
+        ItemEvent::ShareRunsCounted(count) => {
+            tx.execute(&set("share_runs = ?2"), params![id, count])
+        }
+    }
+    .map(drop)
+}
+
+pub(crate) fn apply_to_many(tx: &mut StoreTx<'_>, event: InboxEvent<'_>) -> Result<(), StoreError> {
+    match event {
+        InboxEvent::ConversationEnded(session) => tx.execute(
+            "UPDATE inbox SET pointed = 0
+             WHERE session_id = ?1 AND stage = 'delivered' AND pointed",
+            [session.0],
+        ),
+        InboxEvent::Exposed(session) => tx.execute(
+            &format!(
+                "UPDATE inbox SET {} WHERE session_id = ?1 AND {IS_GUARDED}",
+                unapproved_columns()
+            ),
+            [session.0],
+        ),
+        InboxEvent::TakenOver { from, to, since } => {
+            // Another person still waits for a question that was read. Only a guarded one is shown again, because it changes nothing.
+            let questions = format!(
+                "UPDATE inbox SET session_id = ?2, stage = iif({IS_GUARDED}, 'delivered', stage),
+                   pointed = 0, fetched = 1
+                 WHERE session_id = ?1 AND stage = 'read' AND consent IS NOT 'self'
+                   AND arrived_at > ?3 AND {UNANSWERED}"
+            );
+            tx.execute(&questions, params![from.0, to.0, since.as_i64()])?;
+
+            // A task's request records how the task may run, so it moves even if it was read.
+            let rest = format!(
+                "UPDATE inbox SET session_id = ?2 WHERE session_id = ?1
+                   AND (stage <> 'read' OR id IN (SELECT request_id FROM tasks
+                     WHERE session_id = ?1 AND role = 'executor' AND {OPEN}))"
+            );
+            tx.execute(&rest, [from.0, to.0])
+        }
+        InboxEvent::TaskMoved { task, from, to } => tx.execute(
+            "UPDATE inbox SET session_id = ?3 WHERE session_id = ?2 AND task_id = ?1",
+            params![task.as_str(), from.0, to.0],
+        ),
+        InboxEvent::InputRequested { session, task } => tx.execute(
+            &format!(
+                "UPDATE inbox SET reported = max(reported, {Reported}), said = NULL
+                 WHERE session_id = ?1 AND task_id = ?2
+                   AND (stage <> 'delivered' OR pointed OR kind = 'task')"
+            ),
+            params![session.0, task.as_str()],
+        ),
+        InboxEvent::WorkerContinued { last, next } => tx.execute(
+            "UPDATE inbox SET session_id = ?3, task_id = NULL, pointed = 0,
+               session_name = (SELECT name FROM sessions WHERE id = ?3),
+               steer_key = iif(steer_key IS NULL, NULL, ?4)
+             WHERE session_id = ?1 AND stage = 'delivered' AND kind = 'message'
+               AND consent = 'self' AND (task_id IS NULL OR task_id = ?2)",
+            params![last.session.0, last.task.as_str(), next.session.0, next.steer_key],
+        ),
+        InboxEvent::SenderReplaced { old, new } => tx.execute(
+            "UPDATE inbox SET from_device = ?2 WHERE from_device = ?1",
+            [old.as_str(), new.as_str()],
+        ),
+    }
+    .map(drop)
+}
+
+fn unapproved_columns() -> String {
+    format!(
+        "approved = {Unapproved}, denied = NULL, notified = 0,
+         awaited = iif(awaited = {AnsweredCall}, {NotAwaited}, awaited)"
+    )
+}
+
+/// Sets or removes a member of the provenance of an item, and of the task that it requests.
+fn set_provenance(
+    tx: &mut StoreTx<'_>,
+    id: &str,
+    member: &str,
+    value: Option<Value>,
+) -> Result<(), StoreError> {
+    let patch = json!({"metadata": {PROVENANCE: {member: value}}}).to_string();
+    for sql in [
+        "UPDATE inbox SET message = json_patch(message, ?2) WHERE id = ?1",
+        "UPDATE tasks SET request = json_patch(request, ?2) WHERE role = 'executor'
+           AND id = (SELECT task_id FROM inbox WHERE id = ?1) AND request_id = ?1",
+    ] {
+        tx.execute(sql, [id, &patch])?;
+    }
+    Ok(())
+}

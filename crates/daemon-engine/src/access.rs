@@ -31,8 +31,7 @@ use messaging_store::StoreError;
 use std::marker::PhantomData;
 use std::ops::Deref;
 
-use self::rules::AccessRules;
-use crate::engine::DaemonEngine;
+pub(crate) use self::rules::AccessRules;
 use crate::turn::ctx::TurnContext;
 
 /// Proof that the rules allow a message to reach a reader. `T` holds both.
@@ -63,7 +62,7 @@ impl<T> Deref for Permit<'_, T> {
     }
 }
 
-/// One step of a message towards a reader. Only this module can add one, because no other can name `AccessRules`.
+/// One step of a message towards a reader. Only this module adds them.
 pub(crate) trait Flow {
     /// What its permit holds.
     type Allowed;
@@ -78,9 +77,9 @@ pub(crate) type AccessResult<Allowed, Denied> = Result<Result<Allowed, Denied>, 
 
 /// Applies the current rules to a flow. Writes nothing.
 pub(crate) fn decide<'turn, F: Flow>(
-    engine: &DaemonEngine,
+    rules: &AccessRules<'_>,
     cx: &TurnContext<'turn, '_>,
     flow: F,
 ) -> AccessResult<Permit<'turn, F::Allowed>, F::Denied> {
-    Ok(flow.check(&AccessRules::of(engine, cx))?.map(|allowed| Permit::new(cx, allowed)))
+    Ok(flow.check(rules)?.map(|allowed| Permit::new(cx, allowed)))
 }

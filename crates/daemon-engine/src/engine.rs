@@ -13,6 +13,7 @@ use messaging_core::time::{Ms, Now};
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_store::{CommittedEffects, SqlStore, StoreError, StoreReader, TurnLoop};
 
+use crate::access::AccessRules;
 use crate::agents::news::waiters::NewsWaiters;
 use crate::agents::presence::PresenceSchedule;
 use crate::agents::shares::ShareRuns;
@@ -122,6 +123,21 @@ pub(crate) struct DaemonProcessInfo {
 }
 
 impl DaemonEngine {
+    /// Lends the access rules what they may depend on.
+    pub(crate) fn rules<'a>(&'a self, cx: &'a TurnContext<'_, '_>) -> AccessRules<'a> {
+        self.rules_at(cx.tx, cx.wall())
+    }
+
+    pub(crate) fn rules_at<'a>(&'a self, view: &'a StoreReader<'a>, now: Ms) -> AccessRules<'a> {
+        AccessRules {
+            realm: &self.realm,
+            machine: self.home.machine.as_ref(),
+            config: &self.config,
+            view,
+            now,
+        }
+    }
+
     /// Loads the engine from an open store and starts it.
     ///
     /// Drive the loop with [`TurnLoop::run_turn`], after first carrying out the effects returned here.

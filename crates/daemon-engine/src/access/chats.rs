@@ -13,14 +13,18 @@ use crate::store::tombstones::{self, Tombstone};
 use crate::store::{channel_removals, channels};
 
 /// A message on its way into one of the person's chats.
-pub(crate) struct StoringChatMessage(pub(crate) ChatMessageRow);
+pub(crate) struct StoringChatMessage {
+    pub(crate) row: ChatMessageRow,
+    /// Whether this device is catching up.
+    pub(crate) is_backlog: bool,
+}
 
 impl Flow for StoringChatMessage {
     type Allowed = ChatMessageRow;
     type Denied = Code;
 
     fn check(self, rules: &AccessRules<'_>) -> AccessResult<ChatMessageRow, Code> {
-        let row = self.0;
+        let Self { row, is_backlog } = self;
         if let Some(source) = &row.copied_from {
             let is_gone = tombstones::get(rules.view, &row.id, &row.person)?
                 .is_some_and(|tombstone| tombstone == Tombstone::Deleted || !row.notice);
@@ -31,7 +35,7 @@ impl Flow for StoringChatMessage {
             });
         }
         // This daemon writes each note itself.
-        if row.notice || rules.engine.is_this_device(&row.device) {
+        if row.notice || rules.is_this_device(&row.device) {
             return Ok(Ok(row));
         }
 
@@ -44,7 +48,7 @@ impl Flow for StoringChatMessage {
         Ok(match channels::get(rules.view, id)? {
             None => Err(Code::NotFound),
             Some(channel) if channel.record.has(&row.person) => Ok(row),
-            Some(_) if predates_removal(rules, id, &row)? => Ok(row),
+            Some(_) if is_backlog && predates_removal(rules, id, &row)? => Ok(row),
             Some(_) => Err(Code::Forbidden),
         })
     }
@@ -57,8 +61,7 @@ fn predates_removal(
     post: &ChatMessageRow,
 ) -> Result<bool, StoreError> {
     let removals = channel_removals::list(rules.view, channel)?;
-    Ok(rules.engine.link.catch_up.is_some()
-        && removals.iter().any(|removal| removal.person == post.person && post.at < removal.at))
+    Ok(removals.iter().any(|removal| removal.person == post.person && post.at < removal.at))
 }
 
 impl Permit<'_, ChatMessageRow> {

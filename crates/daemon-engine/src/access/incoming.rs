@@ -13,7 +13,6 @@ use super::offered::untrusted_task_class;
 use super::reply::{FreeReply, answered_message, replies_to_share};
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::access::judge::judge_for_mail;
-use crate::agents::addresses;
 use crate::clients::lineage;
 use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::inbound::{IncomingMail, is_text_message};
@@ -58,8 +57,8 @@ impl Flow for ArrivingMail<'_> {
     fn check(self, rules: &AccessRules<'_>) -> AccessResult<AdmittedMail, ArrivalDenial> {
         let refuse = |code| Ok(Err(ArrivalDenial::Refused(code)));
         let mail = self.mail;
-        let Some(sender) = rules.engine.realm.device(&mail.envelope.from.device) else {
-            return refuse(rules.engine.realm.unknown_device_code());
+        let Some(sender) = rules.realm.device(&mail.envelope.from.device) else {
+            return refuse(rules.realm.unknown_device_code());
         };
         let session = sessions::by_name(rules.view, mail.to)?;
 
@@ -73,7 +72,7 @@ impl Flow for ArrivingMail<'_> {
                 rules.lists_admit_name(&sender.person, &chain_persons(mail.payload), mail.to)?;
             return refuse(if is_listed { Code::UnknownSession } else { Code::Refused });
         };
-        let is_from_guest = rules.engine.is_this_device(&sender.machine)
+        let is_from_guest = rules.is_this_device(&sender.machine)
             && sessions::by_name(rules.view, mail.from)?.is_some_and(|from| from.is_guest);
         if let Some(code) = recipient_refusal(rules, mail, sender, is_from_guest, &session)? {
             return refuse(code);
@@ -81,9 +80,7 @@ impl Flow for ArrivingMail<'_> {
 
         let Some(class) = class else { return Ok(Err(ArrivalDenial::NeedsApproval(session))) };
         let was_judged = matches!(self.basis, ArrivalBasis::Released { was_judged: true, .. });
-        if !was_judged
-            && judge_for_mail(rules.engine, rules.view, mail)?.is_some_and(|judge| judge.enforces)
-        {
+        if !was_judged && judge_for_mail(rules, mail)?.is_some_and(|judge| judge.enforces) {
             return Ok(Err(ArrivalDenial::NeedsJudge(session, class)));
         }
 
@@ -167,10 +164,10 @@ fn recipient_refusal(
     }
 
     // The scopes of local mail were checked when it was sent.
-    let is_local = rules.engine.is_this_device(&sender.machine);
+    let is_local = rules.is_this_device(&sender.machine);
     if session.tree.scope.is_some() && !is_local && !is_reply {
         let from = EnvelopeRecipient::of(sender, Some(mail.from.clone()));
-        let counterpart = addresses::classify_remote_session(rules.engine, rules.view, &from)?;
+        let counterpart = rules.classify_remote_session(&from)?;
         if lineage::blocking_scope(rules.view, session, counterpart)?.is_some() {
             return Ok(Some(Code::UnknownSession));
         }

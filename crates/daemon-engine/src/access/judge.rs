@@ -2,49 +2,49 @@
 //! Spec: §11 "Pre-filter and judge"
 
 use messaging_core::ids::PersonId;
-use messaging_store::{StoreError, StoreReader};
+use messaging_store::StoreError;
 
+use super::AccessRules;
 use crate::config::MailJudgeConfig;
-use crate::engine::DaemonEngine;
-use crate::inbound::{IncomingMail, is_sender_terminal};
+use crate::inbound::IncomingMail;
 use crate::people::approvers;
 use crate::store::sessions;
 
 /// Returns the judge, if it reviews mail to and from this person.
 pub(crate) fn judge_for_person<'e>(
-    engine: &'e DaemonEngine,
+    rules: &AccessRules<'e>,
     person: &PersonId,
 ) -> Option<&'e MailJudgeConfig> {
-    let judge = engine.config.judge.as_ref()?;
-    engine.own_device_and_person().is_some_and(|(_, own)| own != *person).then_some(judge)
+    let judge = rules.config.judge.as_ref()?;
+    rules.own_person().is_some_and(|own| own != person).then_some(judge)
 }
 
 /// Returns the judge, if it reviews this mail. Of the person's own mail it reads only that between
 /// two agents.
 pub(crate) fn judge_for_mail<'e>(
-    engine: &'e DaemonEngine,
-    view: &StoreReader<'_>,
+    rules: &AccessRules<'e>,
+
     incoming: &IncomingMail<'_>,
 ) -> Result<Option<&'e MailJudgeConfig>, StoreError> {
     let from = &incoming.envelope.from;
-    if let Some(judge) = judge_for_person(engine, &from.person) {
+    if let Some(judge) = judge_for_person(rules, &from.person) {
         return Ok(Some(judge));
     }
-    let judge = engine.config.judge.as_ref().filter(|judge| judge.reviews_own);
-    let (Some(judge), Some(sender)) = (judge, engine.realm.device(&from.device)) else {
+    let judge = rules.config.judge.as_ref().filter(|judge| judge.reviews_own);
+    let (Some(judge), Some(sender)) = (judge, rules.realm.device(&from.device)) else {
         return Ok(None);
     };
 
     // A guest's mail must not wait: only its live session shows that a stranger wrote it.
     let is_agent = |name| {
-        sessions::by_name(view, name)
+        sessions::by_name(rules.view, name)
             .map(|row| row.is_some_and(|row| row.kind().is_persons_agent()))
     };
-    let is_from_agent = if engine.is_this_device(&from.device) {
+    let is_from_agent = if rules.is_this_device(&from.device) {
         is_agent(incoming.from)?
     } else {
-        !is_sender_terminal(engine, view, sender, incoming.from)?
-            && !approvers::is_typed_on_approver(engine, view, incoming.envelope, incoming.payload)?
+        !rules.is_terminal(&sender.machine, incoming.from)?
+            && !approvers::is_typed_on_approver(rules, incoming.envelope, incoming.payload)?
     };
     Ok((is_from_agent && is_agent(incoming.to)?).then_some(judge))
 }

@@ -15,10 +15,9 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;
 
+use super::rules::ListedSession;
 use super::{AccessResult, AccessRules, Flow};
-use crate::agents::addresses::{self, KnownSession};
 use crate::agents::offers::OfferAccessPolicy;
-use crate::realm::EnvelopeRecipient;
 use crate::store::guard;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::{self, ItemKind};
@@ -147,7 +146,7 @@ pub(super) fn untrusted_task_class(
     class: Option<ConsentClass>,
 ) -> AccessResult<Option<ConsentClass>, Code> {
     if class.is_none()
-        && !OfferAccessPolicy::load(rules.view, &offer.name)?.allows_device(rules.engine, device)
+        && !OfferAccessPolicy::load(rules.view, &offer.name)?.allows_device(rules.realm, device)
     {
         return Ok(Err(Code::Refused));
     }
@@ -195,14 +194,14 @@ impl<'a> OfferRequest<'a> {
 
     fn check(&self, rules: &AccessRules<'_>) -> AccessResult<(), OfferTaskDenial> {
         let &Self { offer, grants, .. } = self;
-        let &AccessRules { engine, view, now } = rules;
+        let &AccessRules { realm, view, now, .. } = rules;
         let reject = |why| Ok(Err(OfferTaskDenial::Reject(why)));
         let policy = OfferAccessPolicy::load(view, &offer.name)?;
         // Every signer must be listed, or a listed device could pass on a stranger's request.
-        if !grants.iter().all(|grant| policy.allows_device(engine, &grant.by)) {
+        if !grants.iter().all(|grant| policy.allows_device(realm, &grant.by)) {
             return reject(UNLISTED);
         }
-        let Some(sender) = engine.realm.device(self.device) else { return reject(UNLISTED) };
+        let Some(sender) = realm.device(self.device) else { return reject(UNLISTED) };
 
         // The text becomes a prompt, outside any fence. So without trust, the person must have read
         // all of it, and the worker must stay out of their checkout.
@@ -218,12 +217,11 @@ impl<'a> OfferRequest<'a> {
             return reject(NOT_ON_AGENT_LIST);
         }
 
-        let requester = EnvelopeRecipient::of(sender, Some(self.agent.clone()));
         // The mailbox must be older than the request, or an agent may have had its name then.
-        let is_from_terminal = |known: &KnownSession<'_>| {
-            known.is_terminal() && matches!(grants, [only] if known.session.since <= only.ts)
+        let is_from_terminal = |known: &ListedSession| {
+            known.is_terminal && matches!(grants, [only] if known.since <= only.ts)
         };
-        let verdict = match addresses::find_recipient_session(engine, view, &requester)? {
+        let verdict = match rules.find_session(self.device, self.agent)? {
             _ if policy.agents => Ok(()),
             Some(known) if is_from_terminal(&known) => Ok(()),
             None if now < self.arrived_at.plus(PRESENCE_WAIT_MS) => Err(OfferTaskDenial::Wait),

@@ -10,9 +10,7 @@ use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::TaskRole;
 
 use super::{AccessResult, AccessRules, Flow, Permit};
-use crate::agents::addresses;
 use crate::clients::lineage::{self, MessageCounterpart};
-use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::kept_mail::{self, MailTable};
 use crate::store::outbox::OutboxRow;
@@ -105,7 +103,7 @@ impl<'a> Flow for LeavingOutbox<'a> {
 }
 
 fn check_queued(rules: &AccessRules<'_>, row: &OutboxRow) -> CallResult<()> {
-    let realm = &rules.engine.realm;
+    let realm = rules.realm;
     if realm.has_lost(&row.to_device) {
         return Err(Refusal::code(realm.unknown_device_code()).into());
     }
@@ -131,15 +129,7 @@ fn check_queued(rules: &AccessRules<'_>, row: &OutboxRow) -> CallResult<()> {
 }
 
 /// Checks that mail which was written earlier may still be sent.
-pub(crate) fn precheck_sent(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    sent: &SentRow,
-) -> CallResult<()> {
-    check_sent(&AccessRules::of(engine, cx), sent)
-}
-
-fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<()> {
+pub(crate) fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<()> {
     // A task's updates have no session. A block withdraws those itself, and sends the bare state instead.
     let Some(from) = sent.session.map(|id| sessions::get(rules.view, id)).transpose()?.flatten()
     else {
@@ -174,16 +164,7 @@ fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<()> {
 
 impl OutgoingContent<'_> {
     /// Applies the rules without giving a permit, so that a call can be refused before it has done anything.
-    pub(crate) fn precheck(
-        self,
-        engine: &DaemonEngine,
-        cx: &TurnContext<'_, '_>,
-        to: &EnvelopeRecipient,
-    ) -> CallResult<()> {
-        self.check(&AccessRules::of(engine, cx), to)
-    }
-
-    fn check(self, rules: &AccessRules<'_>, to: &EnvelopeRecipient) -> CallResult<()> {
+    pub(crate) fn check(self, rules: &AccessRules<'_>, to: &EnvelopeRecipient) -> CallResult<()> {
         match self {
             Self::Mail { from, purpose, reply_to } => {
                 check_mail(rules, from, to, purpose, reply_to)
@@ -205,7 +186,7 @@ fn check_mail(
     match from.kind() {
         _ if purpose == MailPurpose::Automatic => return Ok(()),
         SessionKind::Share => return require(rules.share_serves(from, &to.person)?),
-        SessionKind::Guest if !rules.engine.is_this_device(&to.device) => {
+        SessionKind::Guest if !rules.is_this_device(&to.device) => {
             return Err(CallError::refused(Code::UnknownSession, GUEST_STAYS_LOCAL));
         }
         SessionKind::Terminal
@@ -244,7 +225,7 @@ fn check_scopes(
     received_at: Option<Ms>,
 ) -> CallResult<()> {
     let view = rules.view;
-    let name = if rules.engine.is_this_device(&to.device) { to.agent.as_ref() } else { None };
+    let name = if rules.is_this_device(&to.device) { to.agent.as_ref() } else { None };
     let recipient = name.map(|name| sessions::by_name(view, name)).transpose()?;
     if let Some(at) = received_at {
         let is_same_recipient = match &recipient {
@@ -264,11 +245,7 @@ fn check_scopes(
         // The recipient is the person's own terminal, or an ended session whose delivery will fail.
         Some(_) => Ok(()),
         None if from.tree.scope.is_none() => Ok(()),
-        None => lineage::check_send(
-            view,
-            from,
-            addresses::classify_remote_session(rules.engine, view, to)?,
-        ),
+        None => lineage::check_send(view, from, rules.classify_remote_session(to)?),
     }
 }
 
@@ -298,16 +275,7 @@ fn check_chat(
 }
 
 /// Checks that a session may write to a person, or with `None` to a channel.
-pub(crate) fn precheck_chat_author(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    from: &SessionRow,
-    to: Option<&PersonId>,
-) -> CallResult<()> {
-    check_chat_author(&AccessRules::of(engine, cx), from, to)
-}
-
-fn check_chat_author(
+pub(crate) fn check_chat_author(
     rules: &AccessRules<'_>,
     from: &SessionRow,
     to: Option<&PersonId>,

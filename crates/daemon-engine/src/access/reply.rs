@@ -4,15 +4,14 @@
 use messaging_core::consent::{AskLevel, EffectiveChat};
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::payload::MessageKind;
-use messaging_core::time::Ms;
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 
-use crate::inbound::{IncomingMail, is_sender_terminal, is_text_message};
+use super::AccessRules;
+use crate::inbound::{IncomingMail, is_text_message};
 
 use crate::access::permissions::relation_and_policy;
 use crate::clients::lineage;
-use crate::engine::DaemonEngine;
 use crate::store::kept_mail::{self, MailTable};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{awaited, follow_ups, sent};
@@ -30,12 +29,11 @@ pub(crate) struct FreeReply {
 impl FreeReply {
     /// Returns `None` for mail that counts as a new request.
     pub(crate) fn of(
-        engine: &DaemonEngine,
-        view: &StoreReader<'_>,
+        rules: &AccessRules<'_>,
         own: &PersonId,
         mail: &IncomingMail<'_>,
-        now: Ms,
     ) -> Result<Option<Self>, StoreError> {
+        let &AccessRules { view, now, .. } = rules;
         let sender = &mail.envelope.from.person;
         if sender == own || mail.payload.kind == MessageKind::Task {
             return Ok(None);
@@ -45,13 +43,13 @@ impl FreeReply {
             return Ok(None);
         }
         let Some(answered_mail) = answered_message(view, mail, &session)? else { return Ok(None) };
-        if exceeds_approval(engine, view, mail, &answered_mail, now)? {
+        if exceeds_approval(rules, mail, &answered_mail)? {
             return Ok(None);
         }
         let has_free_replies_left =
             sent::count_unapproved_replies(view, &answered_mail)? < FREE_REPLIES.into();
 
-        let (_, policy) = relation_and_policy(&engine.realm, view, own, sender, now)?;
+        let (_, policy) = relation_and_policy(rules.realm, view, own, sender, now)?;
         let is_sender_refused = policy.chat == EffectiveChat::Blocked
             || (policy.ask == AskLevel::No && !policy.ask_by_default);
         let cost = if is_sender_refused {
@@ -76,12 +74,11 @@ impl FreeReply {
 
 /// Whether a reply to the agent's `answer` goes beyond what the person has said about follow-ups.
 fn exceeds_approval(
-    engine: &DaemonEngine,
-    view: &StoreReader<'_>,
+    rules: &AccessRules<'_>,
     mail: &IncomingMail<'_>,
     answer: &Ulid,
-    now: Ms,
 ) -> Result<bool, StoreError> {
+    let &AccessRules { view, now, .. } = rules;
     let Some(question) = sent::get(view, answer)?.and_then(|answer| answer.reply_to) else {
         return Ok(false);
     };
@@ -92,9 +89,9 @@ fn exceeds_approval(
         return follow_ups::limits_follow_ups(view, &question);
     };
 
-    let Some(sender) = engine.realm.device(&mail.envelope.from.device) else { return Ok(true) };
+    let Some(sender) = rules.realm.device(&mail.envelope.from.device) else { return Ok(true) };
     // Another agent's thanks need no approval, because they wake nobody.
-    let asks_again = is_sender_terminal(engine, view, sender, mail.from)?
+    let asks_again = rules.is_terminal(&sender.machine, mail.from)?
         || mail.raw["message"]["metadata"][REPLY_EXTENSION]["required"].is_boolean();
     Ok(asks_again && !(conversation.is_live(now) && is_text_message(mail.payload)))
 }

@@ -7,7 +7,6 @@ use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
 use super::AccessRules;
-use crate::engine::DaemonEngine;
 use crate::people::consent::names::last_departure_times;
 use crate::realm::RealmState;
 use crate::store::sessions::SessionRow;
@@ -21,9 +20,9 @@ impl AccessRules<'_> {
         asker: &PersonId,
     ) -> Result<bool, StoreError> {
         let Some(policy) = shares::policy(self.view, share.id)? else { return Ok(false) };
-        let is_shared = policy.askers.is_none_or(|askers| {
-            share.closed_at.is_none() && is_listed(self.engine, &askers, asker)
-        });
+        let is_shared = policy
+            .askers
+            .is_none_or(|askers| share.closed_at.is_none() && is_listed(self, &askers, asker));
         let is_refused =
             matches!(self.consent(asker, &Arrived::Ask { chain: &[] })?, Decision::Refuse(_));
         Ok(is_shared && !is_refused && self.lists_admit_mail(asker, &[], share, false)?)
@@ -31,9 +30,9 @@ impl AccessRules<'_> {
 }
 
 /// Whether a share's list includes a person now. It always includes the owner.
-pub(crate) fn is_listed(engine: &DaemonEngine, askers: &ShareAskers, person: &PersonId) -> bool {
-    let is_same_holder = |left_at: &Option<Ms>| *left_at == last_departure(&engine.realm, person);
-    match relation(engine, person) {
+pub(crate) fn is_listed(rules: &AccessRules<'_>, askers: &ShareAskers, person: &PersonId) -> bool {
+    let is_same_holder = |left_at: &Option<Ms>| *left_at == last_departure(rules.realm, person);
+    match relation(rules, person) {
         Relation::Own => true,
         Relation::Org => askers.team || askers.people.get(person).is_some_and(is_same_holder),
         // An answer would reveal the owner's presence to another organisation.
@@ -42,10 +41,10 @@ pub(crate) fn is_listed(engine: &DaemonEngine, askers: &ShareAskers, person: &Pe
 }
 
 /// Returns a person's relation to the owner. Somebody without a device is a stranger.
-pub(crate) fn relation(engine: &DaemonEngine, person: &PersonId) -> Relation {
-    match engine.own_device() {
-        Some(own) if engine.realm.has_current_device(person) => {
-            engine.realm.relation(&own.person, person, false)
+pub(crate) fn relation(rules: &AccessRules<'_>, person: &PersonId) -> Relation {
+    match rules.own_person() {
+        Some(own) if rules.realm.has_current_device(person) => {
+            rules.realm.relation(own, person, false)
         }
         _ => Relation::Stranger,
     }

@@ -13,7 +13,6 @@ use messaging_ipc::shapes::Expect;
 use messaging_store::{StoreError, StoreReader};
 
 use crate::agents::presence;
-use crate::clients::lineage::MessageCounterpart;
 use crate::clients::sessions::KEPT_MS;
 use crate::engine::DaemonEngine;
 use crate::people::consent::cards;
@@ -278,20 +277,6 @@ pub(crate) fn find_recipient_session<'e>(
     let mut known = sessions_named(engine, view, &to.person, name)?;
     known.retain(|known| known.device.machine == to.device);
     Ok(known.pop())
-}
-
-/// Classifies a session on another device for a scope check.
-pub(crate) fn classify_remote_session(
-    engine: &DaemonEngine,
-    view: &StoreReader<'_>,
-    other: &EnvelopeRecipient,
-) -> Result<MessageCounterpart<'static>, StoreError> {
-    if engine.own_device_and_person().is_none_or(|(_, own)| own != other.person) {
-        return Ok(MessageCounterpart::Other);
-    }
-    let is_terminal =
-        find_recipient_session(engine, view, other)?.is_some_and(|known| known.is_terminal());
-    Ok(if is_terminal { MessageCounterpart::Person } else { MessageCounterpart::Own })
 }
 
 /// The error for a label that matches several of a person's devices.

@@ -7,7 +7,6 @@ use messaging_core::code::Code;
 use messaging_core::receipt::Receipt;
 use messaging_store::StoreError;
 
-use crate::access::permissions::is_blocked;
 use crate::access::reading::ReadingItem;
 use crate::agents::tasks::{endings, executor};
 use crate::clients::subscriptions;
@@ -29,7 +28,7 @@ pub(crate) fn refuse_all(
 
     let mut counts = BTreeMap::new();
     for waiting in inbox::waiting_from_others(cx.tx)? {
-        if access::decide(engine, cx, ReadingItem(&waiting))?.is_err() {
+        if access::decide(&engine.rules(cx), cx, ReadingItem(&waiting))?.is_err() {
             refuse(engine, cx, &waiting)?;
             *counts.entry(waiting.from_person).or_insert(0_u64) += 1;
         }
@@ -37,7 +36,7 @@ pub(crate) fn refuse_all(
 
     // A mistyped list must not end somebody's work unnoticed.
     for (person, count) in counts {
-        if !is_blocked(engine, cx, &person)? {
+        if !engine.rules(cx).is_blocked(&person)? {
             let name = notices::verified_name(&engine.realm, &person);
             let text = format!(
                 "A list of agents has refused {count} of the waiting messages and tasks from {name}. `messaging log` shows them. If that was a mistake, correct the list and ask for them again."

@@ -12,7 +12,6 @@ use messaging_ipc::scalars::Email;
 use messaging_ipc::shapes::{HeldAsk, RequestView, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
-use super::news;
 use super::tasks::view as task_view;
 use crate::access::Permit;
 use crate::clients::views;
@@ -75,11 +74,8 @@ fn find_guarded_mail(
     let find_session_task = |role| {
         Ok::<_, StoreError>(tasks::get(cx.tx, &id, role)?.filter(|task| task.session == session))
     };
-    let is_guarded = |person| {
-        Ok::<_, StoreError>(
-            news::consent_class_of(engine, cx.tx, person, cx.wall())? == ConsentClass::Guarded,
-        )
-    };
+    let is_guarded =
+        |person| Ok::<_, StoreError>(engine.rules(cx).class_of(person)? == ConsentClass::Guarded);
     if let Some(task) = find_session_task(TaskRole::Executor)? {
         let has_request = inbox::by_id(cx.tx, &task.request_id)?.is_some();
         let has_guarded_request = guard::facts_for_item(cx.tx, &task.request_id)?.is_some();

@@ -9,20 +9,18 @@ pub(crate) mod pending_delivery;
 pub(crate) mod waiters;
 
 use messaging_core::code::Code;
-use messaging_core::consent::{Arrived, ConsentClass, Decision};
+use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::SealedType;
 use messaging_core::ids::{PersonId, SessionAddress};
 use messaging_core::limits::TTL_MS;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_core::time::Ms;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{InboxItem, TaskRole, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
-use crate::access::permissions::decide_consent;
 use crate::agents::tasks::view as task_view;
 use crate::agents::{addresses, workers};
 use crate::clients::views;
@@ -149,7 +147,7 @@ pub(crate) fn list(
 ) -> Result<Vec<NewsEntry>, StoreError> {
     let mut entries = unseen_inbox_entries(engine, cx, session, audience, limit)?;
     for row in news::pending_entries(cx.tx, session)? {
-        let entry = entry_from_row(engine, cx.tx, &row, cx.wall())?;
+        let entry = entry_from_row(engine, cx, &row)?;
         entries.extend(entry.filter(|entry| matches_audience(audience, entry)));
     }
     if engine.link.holds_news() {
@@ -219,16 +217,16 @@ fn matches_audience(audience: UnseenItemFilter<'_>, entry: &NewsEntry) -> bool {
 /// agent.
 fn entry_from_row(
     engine: &DaemonEngine,
-    view: &StoreReader<'_>,
+    cx: &TurnContext<'_, '_>,
     row: &NewsRow,
-    now: Ms,
 ) -> Result<Option<NewsEntry>, StoreError> {
+    let view = &*cx.tx;
     match row.kind {
         NewsRowKind::Item => Ok(None),
         NewsRowKind::Requested => {
             let task = tasks::get(view, &row.id, TaskRole::Requester)?;
             let Some(task) = task.filter(|task| !is_under_way(task.state)) else { return Ok(None) };
-            let consent = consent_class_of(engine, view, &task.peer_person, now)?;
+            let consent = engine.rules(cx).class_of(&task.peer_person)?;
             let worker = crate::store::workers::by_task(view, &task.id)?;
             let worker = worker.map(|row| workers::view(engine, view, row)).transpose()?;
             // Shorten the worker's output: a hook shows less than this many bytes anyway, and a
@@ -266,7 +264,7 @@ fn entry_from_row(
         },
         NewsRowKind::Line => {
             let Some((line, room)) = load_line_and_room(view, row)? else { return Ok(None) };
-            let consent = consent_class_of(engine, view, &line.person, now)?;
+            let consent = engine.rules(cx).class_of(&line.person)?;
             Ok(Some(NewsEntry::Line { line: chats::to_chat_line(line, room).released, consent }))
         }
     }
@@ -292,17 +290,4 @@ fn failed_send_entry(row: &SentRow) -> NewsEntry {
         _ => Code::Expired,
     };
     NewsEntry::Undelivered { id: row.id, to, task_id: row.task_id, code }
-}
-
-/// Returns the current trust class of a person's own messages.
-pub(crate) fn consent_class_of(
-    engine: &DaemonEngine,
-    view: &StoreReader<'_>,
-    person: &PersonId,
-    now: Ms,
-) -> Result<ConsentClass, StoreError> {
-    Ok(match decide_consent(engine, view, person, &Arrived::Answer { chain: &[] }, now)? {
-        Decision::Deliver { class, .. } => class,
-        Decision::Hold | Decision::Refuse(_) => ConsentClass::Guarded,
-    })
 }

@@ -21,6 +21,7 @@ use crate::clients::{self, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::notices::{self, NewAlert};
+use crate::realm::RealmState;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{kv, workers};
@@ -66,8 +67,8 @@ impl OfferAccessPolicy {
         format!("{}{name}", kv::OFFER)
     }
 
-    pub(crate) fn allows_device(&self, engine: &DaemonEngine, device: &MachineId) -> bool {
-        self.devices.contains(device) && engine.realm.device(device).is_some()
+    pub(crate) fn allows_device(&self, realm: &RealmState, device: &MachineId) -> bool {
+        self.devices.contains(device) && realm.device(device).is_some()
     }
 }
 
@@ -94,13 +95,13 @@ pub(crate) fn triage_tasks(
     for task in open_tasks {
         let offer_task = OfferTask::new(task.id, task.peer_device);
         if task.state != TaskState::Submitted {
-            match policy.allows_device(engine, &task.peer_device) {
+            match policy.allows_device(&engine.realm, &task.peer_device) {
                 true => offer_tasks.started.push(offer_task),
                 false => end_task(engine, cx, task, TaskState::Canceled, DELISTED)?,
             }
             continue;
         }
-        match access::decide(engine, cx, OfferedTask { offer, task: &task })? {
+        match access::decide(&engine.rules(cx), cx, OfferedTask { offer, task: &task })? {
             Err(OfferTaskDenial::Reject(why)) => {
                 end_task(engine, cx, task, TaskState::Rejected, why)?
             }

@@ -9,7 +9,6 @@ use messaging_ipc::results::activity::Decision;
 use messaging_store::StoreError;
 use serde_json::json;
 
-use crate::access::permissions::is_blocked;
 use crate::clients::approvals::{PER_AGENT, describe_tool_call};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
@@ -33,7 +32,7 @@ pub(crate) fn list_unblocked_calls(
     let mut calls = Vec::new();
     for call in stopped_calls::list_open(cx.tx, session, cx.wall())? {
         if let Some(request) = inbox::by_id(cx.tx, &call.request)?
-            && !is_blocked(engine, cx, &request.from_person)?
+            && !engine.rules(cx).is_blocked(&request.from_person)?
         {
             calls.push(call);
         }
@@ -65,7 +64,7 @@ pub(crate) fn take_decision(
 
     let request = guard::latest_shown(cx.tx, session, sender, cx.wall())?;
     let Some(request) = request else { return Ok(no_decision) };
-    if is_blocked(engine, cx, &sender.person)? {
+    if engine.rules(cx).is_blocked(&sender.person)? {
         return Ok(no_decision);
     }
     list_request_again(cx, &request, &approval)?;

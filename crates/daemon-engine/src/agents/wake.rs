@@ -19,7 +19,6 @@ use messaging_ipc::params::session::Host;
 use messaging_store::{PendingEffects, StoreError, StoreReader};
 use serde::Deserialize as _;
 
-use crate::access::permissions::is_muted;
 use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -153,7 +152,7 @@ pub(crate) fn on_item_arrived(
     if wants_wake
         && !engine.ipc.is_session_bound(session)
         && host_of(&engine.config, session).is_some()
-        && !is_muted(engine, cx, &row.from_person)?
+        && !engine.rules(cx).is_muted(&row.from_person)?
     {
         engine.wakes.fresh.push((session.id, row.id));
     }

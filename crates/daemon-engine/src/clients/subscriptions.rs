@@ -30,7 +30,9 @@ pub(crate) fn emit_inbox_event(
     row: &InboxRow,
 ) -> Result<(), StoreError> {
     emit_agent_event(&engine.ipc, cx, &row.session_name);
-    let Ok(permit) = access::decide(engine, cx, ReadingItem(row))? else { return Ok(()) };
+    let Ok(permit) = access::decide(&engine.rules(cx), cx, ReadingItem(row))? else {
+        return Ok(());
+    };
     let item = views::to_inbox_item(&permit);
     emit_to_subscribers(&engine.ipc, cx, row.session, |key| Event::Inbox {
         key,

@@ -97,7 +97,9 @@ pub(crate) fn readable_items(
 ) -> Result<Vec<InboxItem>, StoreError> {
     let mut items = Vec::new();
     for row in rows {
-        items.extend(access::decide(engine, cx, ReadingItem(row))?.as_ref().map(to_inbox_item));
+        items.extend(
+            access::decide(&engine.rules(cx), cx, ReadingItem(row))?.as_ref().map(to_inbox_item),
+        );
     }
     Ok(items)
 }

@@ -55,7 +55,7 @@ pub(super) fn get(
 ) -> HandlerResult<InboxEntry> {
     let row =
         load_session_item(cx.tx, call.session()?, &params.id)?.ok_or_else(unknown_item_error)?;
-    let row = access::decide(engine, cx, ReadingItem(&row))??;
+    let row = access::decide(&engine.rules(cx), cx, ReadingItem(&row))??;
     let message = if params.message { Some(message(cx.tx, &row)?) } else { None };
     let item = views::to_inbox_item(&row);
     if params.message {
@@ -89,7 +89,7 @@ pub(super) fn ack(
     let mut rows = Vec::new();
     for id in params.ids.iter() {
         let row = load_session_item(cx.tx, session, id)?.ok_or_else(unknown_item_error)?;
-        access::decide(engine, cx, ReadingItem(&row))??;
+        access::decide(&engine.rules(cx), cx, ReadingItem(&row))??;
         rows.push(row);
     }
     let stage = match params.stage {

@@ -28,7 +28,7 @@ pub(super) fn read(
 ) -> HandlerResult<ItemRead> {
     let session = call.session()?;
     if let Some(row) = inbox::load_session_item(cx.tx, session, &params.id)? {
-        let permit = access::decide(engine, cx, ReadingItem(&row))??;
+        let permit = access::decide(&engine.rules(cx), cx, ReadingItem(&row))??;
         let message = inbox::message(cx.tx, &permit)?;
         receipts::advance_item_stage(engine, cx, session, &row, ReceiptStage::Read)?;
 

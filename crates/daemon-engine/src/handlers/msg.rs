@@ -164,7 +164,7 @@ pub(super) fn send(
     check_offer(engine, cx, session, &to, &relation)?;
     check_share(engine, cx, &to, &params)?;
     OutgoingContent::Mail { from: session, purpose: relation.purpose(), reply_to: params.reply_to }
-        .precheck(engine, cx, &to)?;
+        .check(&engine.rules(cx), &to)?;
     let reply_context = answered.map(|answered| answered.context);
     let links = causal_links(&params, &relation);
     let place = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
@@ -300,7 +300,7 @@ fn ask_judge(
     id: Ulid,
     to: &SessionAddress,
 ) -> CallResult<bool> {
-    if judge_for_person(engine, &draft.to.person).is_none() {
+    if judge_for_person(&engine.rules(cx), &draft.to.person).is_none() {
         return Ok(engine.config.judge.is_some() && held::by_id(cx.tx, &id)?.is_some());
     }
     let own_device = engine.active_member()?.me;

@@ -103,7 +103,7 @@ pub(super) fn check_answer(
 ) -> CallResult<()> {
     let AnsweredRequest::Asks { rows, .. } = request else { return Ok(()) };
     for row in rows {
-        access::decide(engine, cx, AllowedTask { row, answer, approved })?
+        access::decide(&engine.rules(cx), cx, AllowedTask { row, answer, approved })?
             .map_err(|why| CallError::refused(Code::InvalidRequest, why))?;
     }
     Ok(())

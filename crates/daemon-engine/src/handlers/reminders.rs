@@ -95,7 +95,7 @@ pub(super) fn end_turn(
         };
         match action {
             ReminderAction::Remind => {
-                if let Ok(permit) = access::decide(engine, cx, ReadingItem(row))? {
+                if let Ok(permit) = access::decide(&engine.rules(cx), cx, ReadingItem(row))? {
                     ended.remind.insert(0, views::to_inbox_item(&permit));
                 }
             }

@@ -14,7 +14,6 @@ use messaging_store::{StoreError, StoreReader};
 use super::msg::automatic;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, exposure};
 use crate::access::Permit;
-use crate::access::permissions::is_blocked;
 use crate::agents::guard::as_request;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::unapproved;
@@ -49,7 +48,7 @@ pub(super) fn list(
     if params.stopped || params.delivered {
         for item in guard::latest_actionable(cx.tx, !params.delivered, cx.wall())?.into_iter().rev()
         {
-            if !is_blocked(engine, cx, &item.from_person)? {
+            if !engine.rules(cx).is_blocked(&item.from_person)? {
                 requests.extend(as_request(cx.tx, item)?);
             }
         }

@@ -34,7 +34,7 @@ pub(super) fn set(
     if params
         .people
         .iter()
-        .any(|person| !matches!(relation(engine, person), Relation::Own | Relation::Org))
+        .any(|person| !matches!(relation(&engine.rules(cx), person), Relation::Own | Relation::Org))
     {
         return Err(CallError::refused(
             Code::Refused,
@@ -103,7 +103,7 @@ pub(super) fn list(
         view.people = askers
             .people
             .keys()
-            .filter(|person| is_listed(engine, &askers, person))
+            .filter(|person| is_listed(&engine.rules(cx), &askers, person))
             .cloned()
             .collect();
         view.team = askers.team;

@@ -151,7 +151,7 @@ impl ShareQuestion {
         cx: &TurnContext<'turn, '_>,
     ) -> AccessResult<Permit<'turn, &InboxRow>, &'static str> {
         let is_removed = self.policy.askers.is_some() && self.share.closed_at.is_some();
-        Ok(access::decide(engine, cx, ReadingItem(&self.item))?.or(Err(if is_removed {
+        Ok(access::decide(&engine.rules(cx), cx, ReadingItem(&self.item))?.or(Err(if is_removed {
             REMOVED
         } else {
             UNLISTED
@@ -340,7 +340,7 @@ fn earlier_exchanges(
             break;
         };
 
-        let Ok(permit) = access::decide(engine, cx, ReadingItem(&item))? else { break };
+        let Ok(permit) = access::decide(&engine.rules(cx), cx, ReadingItem(&item))? else { break };
         let question = question_text(view, &permit)?;
         let answer = message_text(&message);
         bytes += question.len() + answer.len();

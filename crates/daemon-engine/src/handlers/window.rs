@@ -22,7 +22,6 @@ use messaging_store::StoreError;
 use super::activity::find_agent_by_key;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found, request};
 use crate::agents::guard::as_request;
-use crate::agents::news::consent_class_of;
 use crate::agents::windows::{self, OpenForm, PAUSE_MS};
 use crate::engine::DaemonEngine;
 use crate::people::consent::views;
@@ -143,7 +142,7 @@ fn text_for_form(
         && message.flags.is_empty()
         && message.chain.is_none()
         && message.person == request.peer.person
-        && consent_class_of(engine, cx.tx, &message.person, cx.wall())? == ConsentClass::Guarded;
+        && engine.rules(cx).class_of(&message.person)? == ConsentClass::Guarded;
     Ok(match split_refusal(request::get(engine, cx, call, GetRequest { id }))? {
         Ok(HandlerResponse::Now(found))
             if is_plain && found.text.as_untrusted().len() <= FORM_BYTES =>

@@ -16,7 +16,7 @@ use messaging_core::stage::Stage;
 use messaging_core::verify::Verified;
 use messaging_core::withdrawal::withdrawal_conv;
 use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION, TypedIn};
-use messaging_store::{StoreError, StoreReader};
+use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{judged, line, task};
@@ -24,7 +24,7 @@ use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
 use crate::access::judge::judge_for_mail;
 use crate::access::reply::FreeReply;
 use crate::access::{self, AccessResult, Permit};
-use crate::agents::{addresses, follow_ups, stages, wake};
+use crate::agents::{follow_ups, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
@@ -33,7 +33,7 @@ use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, sync};
 use crate::people::{approvers, history, notices};
-use crate::realm::{self, EnvelopeRecipient, RealmDevice, RealmState};
+use crate::realm::{self, RealmDevice, RealmState};
 use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemEvent, ItemKind};
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::{self, SessionRow};
@@ -53,7 +53,7 @@ pub(super) fn store_envelope(
 ) -> Result<StorePayloadResult, StoreError> {
     let store_result = store_by_kind(engine, cx, verified, opened)?;
     if let (Ok(()), Payload::Message(payload)) = (store_result, &opened.payload)
-        && approvers::is_typed_on_approver(engine, cx.tx, verified.envelope(), payload)?
+        && approvers::is_typed_on_approver(&engine.rules(cx), verified.envelope(), payload)?
         && let Some(item) = inbox::by_id(cx.tx, &verified.envelope().id)?
     {
         inbox::apply(cx.tx, &item.id, ItemEvent::Typed(TypedIn::Approver))?;
@@ -238,7 +238,7 @@ fn receive_mail(
 ) -> Result<StorePayloadResult, StoreError> {
     let id = &incoming.envelope.id;
     let mut is_prompt = false;
-    if approvers::is_typed_on_approver(engine, cx.tx, incoming.envelope, incoming.payload)? {
+    if approvers::is_typed_on_approver(&engine.rules(cx), incoming.envelope, incoming.payload)? {
         let message = &incoming.payload.message;
         let continue_result =
             crate::handlers::continue_for_approver(engine, cx, incoming.to, id, message);
@@ -271,7 +271,7 @@ pub(super) fn admit_new<'turn>(
     mail: &IncomingMail<'_>,
 ) -> AccessResult<Permit<'turn, AdmittedMail>, ArrivalDenial> {
     let reply = match engine.own_device_and_person() {
-        Some((_, own)) => FreeReply::of(engine, cx.tx, &own, mail, cx.wall())?,
+        Some((_, own)) => FreeReply::of(&engine.rules(cx), &own, mail)?,
         None => None,
     };
     let decision = admit(engine, cx, mail, ArrivalBasis::New(reply.as_ref()))?;
@@ -291,7 +291,7 @@ pub(super) fn admit<'turn>(
     mail: &IncomingMail<'_>,
     basis: ArrivalBasis<'_>,
 ) -> AccessResult<Permit<'turn, AdmittedMail>, ArrivalDenial> {
-    let decision = access::decide(engine, cx, ArrivingMail { mail, basis })?;
+    let decision = access::decide(&engine.rules(cx), cx, ArrivingMail { mail, basis })?;
     if let Ok(permit) = &decision
         && let Err(code) = check_limits(engine, cx, mail, permit)?
     {
@@ -345,7 +345,7 @@ fn check_limits(
     }
 
     let needs_loop_guard =
-        !session.is_cli() && !is_sender_terminal(engine, cx.tx, &sender, incoming.from)?;
+        !session.is_cli() && !engine.rules(cx).is_terminal(&sender.machine, incoming.from)?;
     let mut is_loop = || match is_local {
         true => {
             let limit = engine.config.local.per_pair;
@@ -366,18 +366,6 @@ fn check_limits(
     Ok(Ok(()))
 }
 
-/// Whether the sender's presence shows the session as a person's terminal.
-pub(crate) fn is_sender_terminal(
-    engine: &DaemonEngine,
-    view: &StoreReader<'_>,
-    sender: &RealmDevice,
-    agent: &SessionName,
-) -> Result<bool, StoreError> {
-    let sender_endpoint = EnvelopeRecipient::of(sender, Some(agent.clone()));
-    let known = addresses::find_recipient_session(engine, view, &sender_endpoint)?;
-    Ok(known.is_some_and(|known| known.is_terminal()))
-}
-
 /// Stores an admitted message as an inbox item, sends the receipt, and notifies the
 /// session. A task request includes its chain summary.
 pub(super) fn store_in_inbox(
@@ -391,7 +379,7 @@ pub(super) fn store_in_inbox(
     let session = &admitted.session;
     let class = admitted.class;
     let sender = incoming.sender(&engine.realm)?;
-    let is_person = is_sender_terminal(engine, cx.tx, &sender, incoming.from)?;
+    let is_person = engine.rules(cx).is_terminal(&sender.machine, incoming.from)?;
     let message = &payload.message;
     let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
 
@@ -473,7 +461,7 @@ pub(super) fn store_in_inbox(
     if let Some(earlier) = earlier_message {
         follow_ups::on_reply_stored(cx, &row, &earlier, is_awaited)?;
     }
-    if judge_for_mail(engine, cx.tx, incoming)?.is_some_and(|judge| !judge.enforces) {
+    if judge_for_mail(&engine.rules(cx), incoming)?.is_some_and(|judge| !judge.enforces) {
         judged::queue_for_judge(engine, cx, incoming)?;
     }
 

@@ -11,7 +11,6 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::deliver::{IncomingMail, StorePayloadResult};
 use super::release::{ApprovedRequest, release_held_request};
-use crate::access::permissions::is_blocked;
 use crate::engine::DaemonEngine;
 use crate::judging::{self, MailUnderReview};
 use crate::people::consent::holds;
@@ -127,7 +126,7 @@ pub(crate) fn apply_verdict(
 
     let needs_person = reason.is_some() || needs_new_approval;
     let store_result = if verdict == MailJudgeDecision::Refuse
-        || (needs_person && is_blocked(engine, cx, &row.person)?)
+        || (needs_person && engine.rules(cx).is_blocked(&row.person)?)
     {
         Err(Code::Refused)
     } else if needs_person {

@@ -18,7 +18,6 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::deliver::StorePayloadResult;
-use crate::access::permissions::decide_consent;
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, MemberListHint, NewChatMessage, order};
 use crate::realm::RealmDevice;
@@ -98,9 +97,7 @@ fn receive_change(
     hint: &MemberListHint,
     (id, stated_at): (Ulid, Option<Ms>),
 ) -> Result<StorePayloadResult, StoreError> {
-    if let Decision::Refuse(code) =
-        decide_consent(engine, cx.tx, &sender.person, &Arrived::Change, cx.wall())?
-    {
+    if let Decision::Refuse(code) = engine.rules(cx).consent(&sender.person, &Arrived::Change)? {
         return Ok(Err(code));
     }
 

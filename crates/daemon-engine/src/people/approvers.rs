@@ -15,6 +15,7 @@ use messaging_core::payload::MessagePayload;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde_json::{Value, json};
 
+use crate::access::AccessRules;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::realm::RealmDevice;
@@ -53,9 +54,7 @@ pub(crate) fn load_approvers(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
 ) -> Result<Vec<RealmDevice>, StoreError> {
-    let Some(text) = kv::get(view, kv::APPROVERS)? else { return Ok(Vec::new()) };
-    let ids: Vec<MachineId> = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
-    Ok(ids.iter().filter_map(|id| other_own_device(engine, id)).cloned().collect())
+    Ok(stored_ids(view)?.iter().filter_map(|id| other_own_device(engine, id)).cloned().collect())
 }
 
 /// Replaces the list of approver devices.
@@ -74,16 +73,18 @@ pub(crate) fn is_supported(
 }
 
 /// Whether a device may answer prompts. An older daemon may not, because it would let an agent write [`EXTENSION`].
-fn is_approver(
-    engine: &DaemonEngine,
-    view: &StoreReader<'_>,
-    id: &MachineId,
-) -> Result<bool, StoreError> {
-    let approvers = load_approvers(engine, view)?;
-    approvers
-        .iter()
-        .find(|device| device.machine == *id)
-        .map_or(Ok(false), |device| is_supported(view, device))
+fn is_approver(rules: &AccessRules<'_>, id: &MachineId) -> Result<bool, StoreError> {
+    match rules.realm.device(id) {
+        Some(device) if rules.is_own(&device.person) && stored_ids(rules.view)?.contains(id) => {
+            is_supported(rules.view, device)
+        }
+        _ => Ok(false),
+    }
+}
+
+pub(crate) fn stored_ids(view: &StoreReader<'_>) -> Result<Vec<MachineId>, StoreError> {
+    let Some(text) = kv::get(view, kv::APPROVERS)? else { return Ok(Vec::new()) };
+    serde_json::from_str(&text).or(Err(StoreError::Corrupt))
 }
 
 /// Returns the value of [`EXTENSION`] on mail that the person typed.
@@ -98,13 +99,12 @@ pub(crate) fn extension_value(payload: &MessagePayload) -> Option<&Value> {
 
 /// Whether the person typed this mail on an approver device.
 pub(crate) fn is_typed_on_approver(
-    engine: &DaemonEngine,
-    view: &StoreReader<'_>,
+    rules: &AccessRules<'_>,
     envelope: &Envelope,
     payload: &MessagePayload,
 ) -> Result<bool, StoreError> {
     Ok(extension_value(payload) == Some(&typed_by_person_marker())
-        && is_approver(engine, view, &envelope.from.device)?)
+        && is_approver(rules, &envelope.from.device)?)
 }
 
 /// Handles a message to the person that has [`EXTENSION`]. It is never stored, and gets no receipt.

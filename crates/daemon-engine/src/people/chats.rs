@@ -32,7 +32,6 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use crate::access::chats::StoringChatMessage;
-use crate::access::permissions::is_muted;
 use crate::access::{self, AccessResult, Permit};
 use crate::agents::news;
 use crate::clients::ipc::IpcConnections;
@@ -116,7 +115,11 @@ impl NewChatMessage {
             is_late: false,
             code: None,
         };
-        access::decide(engine, cx, StoringChatMessage(row))
+        access::decide(
+            &engine.rules(cx),
+            cx,
+            StoringChatMessage { row, is_backlog: engine.link.catch_up.is_some() },
+        )
     }
 }
 
@@ -184,7 +187,7 @@ pub(crate) fn append_message(
     emit_message_change(&engine.ipc, cx, &row)?;
 
     // A muted sender's message is stored without a notification. Spec: §6.9
-    if !row.notice && !is_muted(engine, cx, &row.person)? {
+    if !row.notice && !engine.rules(cx).is_muted(&row.person)? {
         news::on_chat_message_stored(engine, cx, &row)?;
         if row.direction == Direction::In && !is_read {
             notices::record_chat_notice(engine, cx, &row.id, row.room.clone(), &row.person)?;

@@ -9,7 +9,6 @@ use messaging_core::stage::Stage;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, StoreReader};
 
-use crate::access::permissions::is_blocked;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, NewAlert};
 use crate::store::copies::ChatCopyState;
@@ -36,7 +35,7 @@ pub(super) fn resend(
             copies::get(cx.tx, &row.envelope)?.is_some_and(|copy| copy.state == ChatCopyState::Sent)
         }
     };
-    if !is_open || cx.wall().since(row.made_at) >= TTL_MS || is_blocked(engine, cx, to)? {
+    if !is_open || cx.wall().since(row.made_at) >= TTL_MS || engine.rules(cx).is_blocked(to)? {
         return unconfirmed::delete(cx.tx, &row.envelope).map(|()| false);
     }
 

@@ -118,7 +118,7 @@ pub(crate) fn prepare(
         payload: mail.payload,
         at: cx.wall(),
     };
-    let permit = access::decide(engine, cx, Sealing { content, envelope })??;
+    let permit = access::decide(&engine.rules(cx), cx, Sealing { content, envelope })??;
     let sealed = seal_envelope(engine, cx, &permit)?;
     // The mail was sealed to an outdated record of its recipient, and waits for a new lookup.
     let required_freshness =

@@ -208,7 +208,7 @@ pub(crate) fn flush(
             outbox::defer(cx.tx, row.seq, Code::DirectoryUnavailable, cx.wall().plus(60_000))?;
             continue;
         }
-        let row = match access::decide(engine, cx, LeavingOutbox(&row))? {
+        let row = match access::decide(&engine.rules(cx), cx, LeavingOutbox(&row))? {
             Ok(permit) => permit,
             Err(refusal) => {
                 finalize_row(engine, cx, &row, Stage::Rejected, Some(refusal.as_code()))?;

@@ -13,7 +13,6 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::state::{AgentCondition, ExchangeProgress};
 use super::{local_condition, status_text, within_limit};
-use crate::access::permissions::{is_blocked, is_muted};
 use crate::agents::wake;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
@@ -188,5 +187,5 @@ fn is_ignored(
     cx: &TurnContext<'_, '_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
-    Ok(is_muted(engine, cx, person)? || is_blocked(engine, cx, person)?)
+    Ok(engine.rules(cx).is_muted(person)? || engine.rules(cx).is_blocked(person)?)
 }

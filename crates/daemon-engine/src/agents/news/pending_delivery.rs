@@ -48,7 +48,7 @@ pub(crate) fn mark_entries_offered(
         }
         news::delete(cx.tx, row.seq)?;
         if session.hooks {
-            let entry = super::entry_from_row(engine, cx.tx, &row, cx.wall())?;
+            let entry = super::entry_from_row(engine, cx, &row)?;
             let guarded_from = entry.as_ref().and_then(super::guarded_requester).cloned();
             news::add_offered(cx.tx, session.id, &NewsRow { guarded_from, ..row })?;
         }

@@ -16,7 +16,6 @@ use messaging_ipc::results::news::{NewsEntry, Waited};
 use messaging_ipc::window::WaitOutcome;
 use messaging_store::StoreError;
 
-use crate::access::permissions::is_muted;
 use crate::agents::unapproved;
 use crate::agents::windows::{self, WindowAbilities};
 use crate::clients::ipc::ReplyHandle;
@@ -333,23 +332,21 @@ fn other_waking_persons(
     for row in
         news::pending_entries(cx.tx, session)?.iter().filter(|row| row.kind != NewsRowKind::Line)
     {
-        let (person, class, is_awaited) =
-            match super::entry_from_row(engine, cx.tx, row, cx.wall())? {
-                Some(NewsEntry::Task { task, consent, .. }) => {
-                    let is_repeated = !task.status.state.is_terminal()
-                        && awaited::has_repeated_question(cx.tx, session, &task.id)?;
-                    (task.peer.person, consent, row.kind == NewsRowKind::Requested && !is_repeated)
+        let (person, class, is_awaited) = match super::entry_from_row(engine, cx, row)? {
+            Some(NewsEntry::Task { task, consent, .. }) => {
+                let is_repeated = !task.status.state.is_terminal()
+                    && awaited::has_repeated_question(cx.tx, session, &task.id)?;
+                (task.peer.person, consent, row.kind == NewsRowKind::Requested && !is_repeated)
+            }
+            _ => {
+                let Some(sent_row) = sent::get(cx.tx, &row.id)? else { continue };
+                if row.kind != NewsRowKind::Undelivered {
+                    continue;
                 }
-                _ => {
-                    let Some(sent_row) = sent::get(cx.tx, &row.id)? else { continue };
-                    if row.kind != NewsRowKind::Undelivered {
-                        continue;
-                    }
-                    let class =
-                        super::consent_class_of(engine, cx.tx, &sent_row.to_person, cx.wall())?;
-                    (sent_row.to_person, class, awaited::expects_reply(cx.tx, &sent_row.id)?)
-                }
-            };
+                let class = engine.rules(cx).class_of(&sent_row.to_person)?;
+                (sent_row.to_person, class, awaited::expects_reply(cx.tx, &sent_row.id)?)
+            }
+        };
         if is_awaited || class != ConsentClass::Guarded {
             waking_persons.push(person);
         }
@@ -363,7 +360,7 @@ fn first_unmuted(
     persons: Vec<PersonId>,
 ) -> Result<Option<PersonId>, StoreError> {
     for person in persons {
-        if !is_muted(engine, cx, &person)? {
+        if !engine.rules(cx).is_muted(&person)? {
             return Ok(Some(person));
         }
     }

@@ -367,7 +367,7 @@ fn seal_updates(
             };
             let permit = if by.agent.is_some() || change.kind == SealedType::TaskArtifact {
                 access::decide(
-                    engine,
+                    &engine.rules(cx),
                     cx,
                     Sealing { content: OutgoingContent::TaskResult, envelope: unsealed },
                 )??

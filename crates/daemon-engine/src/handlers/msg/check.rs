@@ -47,7 +47,7 @@ pub(in crate::handlers) fn check(
             purpose: MailPurpose::Message,
             reply_to: params.reply_to,
         }
-        .precheck(engine, cx, &to)?;
+        .check(&engine.rules(cx), &to)?;
 
         let chain_position =
             causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;

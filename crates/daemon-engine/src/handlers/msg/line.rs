@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::super::idempotency::IdempotentCall;
 use super::super::{HandlerResponse, HandlerResult, IpcCallContext, conv, invalid_field_error};
-use crate::access::outgoing::precheck_chat_author;
+use crate::access::outgoing::check_chat_author;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::{self, ChatMessageDraft};
@@ -72,7 +72,7 @@ pub(super) fn send(
         Room::Dm(person) => Some(person),
         Room::Channel(_) => None,
     };
-    precheck_chat_author(engine, cx, session, direct_to)?;
+    check_chat_author(&engine.rules(cx), session, direct_to)?;
     key_directory::check_records_fresh(engine, cx, &chats::addressees(cx.tx, room)?)?;
     let room_key = chats::resolve_for_writing(&engine.realm, cx.tx, room)?;
     let thread =

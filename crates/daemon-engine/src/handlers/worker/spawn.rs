@@ -185,7 +185,7 @@ fn offered_task<'turn>(
         ready_tasks.iter().find(|task| Some(task.spawn_key().as_str()) == idempotency_key);
     let task = matching_task.map(|task| executor::load_task(cx, &task.id)).transpose()?.flatten();
     let decision = task
-        .map(|task| access::decide(engine, cx, OfferedTask { offer, task: &task }))
+        .map(|task| access::decide(&engine.rules(cx), cx, OfferedTask { offer, task: &task }))
         .transpose()?;
     decision.and_then(Result::ok).ok_or_else(|| {
         CallError::refused(Code::InvalidState, "no task of this offer is ready under that key")

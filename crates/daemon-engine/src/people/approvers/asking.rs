@@ -148,7 +148,7 @@ pub(super) fn on_approver_answer(
     let validation_result = match prompt
         .map(|prompt| (prompt.session, remote_view(&prompt.view, &engine.home.own_keys)))
     {
-        _ if !is_approver(engine, cx.tx, &device)? => {
+        _ if !is_approver(&engine.rules(cx), &device)? => {
             Err((RemotePromptOutcome::NotListed, Code::Forbidden))
         }
         None => Err((RemotePromptOutcome::Over, Code::Expired)),

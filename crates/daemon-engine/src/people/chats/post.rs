@@ -267,7 +267,7 @@ pub(super) fn seal(
         };
         let permit = match room {
             Some(room) => access::decide(
-                engine,
+                &engine.rules(cx),
                 cx,
                 Sealing { content: OutgoingContent::Chat { room, agent }, envelope },
             )??,

@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::order::RESEND_MS;
 use super::post::{self, ChatMessageDraft, SealedChatCopy};
 use super::{changes, delivery};
-use crate::access::permissions::is_blocked;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::rooms::RoomKey;
@@ -124,7 +123,7 @@ fn seal_message(
     let line = copy.map(|copy| lines::get(cx.tx, &copy.line)).transpose()?.flatten();
     let Some(line) = line.filter(|line| !line.notice) else { return Ok(Vec::new()) };
     let conv = match &line.room {
-        RoomKey::Dm(person) if is_blocked(engine, cx, person)? => {
+        RoomKey::Dm(person) if engine.rules(cx).is_blocked(person)? => {
             return Err(Refusal::code(Code::Forbidden).into());
         }
         RoomKey::Dm(_) => None,

@@ -23,7 +23,7 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{chain_persons, grants, outgoing, requests};
-use crate::access::permissions::{decide_consent, is_blocked, relation_and_policy};
+use crate::access::permissions::relation_and_policy;
 use crate::agents::stages;
 use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::clients::subscriptions;
@@ -211,7 +211,7 @@ fn answer_unapproved(
     answer: Answer,
     fresh: Option<Ulid>,
 ) -> CallResult<()> {
-    if is_blocked(engine, cx, person)? {
+    if engine.rules(cx).is_blocked(person)? {
         return Err(CallError::refused(Code::NotFound, "the sender of that request is blocked"));
     }
     if let Some(grant) = implied_grant(engine, cx, person, answer)? {
@@ -357,7 +357,7 @@ fn consent_class_for_answer(
         return Ok(Ok(ConsentClass::Guarded));
     }
     let chain = chain_persons(message);
-    Ok(match decide_consent(engine, cx.tx, &row.person, &Arrived::Ask { chain: &chain }, now)? {
+    Ok(match engine.rules(cx).consent(&row.person, &Arrived::Ask { chain: &chain })? {
         Decision::Deliver { class, .. } => Ok(class),
         // The person has just allowed it.
         Decision::Hold => Ok(ConsentClass::Guarded),

@@ -11,7 +11,7 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::holds::{self, RequestToApprove};
-use crate::access::outgoing::precheck_sent;
+use crate::access::outgoing::check_sent;
 use crate::engine::DaemonEngine;
 use crate::store::held::HeldRequestSummary;
 use crate::store::inbox::ItemKind;
@@ -70,7 +70,7 @@ pub(super) fn release(
         return Err(CallError::refused(Code::NoRecipients, "the recipient's device was removed"));
     }
     if let Some(sent) = sent::get(cx.tx, &envelope.id)? {
-        precheck_sent(engine, cx, &sent)?;
+        check_sent(&engine.rules(cx), &sent)?;
     }
 
     let sealed = outbox::seal_again(engine, cx, envelope, payload, (envelope.ts, envelope.exp))?;

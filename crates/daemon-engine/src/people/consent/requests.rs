@@ -22,7 +22,7 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::grants;
-use crate::access::permissions::{decide_consent, relation_and_policy};
+use crate::access::permissions::relation_and_policy;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::chats::{self, ChatMessageDraft, NewChatMessage};
@@ -58,7 +58,7 @@ pub(crate) fn receive(
     }
     let person = &envelope.from.person;
     let now = cx.wall();
-    match decide_consent(engine, cx.tx, person, &Arrived::Request, now)? {
+    match engine.rules(cx).consent(person, &Arrived::Request)? {
         Decision::Deliver { .. } => return Ok(ContactRequestDecision::Line),
         Decision::Refuse(code) => return Ok(ContactRequestDecision::Refused(code)),
         Decision::Hold => {}

@@ -165,7 +165,12 @@ fn store_page(
             }
             None if expired_until.is_some_and(|until| copy.at <= until) => {}
             None => {
-                let Ok(mut copy) = access::decide(engine, cx, StoringChatMessage(copy))? else {
+                let Ok(mut copy) = access::decide(
+                    &engine.rules(cx),
+                    cx,
+                    StoringChatMessage { row: copy, is_backlog: false },
+                )?
+                else {
                     continue;
                 };
                 copy.set_seq(lines::next_seq(cx.tx)?, is_read);

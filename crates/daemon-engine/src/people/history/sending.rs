@@ -244,7 +244,7 @@ fn queue(
         at: cx.wall(),
     };
     let permit = access::decide(
-        engine,
+        &engine.rules(cx),
         cx,
         Sealing { content: OutgoingContent::History, envelope: unsealed },
     )??;

@@ -12,7 +12,6 @@ use messaging_ipc::shapes::{NoticeCategory, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
 use super::mentions::mentions;
-use crate::access::permissions::decide_consent;
 use crate::engine::DaemonEngine;
 use crate::realm::RealmState;
 use crate::store::inbox::{self, InboxRow};
@@ -135,7 +134,8 @@ fn is_muted(
     person: &PersonId,
     now: Ms,
 ) -> Result<bool, StoreError> {
-    let chat_decision = decide_consent(engine, view, person, &Arrived::Line { agent: false }, now)?;
+    let chat_decision =
+        engine.rules_at(view, now).consent(person, &Arrived::Line { agent: false })?;
     Ok(matches!(chat_decision, Decision::Deliver { silent: true, .. }))
 }
 

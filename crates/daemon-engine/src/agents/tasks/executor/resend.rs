@@ -147,6 +147,8 @@ fn may_have_results(
     cx: &TurnContext<'_, '_>,
     row: &TaskRow,
 ) -> Result<bool, StoreError> {
-    Ok(split_refusal(OutgoingContent::TaskResult.precheck(engine, cx, &requester_recipient(row)))?
-        .is_ok())
+    Ok(split_refusal(
+        OutgoingContent::TaskResult.check(&engine.rules(cx), &requester_recipient(row)),
+    )?
+    .is_ok())
 }

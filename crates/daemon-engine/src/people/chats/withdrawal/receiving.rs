@@ -10,7 +10,6 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{ChatPlace, WithdrawalSignal, build_note, replace_with_note, store_note};
-use crate::access::permissions::is_blocked;
 use crate::agents::mail_deletion;
 use crate::engine::DaemonEngine;
 use crate::people::chats::{NewChatMessage, local_id, order};
@@ -39,7 +38,7 @@ pub(crate) fn receive(
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
         return Ok(Err(engine.realm.unknown_device_code()));
     };
-    if is_blocked(engine, cx, &sender.person)? {
+    if engine.rules(cx).is_blocked(&sender.person)? {
         return Ok(Err(Code::Refused));
     }
 

@@ -14,7 +14,6 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::{ChatPlace, WithdrawalSignal, receiving, replace_with_note};
-use crate::access::permissions::is_blocked;
 use crate::agents::{mail_deletion, stages};
 use crate::engine::DaemonEngine;
 use crate::people::chats::{post, resend};
@@ -135,7 +134,7 @@ pub(crate) fn excludes(
         Some(RoomKey::Channel(id)) => {
             Ok(channels::get(cx.tx, &id)?.is_some_and(|channel| !channel.record.has(to)))
         }
-        _ => is_blocked(engine, cx, to),
+        _ => engine.rules(cx).is_blocked(to),
     }
 }
 

@@ -10,13 +10,13 @@ use messaging_core::task::TaskState;
 use messaging_ipc::current::call;
 use messaging_ipc::deletion::{FindMessages, FoundMessage};
 use messaging_ipc::error::ALREADY_ANSWERED;
-use messaging_ipc::latest::{Approval, ListRequests};
+use messaging_ipc::latest::{Approval, ListRequests, RequestView};
 use messaging_ipc::params::conv::FindLines;
 use messaging_ipc::params::inbox::{ListItems, ListSent};
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::InboxPage;
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
-use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{EntryCursor, InboxStage, TaskListItem, TaskRole};
 
 use crate::context::DaemonLink;
 use crate::error::CliError;

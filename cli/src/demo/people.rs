@@ -7,14 +7,14 @@ use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
 use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::ConvPage;
 use messaging_ipc::latest::ListRequests;
+use messaging_ipc::latest::{ConvPage, HeldAsk, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{PersonSend, Read};
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Update;
 use messaging_ipc::scalars::{Conversation, List, Room, Str, Target};
-use messaging_ipc::shapes::{A2aObject, HeldAsk, Part, RequestView, TaskOrMessage};
+use messaging_ipc::shapes::{A2aObject, Part, TaskOrMessage};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

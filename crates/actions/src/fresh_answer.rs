@@ -9,10 +9,9 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_harness::provider::window::WindowProvider;
 use messaging_ipc::current::call;
-use messaging_ipc::latest::{self, AgentView, ListAgents, ListRequests};
+use messaging_ipc::latest::{self, AgentView, ListAgents, ListRequests, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::results::people::AgentState;
-use messaging_ipc::shapes::RequestView;
 use messaging_share::{RunnerSettings, ShareHarness, SharedFiles};
 
 use crate::calls::{ActionError, check_delivered};

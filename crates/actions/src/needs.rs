@@ -56,6 +56,9 @@ pub struct AttentionItemSummary {
     pub text: String,
     /// The command that answers it.
     pub command: String,
+    /// The same as a person types it: with the short verb, and the last four characters of an id.
+    #[serde(skip)]
+    pub short_command: String,
 }
 
 impl AttentionItemSummary {
@@ -66,7 +69,9 @@ impl AttentionItemSummary {
             who: one_line(who, 300),
             text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
             command: format!("messaging {command}"),
+            short_command: String::new(),
         }
+        .typed_as(command)
     }
 
     /// Joins whom it is about and its text.
@@ -76,25 +81,17 @@ impl AttentionItemSummary {
         parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
     }
 
-    /// Returns its command as a person types it: with the short verb, and the last four characters of an id.
-    #[must_use]
-    pub fn short_command(&self) -> String {
+    fn typed_as(self, command: &str) -> Self {
         let id = &self.id;
-        let command = match self.command.strip_prefix("messaging request ") {
-            Some(rest) if rest.starts_with("once --act") => format!("messaging allow {id} --act"),
-            Some(rest) if !rest.starts_with("show") => format!("messaging allow {id}"),
-            _ => self.command.clone(),
+        let command = match (Ulid::parse(id), id.get(id.len().saturating_sub(4)..)) {
+            (Ok(_), Some(end)) => command.replace(id, end),
+            _ => command.to_owned(),
         };
+        Self { short_command: format!("messaging {command}"), ..self }
+    }
 
-        match (Ulid::parse(id), id.get(id.len().saturating_sub(4)..)) {
-            // An alert is acknowledged by its whole id, and an agent is told the whole id.
-            (Ok(_), Some(end))
-                if self.kind != "alert" && !command.starts_with("messaging send ") =>
-            {
-                command.replace(id, end)
-            }
-            _ => command,
-        }
+    fn with_whole_id(self) -> Self {
+        Self { short_command: self.command.clone(), ..self }
     }
 }
 
@@ -237,6 +234,7 @@ impl AttentionItem<'_> {
             Self::Alert(alert) => {
                 let text = alert.line.as_deref().unwrap_or_default();
                 line("alert", &alert.id, "", text, &format!("notices ack {}", quoted(&alert.id)))
+                    .with_whole_id()
             }
         }
     }

@@ -14,6 +14,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::current::call::{self, Call};
 use messaging_ipc::latest::{
     AgentView, Approval, Approvals, ChatExcerpt, DaemonStatus, ListAgents, ListRequests, Notice,
+    RequestView,
 };
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::GetRequest;
@@ -26,7 +27,7 @@ use messaging_ipc::results::notice::Counts;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::{
-    Binding, DaemonHealth, DirectoryEntry, Edit, InboxItem, NoticeCategory, RealmKind, RequestView,
+    Binding, DaemonHealth, DirectoryEntry, Edit, InboxItem, NoticeCategory, RealmKind,
     TaskListItem, WorkState, Worker,
 };
 use messaging_tau::contact::TauContactState;

@@ -1,8 +1,9 @@
 //! Turns consecutive overviews into events, for `messaging watch`. No event contains the text of a
 //! message.
 
+use messaging_ipc::latest::RequestView;
 use messaging_ipc::results::people::AgentView;
-use messaging_ipc::shapes::{Activity, ActivityState, Approval, RequestView, TaskRole};
+use messaging_ipc::shapes::{Activity, ActivityState, Approval, TaskRole};
 use serde_json::{Value, json};
 
 use crate::content::ConversationRef;

@@ -9,12 +9,12 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::error::TWIN;
-use messaging_ipc::latest::{Approval, JudgeFailure, ListRequests};
+use messaging_ipc::latest::{Approval, HeldAsk, JudgeFailure};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::results::request::AnswerPreview;
 use messaging_ipc::shapes::{
     A2aObject, Content, DaemonAlarm, DaemonHealth, DaemonStatus, DirectoryEntry, Expect,
-    HealthAlarm, HeldAsk, SessionState, TaskDelivery,
+    HealthAlarm, SessionState, TaskDelivery,
 };
 use messaging_worker::offer::OfferConfig;
 use serde_json::Value;
@@ -99,11 +99,22 @@ pub fn describe_answer(approval: &Approval, allow: bool) -> String {
     )
 }
 
-/// Returns why a request waits. The daemon's released words say that a stopped call needs `--act`, but it can also be allowed alone.
-#[must_use]
-pub fn request_reason(request: &HeldAsk) -> Option<PeerText> {
-    let reason = request.reason.as_ref()?.as_untrusted();
-    Some(reason.replacen(ListRequests::STOPPED, "Stopped this call:", 1).into())
+/// Lists why a request waits, each reason with a label that says whose words it is.
+pub fn request_reasons(request: &HeldAsk) -> Vec<(&'static str, PeerText)> {
+    let reasons = request.reasons();
+    let labelled = [
+        ("Why", reasons.cause.map(|cause| cause.meaning().to_owned())),
+        ("Guard", reasons.exposed.then(|| messaging_ipc::exposure::WARNING.to_owned())),
+        (
+            "Guard",
+            reasons
+                .stopped_call
+                .as_ref()
+                .map(|call| format!("Stopped this call: {}", call.as_untrusted())),
+        ),
+        ("Judge", reasons.describe_verdict()),
+    ];
+    labelled.into_iter().filter_map(|(label, text)| Some((label, text?.into()))).collect()
 }
 
 /// Lists a device's alarms, the most serious first.

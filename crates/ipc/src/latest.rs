@@ -10,8 +10,10 @@ mod cause;
 mod chat;
 mod delay;
 mod guard;
+mod hold;
 mod offer;
 mod question;
+mod request;
 mod results;
 mod route;
 
@@ -39,8 +41,10 @@ pub use chat::{
 };
 pub use delay::Delay;
 pub use guard::{AnsweredCall, GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage};
+pub use hold::{HoldCause, HoldReasons};
 pub use offer::ListOfferTasks;
 pub use question::{Choice, Question};
+pub use request::{HeldAsk, RequestView, Requests};
 pub use results::{
     Activities, AgentView, Agents, Answered, Approval, Approvals, DaemonStatus, Decision,
     Encryption, JudgeFailure, Notice, NoticeKind, Notices, OutboxState, Reported, Workers,

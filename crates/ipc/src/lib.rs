@@ -41,6 +41,7 @@ pub mod hello;
 pub mod latest;
 pub mod line;
 pub mod methods;
+mod older_versions;
 pub mod params;
 pub mod readable;
 pub mod reply;

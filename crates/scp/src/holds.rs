@@ -5,10 +5,9 @@ use messaging_core::ids::{Address, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::Flag;
 use messaging_ipc::current::call as ipc;
-use messaging_ipc::latest;
+use messaging_ipc::latest::{self, HeldAsk, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::params::inbox::{GetItem, OneSent};
-use messaging_ipc::shapes::{HeldAsk, RequestView};
 use serde::{Deserialize, Serialize};
 
 use crate::address::ScpAddress;
@@ -46,17 +45,17 @@ impl ScpHeldMessage {
         Ok(Self {
             id: held.id,
             from: broker.format_address(&broker.daemon_link()?.device.address(
-                held.person,
-                held.label,
-                held.agent,
+                held.person.clone(),
+                held.label.clone(),
+                held.agent.clone(),
             )),
             to: [broker.format_address(to)],
             state: "held",
             created_at: ScpTimestamp(held.held_at),
             expires_at: ScpTimestamp(held.exp),
-            categories: held.flags,
-            source: if held.reason.is_some() { "model" } else { "prefilter" },
-            reason: held.reason.unwrap_or_else(|| "the sender needs your approval".into()),
+            categories: held.flags.clone(),
+            source: if held.reasons().judge.is_some() { "model" } else { "prefilter" },
+            reason: held.reason.clone().unwrap_or_else(|| "the sender needs your approval".into()),
             boundary: side_of(to),
             bytes: held.preview.as_untrusted().len(),
             by: None,
@@ -192,7 +191,11 @@ pub(crate) async fn release(
     broker.policy.check()?;
     let (held_request, to) = find(broker, &params.id).await?;
     let fleet = ScpPeerList::fetch(broker).await?;
-    let from = fleet.device.address(held_request.person, held_request.label, held_request.agent);
+    let from = fleet.device.address(
+        held_request.person.clone(),
+        held_request.label.clone(),
+        held_request.agent.clone(),
+    );
     if [&from, &to].iter().any(|end| broker.endpoint_at(end).is_some_and(|row| !row.is_human())) {
         // The lists are checked on arrival, when it is known whether this is a reply.
         fleet.check_rules(&fleet.node_or_unlisted(&from), &fleet.node_or_unlisted(&to), true)?;

@@ -80,7 +80,7 @@ impl<'a> DetailPaneWriter<'a> {
             }
             TuiRowSubject::Outcome(summary) => {
                 self.write_field("Result", &summary.summary_line(), PLAIN);
-                self.write_field("To read", &summary.short_command(), PLAIN);
+                self.write_field("To read", &summary.short_command, PLAIN);
                 "Result".to_owned()
             }
             TuiRowSubject::Alert(id) => self.write_alert(id),

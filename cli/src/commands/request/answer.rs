@@ -9,9 +9,8 @@ use messaging_actions::wording::undelivered_reason;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_ipc::current::call;
-use messaging_ipc::latest::{self, ListRequests};
+use messaging_ipc::latest::{self, ListRequests, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
-use messaging_ipc::shapes::RequestView;
 
 use super::confirm::{AnswerConfirmation, confirm_answer};
 use crate::complete;

@@ -6,9 +6,8 @@ use messaging_actions::detail::{ItemDetail, RequestRecipient};
 use messaging_actions::wording;
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
-use messaging_ipc::latest::ListRequests;
+use messaging_ipc::latest::{ListRequests, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
-use messaging_ipc::shapes::RequestView;
 
 use super::answer::{RequestAnswerOptions, request_sender};
 use super::{fresh, show};

@@ -4,9 +4,8 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
-use messaging_ipc::latest::ListRequests;
+use messaging_ipc::latest::{ListRequests, RequestView};
 use messaging_ipc::params::consent::Answer;
-use messaging_ipc::shapes::RequestView;
 
 use super::answer::{RequestAnswerOptions, RequestSelectionArgs};
 use super::conversation;

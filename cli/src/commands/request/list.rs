@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use messaging_actions::names::{DisplayNames, format_requester};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::current::call;
-use messaging_ipc::latest::{Approval, ListRequests};
-use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
+use messaging_ipc::latest::{Approval, HeldAsk, ListRequests, RequestView};
+use messaging_ipc::shapes::NoticeFrom;
 
 use crate::context::CliContext;
 use crate::error::CliError;

@@ -2,10 +2,10 @@
 //! Spec: §11
 
 use messaging_ipc::current::call;
+use messaging_ipc::latest::RequestView;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::scalars::{Room, Str};
-use messaging_ipc::shapes::RequestView;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;

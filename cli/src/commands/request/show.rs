@@ -9,8 +9,8 @@ use messaging_actions::overview::DeviceOverview;
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::current::call;
+use messaging_ipc::latest::RequestView;
 use messaging_ipc::params::consent::GetRequest;
-use messaging_ipc::shapes::RequestView;
 
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};

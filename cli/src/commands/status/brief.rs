@@ -79,7 +79,7 @@ impl StatusCommandData {
                 let is_worker =
                     self.workers.iter().any(|row| !row.is_running && row.task.as_str() == need.id);
                 let text = if is_worker { need.who.clone() } else { need.summary_line() };
-                NeedLine { kind: need.kind, text, command: need.short_command() }
+                NeedLine { kind: need.kind, text, command: need.short_command.clone() }
             })
             .collect();
         if let [first, rest @ ..] = &ready[..] {

@@ -3,9 +3,9 @@
 
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
+use messaging_ipc::latest::{HeldAsk, RequestView};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::shapes::{HeldAsk, RequestView};
 
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
 use crate::action::UserAction;
@@ -53,12 +53,15 @@ impl ItemDetail {
                 detail.add("From", subject);
                 detail.add("Device", held.device).audience = FactAudience::Script;
                 detail.add("For", &held.to);
+                if let Some(recipient) = held.reasons().outgoing_to {
+                    detail.add("Outgoing to", recipient.one_line(400));
+                }
                 detail.add_value("Arrived", FactValue::Past(held.held_at));
                 detail.add_value("Answer by", FactValue::Future(held.exp));
                 detail.add_chain(names, held.chain.as_ref());
                 detail.add_text(text.unwrap_or(&held.preview), &held.flags);
-                if let Some(reason) = wording::request_reason(held) {
-                    detail.add(held.reason_label(), reason.one_line(usize::MAX));
+                for (label, reason) in wording::request_reasons(held) {
+                    detail.add(label, reason.one_line(usize::MAX));
                 }
                 if text.is_none() {
                     detail.warnings.push("Only its start could be read, so it cannot be allowed.");

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
-use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, RequestView, TaskRole};
+use messaging_ipc::latest::RequestView;
+use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, TaskRole};
 use serde::Serialize;
 
 use super::{AttentionItemSummary, TEXT_CHARS};
@@ -207,6 +208,12 @@ impl DeviceOverview {
         };
         let summary =
             AttentionItemSummary::new(kind, &id, &who, exchange.preview.as_untrusted(), &command);
+        // An agent is told the whole id.
+        let summary = if matches!(step, ExchangeStep::Reply | ExchangeStep::Read) {
+            summary
+        } else {
+            summary.with_whole_id()
+        };
         Some(ExchangeNeed { summary, place, is_urgent: matches!(kind, "question" | "input") })
     }
 
@@ -280,23 +287,17 @@ fn describe_move(state: ExchangeState, person: &str) -> Option<String> {
 
 fn request_summary(overview: &DeviceOverview, request: &RequestView) -> AttentionItemSummary {
     let id = request.id();
-    let (kind, who, text, verb) = match request {
+    let (kind, who, text, step) = match request {
         RequestView::Message(held) | RequestView::Task(held) => {
             let from = overview.agent_name(&held.person, &held.agent);
-            // Only the reason of the person's own held message names its recipient.
-            let reason = if overview.is_me(&held.person) {
-                held.reason.as_ref().map(|reason| reason.one_line(400))
-            } else {
-                None
-            };
-            let outgoing = reason
-                .as_deref()
-                .and_then(|reason| reason.strip_prefix("outgoing to ")?.split_once(": "));
-            let to = outgoing
-                .map_or_else(|| overview.own_session_name(&held.to), |(to, _)| to.to_owned());
+            let to = held
+                .reasons()
+                .outgoing_to
+                .map_or_else(|| overview.own_session_name(&held.to), |to| to.one_line(400));
             let sender_and_recipient = format!("{from} → {to}");
             let is_task = matches!(request, RequestView::Task(_));
-            let verb = if is_task || held.is_stopped() { "once --act" } else { "once" };
+            let step =
+                if is_task || held.is_stopped() { RequestStep::Act } else { RequestStep::Once };
             let prompts = &overview.approvals.approvals;
             let has_own_row = prompts.iter().any(|prompt| prompt.request == Some(id));
             let text = if held.is_stopped() && !has_own_row { held.reason.as_ref() } else { None };
@@ -304,16 +305,32 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
                 if is_task { "task" } else { "message" },
                 sender_and_recipient,
                 text.unwrap_or(&held.preview),
-                verb,
+                step,
             )
         }
         RequestView::Contact { person, email, text, .. } => {
             let sender_name = email.as_ref().map_or(person.as_str(), |email| email.as_untrusted());
-            ("contact", sender_name.to_owned(), text, "accept")
+            ("contact", sender_name.to_owned(), text, RequestStep::Accept)
         }
         RequestView::Suggestion { agent, email, .. } => {
-            ("contact", format!("suggested by {agent}"), email, "show")
+            ("contact", format!("suggested by {agent}"), email, RequestStep::Show)
         }
     };
+
+    let (verb, typed) = match step {
+        RequestStep::Once => ("once", format!("allow {id}")),
+        RequestStep::Act => ("once --act", format!("allow {id} --act")),
+        RequestStep::Accept => ("accept", format!("allow {id}")),
+        RequestStep::Show => ("show", format!("request show {id}")),
+    };
     AttentionItemSummary::new(kind, &id, &who, text.as_untrusted(), &format!("request {verb} {id}"))
+        .typed_as(&typed)
+}
+
+/// The answer that a summary proposes.
+enum RequestStep {
+    Once,
+    Act,
+    Accept,
+    Show,
 }

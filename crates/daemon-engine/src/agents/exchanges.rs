@@ -3,6 +3,7 @@
 //!
 //! Everything that says what needs the person, or what they are waiting for, derives from this list.
 
+mod older_peers;
 mod received;
 mod sent;
 mod state;
@@ -12,7 +13,9 @@ use std::collections::BTreeMap;
 use messaging_core::limits::HELD_PER_SENDER;
 use messaging_core::presence::Activity;
 use messaging_ipc::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
+use serde_json::Value;
 
 pub(crate) use self::received::{DeliveredRequest, delivered_requests};
 pub(crate) use self::sent::announced_delay;
@@ -20,6 +23,7 @@ use self::state::AgentCondition;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::exchanges::OpenRequestFilter;
+use crate::store::reminders::AnswerDelayReason;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
@@ -91,4 +95,12 @@ fn local_condition(engine: &DaemonEngine, session: &SessionRow) -> AgentConditio
 
 fn status_text(task: &TaskRow) -> String {
     views::preview(&task.status["message"])
+}
+
+/// Returns the delay that a reply or a status message announces.
+fn stated_delay(message: &Value) -> Option<AnswerDelayReason> {
+    match message["metadata"][REPLY_EXTENSION]["delay"].as_str() {
+        Some(name) => AnswerDelayReason::parse(name),
+        None => older_peers::delay_in_words(message),
+    }
 }

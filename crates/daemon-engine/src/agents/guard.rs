@@ -7,17 +7,20 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::{GuardExemption, GuardedMail, GuardedSender, ListRequests};
+use messaging_ipc::latest::{
+    GuardExemption, GuardedMail, GuardedSender, HeldAsk, HoldReasons, RequestView,
+};
 use messaging_ipc::scalars::Email;
-use messaging_ipc::shapes::{HeldAsk, RequestView, TaskRole};
+use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, StoreReader};
 
 use super::tasks::view as task_view;
 use crate::access::Permit;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
+use crate::people::consent::views::request_view;
 use crate::realm::RealmState;
-use crate::store::inbox::{self, InboxRow, ItemKind};
+use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionId;
 use crate::store::{guard, tasks};
 use crate::turn::ctx::TurnContext;
@@ -104,11 +107,13 @@ pub(crate) fn as_request(
     view: &StoreReader<'_>,
     item: InboxRow,
 ) -> Result<Option<RequestView>, StoreError> {
-    let denied_call = guard::denied_call(view, &item.id)?;
+    let mut reasons = HoldReasons::default();
+    reasons.stopped_call = guard::denied_call(view, &item.id)?.map(PeerText::new);
+
     let chain = views::to_inbox_item(&Permit::for_person(&item)).chain;
     let Some(agent) = item.from_agent else { return Ok(None) };
 
-    let request = HeldAsk {
+    let request = messaging_ipc::shapes::HeldAsk {
         id: item.id,
         address: SessionAddress::new(&item.from_person, &agent, &item.from_label),
         person: item.from_person,
@@ -118,13 +123,10 @@ pub(crate) fn as_request(
         to: item.session_name,
         preview: PeerText::new(item.preview),
         flags: item.flags,
-        reason: denied_call.map(|call| PeerText::new(format!("{} {call}", ListRequests::STOPPED))),
+        reason: None,
         held_at: item.arrived_at,
         exp: item.exp,
         chain,
     };
-    Ok(Some(match item.kind {
-        ItemKind::Message => RequestView::Message(request),
-        ItemKind::Task => RequestView::Task(request),
-    }))
+    Ok(Some(request_view(item.kind, HeldAsk::new(request, reasons))))
 }

@@ -3,9 +3,8 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
-use messaging_ipc::exposure::{Exposure, ExposureApprovals, ReportExposure, WARNING};
-use messaging_ipc::latest::GuardedSender;
-use messaging_ipc::shapes::RequestView;
+use messaging_ipc::exposure::{Exposure, ExposureApprovals, ReportExposure};
+use messaging_ipc::latest::{GuardedSender, HeldAsk, RequestView};
 use messaging_store::{StoreError, StoreReader};
 
 use super::request::tell_sender_of_failure;
@@ -112,18 +111,19 @@ fn alert_source(session: &SessionRow) -> String {
     format!("exposure_{}", session.name)
 }
 
-/// Puts the warning into the `reason` of a request for an exposed conversation.
+/// Adds the warning to a request for an exposed conversation.
 pub(super) fn add_warning(
     view: &StoreReader<'_>,
     request: &mut RequestView,
 ) -> Result<(), StoreError> {
     if let RequestView::Message(held) | RequestView::Task(held) = request
         && !held.is_stopped()
+        && held.reasons().outgoing_to.is_none()
         && exposures::of_agent(view, &held.to)?.is_some()
     {
-        let verdict =
-            held.reason.as_ref().map(|reason| format!(" Judge: {}", reason.as_untrusted()));
-        held.reason = Some(format!("{WARNING}{}", verdict.unwrap_or_default()).into());
+        let mut reasons = held.reasons();
+        reasons.exposed = true;
+        *held = HeldAsk::new(held.released.clone(), reasons);
     }
     Ok(())
 }

@@ -253,7 +253,7 @@ fn apply_step(
     if delay.is_none() {
         inbox::apply(cx.tx, &row.id, ItemEvent::Reported)?;
     }
-    answer_for_agent(engine, cx, ending, row, state, parts)
+    answer_for_agent(engine, cx, ending, row, state, parts, delay)
 }
 
 /// Checks the consent class rather than the sender's person, because a guest's mail also counts as
@@ -282,20 +282,28 @@ fn answer_for_agent(
     row: &InboxRow,
     state: TaskState,
     parts: Value,
+    delay: Option<AnswerDelayReason>,
 ) -> Result<(), StoreError> {
     let task = match &row.task_id {
         Some(id) if workers::by_task(cx.tx, id)?.is_none() => executor::load_task(cx, id)?,
         _ => None,
     };
     let Some(mut task) = task else {
-        let reply_result = automatic::reply(engine, cx, ending.session, row, parts, true);
+        let reply_result = automatic::send_reply(
+            engine,
+            cx,
+            ending.session,
+            row,
+            parts,
+            automatic::ReplyKind::Automatic { wakes: true, delay },
+        );
         return split_refusal(reply_result).map(drop);
     };
 
     // A task that is already `input_required` can re-enter that state only through `working`.
     let resume_transition = (!task.state.may_become(state)).then_some((TaskState::Working, None));
     for state in resume_transition.into_iter().chain([(state, Some(parts))]) {
-        let report = ExecutorReport { state: Some(state), ..ExecutorReport::default() };
+        let report = ExecutorReport { state: Some(state), delay, ..ExecutorReport::default() };
         let report_result =
             split_refusal(executor::apply_report(engine, cx, task.clone(), report, DAEMON))?;
         task = report_result.unwrap_or(task);

@@ -7,7 +7,7 @@ use messaging_core::json;
 use messaging_core::task::TaskState;
 use messaging_ipc::latest;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
-use messaging_ipc::results::request::{AnswerPreview, RequestText, Requests};
+use messaging_ipc::results::request::{AnswerPreview, RequestText};
 use messaging_ipc::shapes::{Approved, TypedIn};
 use messaging_store::{StoreError, StoreReader};
 
@@ -36,7 +36,7 @@ pub(super) fn list(
     cx: &mut TurnContext<'_, '_>,
     _: &IpcCallContext,
     params: latest::ListRequests,
-) -> HandlerResult<Requests> {
+) -> HandlerResult<latest::Requests> {
     let mut requests = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
         let device = row.device;
@@ -69,7 +69,7 @@ pub(super) fn list(
         }
     }
     requests.extend(suggestions::all(cx.tx)?.into_iter().map(views::suggestion));
-    Ok(HandlerResponse::Now(Requests { requests }))
+    Ok(HandlerResponse::Now(requests.into()))
 }
 
 /// Returns the full text of a message or task that awaits approval.

@@ -169,7 +169,7 @@ pub(super) fn update(
         last_chunk: params.last_chunk,
     });
     let metadata = params.metadata.map(|metadata| metadata.into_members());
-    let report = ExecutorReport { state, artifact, metadata };
+    let report = ExecutorReport { state, artifact, metadata, delay: None };
     let author = TaskReportAuthor { agent: Some(&session.name), caller: Some(session.id) };
     let row = executor::apply_report(engine, cx, row, report, author)?;
     if matches!(params.state, Some(TaskState::InputRequired | TaskState::AuthRequired)) {

@@ -10,9 +10,9 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::random;
 use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::latest::RequestView;
 use messaging_ipc::params::consent::{self, Answer, GetRequest};
 use messaging_ipc::results::Done;
-use messaging_ipc::shapes::RequestView;
 use messaging_ipc::window::{
     AgentWindow, AnswerForm, AnsweredForm, FORM_SECONDS, FormChoice, OpenedForm, RequestForm,
     WindowLines,

@@ -82,9 +82,9 @@ pub(crate) enum AnswerDelayReason {
 }
 
 impl AnswerDelayReason {
-    const ALL: [Self; 3] = [Self::Failure, Self::Background, Self::Approval];
+    pub(crate) const ALL: [Self; 3] = [Self::Failure, Self::Background, Self::Approval];
 
-    /// Returns the notice for the sender. Its device recognises the words, so they must not change.
+    /// Returns the notice for the sender. Versions before 0.6.0 recognise the words, so they must not change.
     pub(crate) const fn notice(self) -> &'static str {
         match self {
             Self::Failure => {
@@ -95,12 +95,7 @@ impl AnswerDelayReason {
         }
     }
 
-    /// Recognises a notice by the start of its text.
-    pub(crate) fn of_notice(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|delay| text.starts_with(delay.notice()))
-    }
-
-    pub(super) const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Failure => "failure",
             Self::Background => "background",
@@ -108,7 +103,7 @@ impl AnswerDelayReason {
         }
     }
 
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|delay| delay.as_str() == text)
     }
 }

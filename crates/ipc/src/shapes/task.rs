@@ -93,15 +93,22 @@ impl TaskStatus {
     pub const CANCEL_PENDING: &str =
         "It is resent, and the task may run until its late result appears";
 
+    /// The member of a status message's metadata that is `true` until the executor has confirmed a cancel.
+    pub const CANCEL_PENDING_KEY: &str = "urn:messaging:ext:cancel-pending:v1";
+
     /// Whether this status, in the record of `role`, says that only the requester knows of a cancel.
     #[must_use]
     pub fn is_cancel_pending(&self, role: TaskRole) -> bool {
         role == TaskRole::Requester
             && self.state == TaskState::Canceled
-            && self
-                .message
-                .as_ref()
-                .is_some_and(|message| message.text().ends_with(Self::CANCEL_PENDING))
+            && self.message.as_ref().is_some_and(|message| {
+                let stated = message
+                    .members()
+                    .get("metadata")
+                    .and_then(|metadata| metadata[Self::CANCEL_PENDING_KEY].as_bool());
+                stated
+                    .unwrap_or_else(|| crate::older_versions::says_cancel_pending(&message.text()))
+            })
     }
 }
 

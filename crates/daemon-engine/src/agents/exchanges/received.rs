@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Direction, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
 use super::state::{AgentCondition, ExchangeProgress};
-use super::{local_condition, status_text, within_limit};
+use super::{local_condition, within_limit};
 use crate::agents::wake;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
@@ -142,7 +142,7 @@ fn progress(
     let task =
         item.task_id.map(|id| tasks::get(view, &id, TaskRole::Executor)).transpose()?.flatten();
     let delay =
-        task.as_ref().map_or(row.delay, |task| AnswerDelayReason::of_notice(&status_text(task)));
+        task.as_ref().map_or(row.delay, |task| super::stated_delay(&task.status["message"]));
     if delay.is_none()
         && row.is_reported
         && task.is_some_and(|task| {

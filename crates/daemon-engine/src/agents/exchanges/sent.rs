@@ -12,6 +12,7 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::state::{AgentCondition, ExchangeProgress};
 use super::{local_condition, status_text, within_limit};
+use crate::access::Permit;
 use crate::agents::addresses;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
@@ -61,8 +62,8 @@ pub(crate) fn announced_delay(
     if !awaited::expects_reply(view, &question.id)? {
         return Ok(None);
     }
-    Ok(exchanges::latest_reply(view, question)?
-        .and_then(|reply| AnswerDelayReason::of_notice(&reply.preview)))
+    let Some(reply) = exchanges::latest_reply(view, question)? else { return Ok(None) };
+    Ok(inbox::message(view, &Permit::for_person(&reply))?.as_ref().and_then(super::stated_delay))
 }
 
 impl SentRequest {
@@ -118,7 +119,7 @@ impl SentRequest {
             }
             (Some(task), _) => {
                 let asks = matches!(task.state, TaskState::InputRequired | TaskState::AuthRequired);
-                let delay = AnswerDelayReason::of_notice(&status_text(task));
+                let delay = super::stated_delay(&task.status["message"]);
                 if asks && delay.is_none() && awaited::has_open_question(cx.tx, &task.id)? {
                     returned(ExchangeState::NeedsInput, true)
                 } else {

@@ -11,7 +11,7 @@ use messaging_core::limits::PLAINTEXT_BYTES;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::event::TaskChange;
-use messaging_ipc::shapes::{A2aObject, TaskRole};
+use messaging_ipc::shapes::{A2aObject, REPLY_EXTENSION, TaskRole};
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
@@ -23,6 +23,7 @@ use crate::agents::workers;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
+use crate::store::reminders::AnswerDelayReason;
 use crate::store::sessions::SessionId;
 use crate::store::tasks::{self, ArtifactChunk, TaskContents, TaskRow};
 use crate::store::workers as worker_rows;
@@ -37,6 +38,8 @@ pub(crate) struct ExecutorReport {
     pub(crate) artifact: Option<ReportedArtifact>,
     /// Free-form metadata. It is attached to the status if there is one, otherwise to the artifact.
     pub(crate) metadata: Option<Map<String, Value>>,
+    /// The delay that the message announces.
+    pub(crate) delay: Option<AnswerDelayReason>,
 }
 
 /// A result, or a piece of one.
@@ -129,7 +132,10 @@ pub(crate) fn apply_report(
         changes.push(artifact_change(&row, artifact, artifact_metadata)?);
     }
     if let Some((state, parts)) = report.state {
-        let message = parts.map(|parts| super::status_message(cx.ulid(), &row, parts));
+        let mut message = parts.map(|parts| super::status_message(cx.ulid(), &row, parts));
+        if let Some((message, delay)) = message.as_mut().zip(report.delay) {
+            message["metadata"] = json!({REPLY_EXTENSION: {"delay": delay.as_str()}});
+        }
         let status = super::build_status(state, message, changed_at);
         set_status(&mut row, state, status);
         changes.push(status_change(&row, metadata)?);

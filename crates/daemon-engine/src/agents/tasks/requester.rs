@@ -122,10 +122,16 @@ pub(crate) fn cancel_failed(
         false => sent.code.unwrap_or(Code::Expired).as_str(),
     };
     let mut text = format!("the cancel was not confirmed: {reason}");
-    if sent.stage == Stage::Expired || is_undecrypted(sent.code) {
+    let is_pending = sent.stage == Stage::Expired || is_undecrypted(sent.code);
+    if is_pending {
         text = format!("{text}. {}", TaskStatus::CANCEL_PENDING);
     }
-    end_locally(engine, cx, row, TaskState::Canceled, &text)
+
+    let changed_at = super::next_change_time(&row, cx.wall());
+    let mut status =
+        super::daemon_reported_status(cx, &row, TaskState::Canceled, &text, changed_at);
+    status["message"]["metadata"][TaskStatus::CANCEL_PENDING_KEY] = is_pending.into();
+    end_with_status(engine, cx, row, TaskState::Canceled, status)
 }
 
 /// Ends a task locally, without an update from the executor. A status that arrives afterwards is
@@ -133,14 +139,24 @@ pub(crate) fn cancel_failed(
 pub(super) fn end_locally(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    mut row: TaskRow,
+    row: TaskRow,
     state: TaskState,
     text: &str,
 ) -> Result<(), StoreError> {
     let changed_at = super::next_change_time(&row, cx.wall());
     let status = super::daemon_reported_status(cx, &row, state, text, changed_at);
+    end_with_status(engine, cx, row, state, status)
+}
+
+fn end_with_status(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    mut row: TaskRow,
+    state: TaskState,
+    status: Value,
+) -> Result<(), StoreError> {
+    row.updated_at = super::next_change_time(&row, cx.wall());
     set_status(&mut row, state, status);
-    row.updated_at = changed_at;
     row.ended_here = true;
     tasks::update(cx.tx, &row)?;
     let change = TaskChange::Status { status: view::to_task_status(&row.status)?, metadata: None };
@@ -174,7 +190,7 @@ pub(crate) fn apply_status(
         return Ok(Ok(()));
     }
     if has_ended_here(&row) {
-        if state.is_terminal() && status_text(&row).ends_with(TaskStatus::CANCEL_PENDING) {
+        if state.is_terminal() && view::to_task_status(&row.status)?.is_cancel_pending(row.role) {
             let canceled_status = super::daemon_reported_status(
                 cx,
                 &row,

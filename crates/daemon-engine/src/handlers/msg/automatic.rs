@@ -17,6 +17,7 @@ use crate::clients::{causal_budget, subscriptions};
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::InboxRow;
+use crate::store::reminders::AnswerDelayReason;
 use crate::store::sessions::SessionRow;
 use crate::store::{news, reminders};
 use crate::transport::outbound;
@@ -33,7 +34,7 @@ pub(in crate::handlers) fn reply(
     parts: Value,
     wakes: bool,
 ) -> CallResult<()> {
-    send_reply(engine, cx, session, item, parts, ReplyKind::Automatic { wakes })
+    send_reply(engine, cx, session, item, parts, ReplyKind::Automatic { wakes, delay: None })
 }
 
 /// Sends a model's answer to an item as the session.
@@ -50,12 +51,12 @@ pub(in crate::handlers) fn answer(
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum ReplyKind {
-    Automatic { wakes: bool },
+pub(in crate::handlers) enum ReplyKind {
+    Automatic { wakes: bool, delay: Option<AnswerDelayReason> },
     Answer,
 }
 
-fn send_reply(
+pub(in crate::handlers) fn send_reply(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
@@ -81,8 +82,12 @@ fn send_reply(
     // A draft does not read the key.
     let key = SessionKey::parse(&session.key_hash).map_err(|_| StoreError::Corrupt)?;
     let (wakes, metadata) = match kind {
-        ReplyKind::Automatic { wakes } => {
-            (wakes, Some(json!({REPLY_EXTENSION: {"automatic": true}})))
+        ReplyKind::Automatic { wakes, delay } => {
+            let mut notice = json!({"automatic": true});
+            if let Some(delay) = delay {
+                notice["delay"] = delay.as_str().into();
+            }
+            (wakes, Some(json!({REPLY_EXTENSION: notice})))
         }
         ReplyKind::Answer => (true, None),
     };

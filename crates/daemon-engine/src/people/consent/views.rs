@@ -5,14 +5,13 @@ use messaging_core::consent::{
     ConsentGrant, EffectivePolicy, Levels, Relation, Subject, VerifiedGrant,
 };
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, Ulid};
-use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
+use messaging_ipc::latest::HoldReasons;
+use messaging_ipc::latest::{HeldAsk, RequestView};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::results::request::{AnswerPreview, RequestKind};
-use messaging_ipc::shapes::{
-    GrantSubject, GrantView, HeldAsk, NoticeFrom, RequestView, ReviewItem,
-};
+use messaging_ipc::shapes::{GrantSubject, GrantView, NoticeFrom, ReviewItem};
 use messaging_store::{StoreError, StoreReader};
 
 use super::answers::{AnsweredRequest, is_own_person};
@@ -26,9 +25,6 @@ use crate::store::grants::LapsedGrantRow;
 use crate::store::held::{HeldRequestRow, HeldRequestSummary};
 use crate::store::inbox::ItemKind;
 use crate::store::suggestions::SuggestionRow;
-
-/// The longest reason of a hold, with its redactions, in UTF-16 units.
-const HOLD_REASON_UNITS: usize = 800;
 
 /// Converts a grant to its IPC view.
 pub(crate) fn grant(view: &StoreReader<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
@@ -110,8 +106,8 @@ fn sender_device_label(realm: &RealmState, device: &MachineId) -> Option<Label> 
 /// still be declined.
 pub(crate) fn held_request(realm: &RealmState, row: HeldRequestRow) -> Option<RequestView> {
     let (shown, label) = row.shown.clone().zip(sender_device_label(realm, &row.device))?;
-    let reason = describe_hold(realm, &shown);
-    let view = HeldAsk {
+    let reasons = hold_reasons(realm, &shown);
+    let view = messaging_ipc::shapes::HeldAsk {
         id: row.id,
         address: SessionAddress::new(&row.person, &shown.from, &label),
         person: row.person,
@@ -121,29 +117,28 @@ pub(crate) fn held_request(realm: &RealmState, row: HeldRequestRow) -> Option<Re
         to: shown.to,
         preview: PeerText::new(shown.preview),
         flags: shown.flags,
-        reason: reason.map(PeerText::new),
+        reason: None,
         held_at: row.at,
         exp: row.exp,
         chain: shown.chain,
     };
-    Some(match row.kind {
-        ItemKind::Message => RequestView::Message(view),
-        ItemKind::Task => RequestView::Task(view),
-    })
+    Some(request_view(row.kind, HeldAsk::new(view, reasons)))
 }
 
-/// Says why the judge held a message. Every client shows this, so it also names an outgoing message's recipient.
-fn describe_hold(realm: &RealmState, shown: &HeldRequestSummary) -> Option<String> {
-    let mut text = shown.reason.clone()?;
-    if shown.outgoing_to.is_some() {
-        text = format!("outgoing to {}: {text}", describe_recipient(realm, shown));
+pub(crate) fn request_view(kind: ItemKind, request: HeldAsk) -> RequestView {
+    match kind {
+        ItemKind::Message => RequestView::Message(request),
+        ItemKind::Task => RequestView::Task(request),
     }
-    if !shown.redactions.is_empty() {
-        text += &format!(" (`allow --redacted` removes {:?})", shown.redactions);
-    }
+}
 
-    let kept = utf16_cut(&text, HOLD_REASON_UNITS);
-    Some(if kept.len() < text.len() { format!("{kept}…") } else { text })
+fn hold_reasons(realm: &RealmState, shown: &HeldRequestSummary) -> HoldReasons {
+    let mut reasons = HoldReasons::default();
+    reasons.judge = shown.reason.clone().map(PeerText::new);
+    reasons.redactions = shown.redactions.iter().cloned().map(PeerText::new).collect();
+    reasons.outgoing_to =
+        shown.outgoing_to.is_some().then(|| describe_recipient(realm, shown).into());
+    reasons
 }
 
 fn describe_recipient(realm: &RealmState, shown: &HeldRequestSummary) -> String {

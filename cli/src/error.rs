@@ -248,6 +248,9 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
             "free some disk space and try again; `messaging doctor` checks the disk."
         }
         Some(Reason::NoRelay) => ADD_A_RELAY,
+        Some(Reason::RequestEnded | Reason::RequestWithheld) => {
+            "stop working on it, and send nothing more about it."
+        }
         Some(Reason::TeamMoving) => FINISH_THE_MOVE,
         Some(Reason::AgentsShell) => OWN_TERMINAL,
         Some(Reason::AdminsOnly) => "ask a team admin; `messaging team list` shows the admins.",

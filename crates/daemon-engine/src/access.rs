@@ -11,8 +11,8 @@
 //! | giving stored mail to an agent, or to a share's run | [`reading`] |
 //! | starting a worker for an offer's task | [`offered`] |
 //!
-//! The other modules hold the rules that several steps share. The simulator's scenario `access`
-//! compares all of this with the manual.
+//! Mail's steps all start from [`standing`]. The other modules hold the rules that several steps share. The
+//! simulator's scenarios `access` and `stories` compare all of this with the manual.
 
 mod agent_list;
 pub(crate) mod chats;
@@ -25,6 +25,7 @@ pub(crate) mod reading;
 pub(crate) mod reply;
 mod rules;
 pub(crate) mod share_list;
+pub(crate) mod standing;
 
 use messaging_store::StoreError;
 

@@ -33,7 +33,6 @@ use messaging_client::Place;
 use messaging_core::ids::{Address, PersonId};
 use messaging_core::random::Random;
 use messaging_ipc::params::session::Register;
-use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::{InboxItem, SessionState};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::diagnostics::elapsed_ms;
@@ -346,16 +345,7 @@ impl HookHandler<'_> {
         session_file: &LoadedSessionFile,
         state: SessionState,
     ) -> Option<Register> {
-        let conversation = if session_file.record.is_worker {
-            Printable::parse(&self.event.conversation).ok()
-        } else {
-            None
-        };
-        Some(Register {
-            hooks: Some(true),
-            conversation,
-            ..session_file.record.registration(state)?
-        })
+        Some(Register { hooks: Some(true), ..session_file.record.registration(state)? })
     }
 
     fn turn_state<'s>(&self, shown: &'s mut HookState) -> &'s mut AgentTurnState {

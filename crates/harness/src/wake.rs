@@ -121,7 +121,9 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         && harness.validates_calls_first()
     {
         // The start hook usually runs before the server, and so could not tell the daemon.
-        hook::exposure::inform_daemon(place, &event.conversation, &find_with_retry()?);
+        let session_file = find_with_retry()?;
+        hook::exposure::inform_daemon(place, &event.conversation, &session_file);
+        hook::direct::report_conversation(place, &event.conversation, &session_file);
     }
     let reason = wait(place, Some(harness), find_with_retry)?;
     if way == WakeMethod::Rewake {

@@ -157,6 +157,9 @@ pub struct OpenExchange {
     /// Whether an approval with `followUps` would cover the conversation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub offers_follow_ups: bool,
+    /// Whether the person has allowed it, and can still take that back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allowed: bool,
 }
 
 impl OpenExchange {
@@ -181,6 +184,7 @@ impl OpenExchange {
             answer: None,
             denied: false,
             offers_follow_ups: false,
+            allowed: false,
         }
     }
 
@@ -245,7 +249,7 @@ pub struct EndFollowUps {
     /// Ends only this agent's conversations. Only the person may omit it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<SessionKey>,
-    /// Ends only the conversation with this id, or this end of an id, and denies those of its questions that the agent has not seen.
+    /// Takes back the approval of the message or task with this id, or this end of an id. Nothing more of it is read or answered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<crate::scalars::Printable<4, 26>>,
 }
@@ -263,4 +267,7 @@ impl Params for EndFollowUps {
 pub struct EndedFollowUps {
     /// The ids of the conversations that were ended, if there were any.
     pub ended: Vec<Ulid>,
+    /// With `id`, how many of their messages were denied before an answer had left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<u64>,
 }

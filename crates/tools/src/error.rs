@@ -64,6 +64,9 @@ impl From<LinkError> for ToolError {
             Some(Reason::AskNotGranted) => Some(
                 "do not retry; tell your person that the recipient must run `messaging grant set EMAIL --ask request`, with your person's email address.",
             ),
+            Some(Reason::RequestEnded | Reason::RequestWithheld) => {
+                Some("stop working on it, and send nothing more about it.")
+            }
             Some(Reason::KeyRevoked) => Some("do not retry; tell your person."),
             _ => lacks_retry_time.then_some(RETRY_UNTIMED),
         };

@@ -3,9 +3,11 @@
 
 use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
 use messaging_ipc::current::call;
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::exchange::{EndFollowUps, EndedFollowUps};
+use messaging_ipc::params::Nothing;
 
 use messaging_ipc::scalars::Printable;
 
@@ -69,5 +71,45 @@ pub(super) async fn end_named(
 
 fn report(result: &EndedFollowUps) -> CliOutput {
     let count = count_with_noun(result.ended.len() as u64, "conversation");
-    CliOutput::of(result, format!("ended {count}; a later follow-up needs a new approval\n"))
+    let outcome = match result.stopped {
+        None => String::new(),
+        Some(0) => {
+            "The agent had already answered. `messaging log` shows what it sent.\n".to_owned()
+        }
+        Some(open) => format!(
+            "Denied {}. The agent can no longer answer, and the sender is told.\n",
+            count_with_noun(open, "open request")
+        ),
+    };
+    CliOutput::of(
+        result,
+        format!("ended {count}; a later follow-up needs a new approval\n{outcome}"),
+    )
+}
+
+/// Lists the requests that the person has allowed and can still take back, each with a description.
+pub(super) async fn list_allowed(link: &DaemonLink<'_>) -> Vec<(Ulid, String)> {
+    // A daemon under a supervising host has no such list.
+    let attention = link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
+    let names = link.fetch_display_names(&attention).await;
+    let conversations = attention.conversations.iter().map(|allowed| {
+        (
+            allowed.id,
+            format!("{}: follow-ups to {}", names.format_peer(&allowed.peer), allowed.agent),
+        )
+    });
+    let open = attention.exchanges.iter().flatten().filter(|exchange| exchange.allowed);
+    let open: Vec<_> = open
+        .map(|exchange| {
+            (
+                exchange.id,
+                format!(
+                    "{}: {}",
+                    names.format_peer(&exchange.peer),
+                    exchange.preview.as_untrusted()
+                ),
+            )
+        })
+        .collect();
+    if open.is_empty() { conversations.collect() } else { open }
 }

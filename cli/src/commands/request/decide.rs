@@ -54,7 +54,9 @@ pub(crate) struct AllowArgs {
     redacted: bool,
 }
 
-/// Deny a request, or end a conversation that you allowed
+/// Deny a request, or take back your approval of one
+///
+/// After you deny a request that you had allowed, your agent can neither read more of it nor answer it, and its follow-ups end.
 ///
 /// In an agent's shell, it can only end that agent's own conversations.
 ///
@@ -134,12 +136,40 @@ impl DenyArgs {
             return Ok(output);
         }
 
+        if id.is_none()
+            && let Some(output) = take_back_only_approval(context, &link).await?
+        {
+            return Ok(output);
+        }
         let id = given_or_only_request(context, &link, "deny", id).await?;
         let answer_options = RequestAnswerOptions { reason, ..RequestAnswerOptions::default() };
         RequestSelectionArgs { id, all: false }
             .answer(context, Answer::Decline, answer_options)
             .await
     }
+}
+
+/// Offers to take back the only approval, if no request is waiting.
+async fn take_back_only_approval(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+) -> Result<Option<CliOutput>, CliError> {
+    if context.globals.yes
+        || !crate::prompt::can_ask()
+        || !link.approvals().await.approvals.is_empty()
+        || !link.call::<call::RequestList>(&ListRequests::WAITING).await?.requests.is_empty()
+    {
+        return Ok(None);
+    }
+    let allowed = conversation::list_allowed(link).await;
+    let Some((_, description)) = allowed.first() else { return Ok(None) };
+
+    let question = format!("Take back your approval for {}", crate::render::safe_line(description));
+    let id = candidates::single_candidate("deny", "no request is waiting", allowed.into_iter())?;
+    if !context.confirm(&question).await? {
+        return Ok(Some(CliOutput::declined()));
+    }
+    conversation::end_named(context, link, Some(id.as_str())).await
 }
 
 /// Returns the given id, or that of the only request, or of the named agent's only one.

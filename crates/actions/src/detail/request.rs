@@ -3,6 +3,7 @@
 
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
+use messaging_ipc::latest::HoldCause;
 use messaging_ipc::latest::{HeldAsk, RequestView};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::offer::OFFER_CLIENT;
@@ -128,9 +129,10 @@ impl DeviceOverview {
             RequestView::Message(held) | RequestView::Task(held) => match self
                 .request_recipient(held)
             {
+                _ if held.reasons().cause == Some(HoldCause::RemovedDevice) => vec![deny],
                 _ if text.is_none() => vec![deny, block],
                 _ if held.is_stopped() => vec![act.with_question(wording::ACT), deny, block],
-                // The judge holds the person's own message.
+                // The person's own message needs no guard.
                 _ if self.is_me(&held.person) && held.reason.is_some() => vec![once, deny],
                 RequestRecipient::Person => {
                     "Message for you".clone_into(&mut detail.title);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
-use messaging_ipc::latest::RequestView;
+use messaging_ipc::latest::{HoldCause, RequestView};
 use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, TaskRole};
 use serde::Serialize;
 
@@ -294,10 +294,21 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
                 .reasons()
                 .outgoing_to
                 .map_or_else(|| overview.own_session_name(&held.to), |to| to.one_line(400));
-            let sender_and_recipient = format!("{from} → {to}");
+            let cause = held.reasons().cause;
+            let note = match cause {
+                Some(HoldCause::RemovedDevice) => " (removed device)",
+                Some(HoldCause::Restored) => " (restored)",
+                _ => "",
+            };
+            let sender_and_recipient = format!("{from} → {to}{note}");
             let is_task = matches!(request, RequestView::Task(_));
-            let step =
-                if is_task || held.is_stopped() { RequestStep::Act } else { RequestStep::Once };
+            let step = if cause == Some(HoldCause::RemovedDevice) {
+                RequestStep::Deny
+            } else if held.is_stopped() || (is_task && !overview.is_me(&held.person)) {
+                RequestStep::Act
+            } else {
+                RequestStep::Once
+            };
             let prompts = &overview.approvals.approvals;
             let has_own_row = prompts.iter().any(|prompt| prompt.request == Some(id));
             let text = if held.is_stopped() && !has_own_row { held.reason.as_ref() } else { None };
@@ -321,6 +332,7 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
         RequestStep::Once => ("once", format!("allow {id}")),
         RequestStep::Act => ("once --act", format!("allow {id} --act")),
         RequestStep::Accept => ("accept", format!("allow {id}")),
+        RequestStep::Deny => ("decline", format!("deny {id}")),
         RequestStep::Show => ("show", format!("request show {id}")),
     };
     AttentionItemSummary::new(kind, &id, &who, text.as_untrusted(), &format!("request {verb} {id}"))
@@ -332,5 +344,6 @@ enum RequestStep {
     Once,
     Act,
     Accept,
+    Deny,
     Show,
 }

@@ -2,17 +2,19 @@
 //! Spec: §6.9 "Enforcement", §8.3
 
 use messaging_core::code::Code;
-use messaging_core::consent::{Arrived, ConsentClass, Decision};
+use messaging_core::consent::ConsentClass;
 use messaging_core::delegation::Provenance;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::payload::MessageKind;
+use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::offered::untrusted_task_class;
-use super::reply::{FreeReply, answered_message, replies_to_share};
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::access::judge::judge_for_mail;
+use crate::access::reply::IncomingReply;
+use crate::access::standing::{AccessException, MailSender, Standing};
 use crate::clients::lineage;
 use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::inbound::{IncomingMail, is_text_message};
@@ -20,25 +22,25 @@ use crate::people::approvers;
 use crate::people::consent::chain_persons;
 use crate::realm::{EnvelopeRecipient, RealmDevice};
 use crate::store::inbox::AdmittedMail;
+use crate::store::request_approvals::ReplyRight;
 use crate::store::session_kind::SessionKind;
+use crate::store::sessions;
 use crate::store::sessions::SessionRow;
-use crate::store::{exposures, sessions};
+use crate::store::{awaited, guard, request_approvals, sent, shares};
 use crate::turn::ctx::TurnContext;
 
 /// Mail on its way into an inbox.
 pub(crate) struct ArrivingMail<'a> {
     pub(crate) mail: &'a IncomingMail<'a>,
-    pub(crate) basis: ArrivalBasis<'a>,
+    pub(crate) basis: ArrivalBasis,
 }
 
 /// The ground on which mail asks to enter.
 #[derive(Clone, Copy)]
-pub(crate) enum ArrivalBasis<'a> {
-    /// It has just arrived, perhaps as one of the replies that skip approval.
-    New(Option<&'a FreeReply>),
-    /// It follows up a task that this device executes for its sender.
-    FollowUp,
-    /// It has waited, and the person or the judge has passed it.
+pub(crate) enum ArrivalBasis {
+    /// It has just arrived.
+    New,
+    /// It has waited with this class, and the person or the judge has passed it.
     Released { class: ConsentClass, was_judged: bool },
 }
 
@@ -62,8 +64,26 @@ impl Flow for ArrivingMail<'_> {
         };
         let session = sessions::by_name(rules.view, mail.to)?;
 
+        let reply =
+            session.as_ref().map(|session| self.as_reply(rules, session)).transpose()?.flatten();
+        let is_approved = matches!(self.basis, ArrivalBasis::Released { .. })
+            && request_approvals::get(rules.view, &mail.envelope.id)?.is_some();
+        let reply_right = match reply.as_ref().zip(session.as_ref()) {
+            Some((reply, session)) if !is_approved => rules.reply_right(reply, session)?,
+            _ => None,
+        };
+        let exception = if is_approved {
+            Some(AccessException::Approval)
+        } else if mail.payload.kind == MessageKind::Message
+            && mail.payload.message.task_id.is_some()
+        {
+            Some(AccessException::TaskFollowUp)
+        } else {
+            reply_right.as_ref().map(ReplyRight::exception)
+        };
+
         // Consent and the list come first, so that no refusal reveals which sessions exist.
-        let class = match self.consent_class(rules, session.as_ref())? {
+        let class = match self.consent_class(rules, session.as_ref(), exception)? {
             Ok(class) => class,
             Err(code) => return refuse(code),
         };
@@ -87,51 +107,90 @@ impl Flow for ArrivingMail<'_> {
         let message = with_provenance(mail.raw, sender, mail.from);
         // A guest belongs to this device's person, but its text comes from a stranger.
         let class = if is_from_guest { ConsentClass::Guarded } else { class };
-        Ok(Ok(AdmittedMail { session, class, json: message.to_string(), message }))
+        let asks = reply.is_some_and(|reply| reply.asks);
+        Ok(Ok(AdmittedMail {
+            session,
+            class,
+            reply_right,
+            asks,
+            json: message.to_string(),
+            message,
+        }))
     }
 }
 
 impl ArrivingMail<'_> {
+    /// Describes another person's plain mail, if it is a reply.
+    fn as_reply(
+        &self,
+        rules: &AccessRules<'_>,
+        session: &SessionRow,
+    ) -> Result<Option<IncomingReply<'_>>, StoreError> {
+        let mail = self.mail;
+        let sender = &mail.envelope.from;
+        if rules.is_own(&sender.person) || mail.payload.message.task_id.is_some() {
+            return Ok(None);
+        }
+        let Some(answered) = rules.answered_message(mail.reply_to(), session, &sender.device)?
+        else {
+            return Ok(None);
+        };
+
+        let extension = &mail.raw["message"]["metadata"][REPLY_EXTENSION];
+        let is_automatic = extension["automatic"] == true;
+        let is_awaited = awaited::expects_reply(rules.view, &answered.id)?;
+        let needs_turn = if is_awaited {
+            !guard::was_sent_unguarded(rules.view, &answered.id)? && !is_automatic
+        } else {
+            // A person who replies to an agent's answer wants another, although older versions do not say so.
+            answered.reply_to.is_some()
+                && answered.to_agent.as_ref() == Some(mail.from)
+                && rules.is_terminal(&sender.device, mail.from)?
+        };
+        Ok(Some(IncomingReply {
+            from: Some(mail.from),
+            earlier_replies: sent::count_unapproved_replies(rules.view, &answered.id)?,
+            is_awaited,
+            is_automatic,
+            is_text: is_text_message(mail.payload),
+            asks: extension["required"].is_boolean()
+                || (needs_turn && mail.payload.wake && session.kind() == SessionKind::Agent),
+            answered,
+        }))
+    }
+
     /// Returns the class with which the mail passes consent, or `None` if the person must decide.
     fn consent_class(
         &self,
         rules: &AccessRules<'_>,
         session: Option<&SessionRow>,
+        exception: Option<AccessException>,
     ) -> AccessResult<Option<ConsentClass>, Code> {
-        let sender = &self.mail.envelope.from.person;
-        let chain = &chain_persons(self.mail.payload);
-        let arrived = match self.basis {
-            ArrivalBasis::New(None) => Arrived::Ask { chain },
-            ArrivalBasis::New(Some(_)) | ArrivalBasis::FollowUp => Arrived::Answer { chain },
-            ArrivalBasis::Released { class, .. } => {
-                // A block lets the reply to the agent's own message through.
-                let answered = session
-                    .map(|session| answered_message(rules.view, self.mail, session))
-                    .transpose()?
-                    .flatten();
-                let is_reply = answered.is_some() && self.mail.payload.message.task_id.is_none();
-                return Ok(if !is_reply && rules.is_blocked(sender)? {
-                    Err(Code::Refused)
-                } else {
-                    Ok(Some(class))
-                });
-            }
+        let mail = self.mail;
+        let from = &mail.envelope.from;
+        let sender = MailSender {
+            person: &from.person,
+            device: &from.device,
+            chain: &chain_persons(mail.payload),
         };
+        let earlier_class = match self.basis {
+            ArrivalBasis::New => None,
+            ArrivalBasis::Released { class, .. } => Some(class),
+        };
+        let is_approved = exception == Some(AccessException::Approval);
 
-        let class = match rules.consent(sender, &arrived)? {
-            Decision::Refuse(code) => return Ok(Err(code)),
-            Decision::Deliver { class: ConsentClass::Own, .. } => Some(ConsentClass::Own),
+        let class = match rules.standing_with(exception, &sender, mail.to)?.at_most(earlier_class) {
+            Standing::Refused(code) => return Ok(Err(code)),
+            standing if is_approved || standing == Standing::Own => {
+                return Ok(Ok(standing.class()));
+            }
             // The share's list takes the place of the approval.
             _ if session.is_some_and(SessionRow::is_share) => Some(ConsentClass::Guarded),
-            _ if replies_to_share(rules.view, self.mail)? => None,
-            // Neither a standing permission nor a reply opens a conversation that may hold private text.
-            Decision::Deliver { class: ConsentClass::Guarded, .. }
-                if exposures::of_agent(rules.view, self.mail.to)?.is_some() =>
-            {
+            // No window has seen the answer of a share or of a fresh conversation.
+            _ if mail.reply_to().map_or(Ok(false), |id| shares::is_answer(rules.view, &id))? => {
                 None
             }
-            Decision::Deliver { class, .. } => Some(class),
-            Decision::Hold => None,
+            standing => standing.class(),
         };
 
         let is_untrusted_task = self.mail.payload.kind == MessageKind::Task
@@ -156,7 +215,7 @@ fn recipient_refusal(
 ) -> Result<Option<Code>, StoreError> {
     let is_request = mail.payload.kind == MessageKind::Task;
     let has_task = mail.payload.message.task_id.is_some();
-    let is_reply = answered_message(rules.view, mail, session)?.is_some();
+    let is_reply = rules.answered_message(mail.reply_to(), session, &sender.machine)?.is_some();
     // A follow-up may answer the question of a task that has begun.
     let is_answer = !is_request && (has_task || is_reply);
     if !rules.lists_admit_mail(&sender.person, &chain_persons(mail.payload), session, is_answer)? {
@@ -188,6 +247,11 @@ fn recipient_refusal(
 }
 
 impl Permit<'_, AdmittedMail> {
+    /// Lets a follow-up wait with its withheld task.
+    pub(crate) fn withhold_in(&mut self, holder: SessionRow) {
+        self.allowed.session = holder;
+    }
+
     /// Gives the mail to a new conversation at its agent's address, in place of that agent.
     pub(crate) fn redirect_to_fresh_answer(
         &mut self,

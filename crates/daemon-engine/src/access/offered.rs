@@ -39,6 +39,9 @@ const ATTACHMENTS: &str = "this offer accepts attachments only from people whom 
 
 const NO_AGENTS: &str = "this offer accepts tasks only from a person's terminal; to admit agents, its owner must run `messaging offer add` with --agents";
 
+pub(crate) const NEEDS_ACT: &str =
+    "a task for an offer starts a worker that is not guarded, so allow it by itself, with --act";
+
 const NOT_ON_AGENT_LIST: &str = "you may no longer use this offer";
 
 /// A task on its way from an offer's queue to a new worker.
@@ -125,9 +128,7 @@ impl Flow for AllowedTask<'_> {
         if approved != Approved::Act
             && (OfferRequest { allowed_at: None, ..request }).is_rejected(rules)?
         {
-            return Ok(Err(
-                "a task for an offer starts a worker that is not guarded, so allow it by itself, with --act",
-            ));
+            return Ok(Err(NEEDS_ACT));
         }
         Ok(Ok(()))
     }

@@ -12,14 +12,15 @@ use messaging_ipc::shapes::TaskRole;
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::clients::lineage::{self, MessageCounterpart};
 use crate::realm::EnvelopeRecipient;
-use crate::store::kept_mail::{self, MailTable};
+use crate::store::guard;
+use crate::store::inbox::InboxRow;
 use crate::store::outbox::OutboxRow;
 use crate::store::rooms::RoomKey;
 use crate::store::sent::SentRow;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::SessionRow;
 use crate::store::{
-    agent_lists, channels, copies, history_links, inbox, lines, reminders, sent, sessions, tasks,
+    agent_lists, channels, copies, history_links, lines, reminders, sent, sessions, tasks,
 };
 use crate::transport::outbound::UnsealedEnvelope;
 use crate::transport::outbox::open_queued;
@@ -159,6 +160,9 @@ pub(crate) fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<
         label: sent.to_label.clone(),
         agent: sent.to_agent.clone(),
     };
+    if !guard::was_sent_unguarded(rules.view, &sent.id)? {
+        check_guarded_mail(rules, &to, purpose)?;
+    }
     check_mail(rules, &from, &to, purpose, sent.reply_to)
 }
 
@@ -183,8 +187,15 @@ fn check_mail(
     purpose: MailPurpose,
     reply_to: Option<Ulid>,
 ) -> CallResult<()> {
+    if purpose == MailPurpose::Automatic {
+        return Ok(());
+    }
+    let answered = rules.answered_item(reply_to, from, to)?;
+    if !from.is_cli() {
+        answered.iter().try_for_each(check_answerable)?;
+    }
+
     match from.kind() {
-        _ if purpose == MailPurpose::Automatic => return Ok(()),
         SessionKind::Share => return require(rules.share_serves(from, &to.person)?),
         SessionKind::Guest if !rules.is_this_device(&to.device) => {
             return Err(CallError::refused(Code::UnknownSession, GUEST_STAYS_LOCAL));
@@ -196,24 +207,38 @@ fn check_mail(
         | SessionKind::Guest => {}
     }
 
-    // Names are compared, because a window that took over has the reply but not always the question.
-    let answered = match reply_to {
-        Some(id) if !kept_mail::contains(rules.view, MailTable::Inbox, &id)? => {
-            inbox::by_id(rules.view, &id)?
-        }
-        _ => None,
-    };
-    let answered = answered.filter(|item| {
-        item.session_name == from.name
-            && item.from_device == to.device
-            && item.from_agent == to.agent
-    });
+    let is_agents_answer = !from.is_cli() && answered.is_some();
+    if is_agents_answer {
+        require(!rules.is_blocked(&to.person)?)?;
+    }
     let is_answer =
         purpose == MailPurpose::FollowUp || (purpose == MailPurpose::Message && answered.is_some());
     if !rules.list_admits(&to.person, from, ExchangeDirection::Out, is_answer)? {
         return Err(CallError::with_reason(Code::Forbidden, Reason::NotOnAgentList));
     }
     check_scopes(rules, from, to, answered.map(|item| item.arrived_at))
+}
+
+/// Applies the further rules for what a guarded turn sends.
+pub(crate) fn check_guarded_mail(
+    rules: &AccessRules<'_>,
+    to: &EnvelopeRecipient,
+    purpose: MailPurpose,
+) -> CallResult<()> {
+    // It could only reach a mailbox, whose refusal would look like news from the person's own side.
+    if purpose == MailPurpose::TaskRequest && rules.is_own(&to.person) {
+        return Err(CallError::with_reason(Code::Refused, Reason::NoTasks));
+    }
+    require(!rules.is_blocked(&to.person)?)
+}
+
+/// Refuses an agent's answer to a request that the person has denied.
+pub(crate) fn check_answerable(item: &InboxRow) -> CallResult<()> {
+    if item.state.is_declined {
+        Err(CallError::with_reason(Code::Forbidden, Reason::RequestEnded))
+    } else {
+        Ok(())
+    }
 }
 
 /// Checks the scope of the sender, and of a local recipient. A reply to mail that was `received_at`

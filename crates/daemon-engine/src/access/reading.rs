@@ -4,19 +4,26 @@
 use std::marker::PhantomData;
 
 use messaging_core::code::Code;
+use messaging_core::consent::ConsentClass;
 use messaging_core::ids::SessionAddress;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::shapes::{DelegationSummary, TaskRole};
+use messaging_ipc::latest::HoldCause;
+use messaging_ipc::shapes::{Approved, DelegationSummary, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;
 
 use super::{AccessResult, AccessRules, Flow, Permit};
+use crate::access::reply::IncomingReply;
+use crate::access::standing::{AccessException, MailSender, Standing};
+use crate::clients::lineage::{self, MessageCounterpart};
 use crate::store::inbox::{InboxRow, ItemKind};
+use crate::store::request_approvals::{ReplyRight, RequestApproval};
+use crate::store::sent::SentRow;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::SessionRow;
-use crate::store::{inbox, sent, sessions, tasks};
+use crate::store::{inbox, request_approvals, sessions, tasks, waiting_mail};
 
 /// An item on its way from the inbox to its session's client or run.
 pub(crate) struct ReadingItem<'a>(pub(crate) &'a InboxRow);
@@ -30,11 +37,15 @@ impl<'a> Flow for ReadingItem<'a> {
         let session = sessions::get(rules.view, item.session)?.ok_or(StoreError::Corrupt)?;
         let is_allowed = match session.kind() {
             SessionKind::Terminal => true,
-            SessionKind::Share => rules.share_serves(&session, &item.from_person)?,
+            SessionKind::Share => {
+                !rules.was_removed(&item.from_device)
+                    && rules.share_serves(&session, &item.from_person)?
+            }
             SessionKind::Agent | SessionKind::Worker | SessionKind::Offer | SessionKind::Guest => {
-                item.stage != Stage::Delivered
-                    || is_sender_admitted(rules, item, &session)?
-                    || was_taken_up(rules.view, item)?
+                // `agents::withholding` writes a loss down in the same turn. This holds even if that write fails.
+                matches!(item.stage, Stage::Read | Stage::Rejected)
+                    || rules.rights_of(item, &session)? == ItemRights::UNCHANGED
+                    || was_taken_up(rules.view, item, &session)?
             }
         };
         Ok(if is_allowed {
@@ -45,30 +56,163 @@ impl<'a> Flow for ReadingItem<'a> {
     }
 }
 
-fn is_sender_admitted(
-    rules: &AccessRules<'_>,
+/// What an unfinished item may have now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ItemRights {
+    Readable {
+        loses_trust: bool,
+        loses_approval: bool,
+    },
+    /// It has to wait for the person.
+    Withheld(HoldCause),
+    Refused,
+}
+
+impl ItemRights {
+    pub(crate) const UNCHANGED: Self = Self::Readable { loses_trust: false, loses_approval: false };
+}
+
+impl AccessRules<'_> {
+    /// Returns the lesser of an item's rights at arrival and its sender's rights now, raised by its approval.
+    pub(crate) fn rights_of(
+        &self,
+        item: &InboxRow,
+        session: &SessionRow,
+    ) -> Result<ItemRights, StoreError> {
+        let is_local = self.is_this_device(&item.from_device);
+        // A device that was itself removed knows nobody's rights, and stays readable.
+        if (is_local && item.consent != Some(ConsentClass::Guarded)) || self.own_person().is_none()
+        {
+            return Ok(ItemRights::UNCHANGED);
+        }
+        if self.was_removed(&item.from_device) && !session.is_offer() {
+            return Ok(ItemRights::Withheld(HoldCause::RemovedDevice));
+        }
+
+        let summary =
+            item.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok());
+        let chain: Vec<_> = summary
+            .iter()
+            .flat_map(|summary| &summary.addresses)
+            .map(SessionAddress::person)
+            .collect();
+        let answered = self.answered_message(item.reply_to, session, &item.from_device)?;
+        let is_answer =
+            item.kind == ItemKind::Message && (item.task_id.is_some() || answered.is_some());
+        let is_out_of_scope = answered.is_none()
+            && session.tree.scope.is_some()
+            && !self.is_own(&item.from_person)
+            && lineage::blocking_scope(self.view, session, MessageCounterpart::Other)?.is_some();
+        if is_out_of_scope
+            || !self.lists_admit_mail(&item.from_person, &chain, session, is_answer)?
+        {
+            return Ok(ItemRights::Refused);
+        }
+
+        let approval = request_approvals::of_item(self.view, item)?;
+        let is_elsewhere =
+            !approval.as_ref().map_or(Ok(true), |approval| approval.is_for(self.view, session))?;
+        let exception = if is_elsewhere {
+            None
+        } else {
+            self.exception_for(item, session, approval, answered)?
+        };
+        let is_approved = exception == Some(AccessException::Approval);
+        let sender =
+            MailSender { person: &item.from_person, device: &item.from_device, chain: &chain };
+        let standing = if is_local && !is_approved {
+            self.standing_of_guest(item)?
+        } else {
+            self.standing_with(exception, &sender, &session.name)?
+        };
+
+        Ok(match standing.at_most(item.consent).class() {
+            None if self.is_blocked(&item.from_person)? => ItemRights::Refused,
+            // An offer's queue has its own rules, and tells the sender which one failed.
+            _ if session.is_offer() => ItemRights::UNCHANGED,
+            class if is_elsewhere && (class.is_none() || item.state.approved.is_some()) => {
+                ItemRights::Withheld(HoldCause::OtherConversation)
+            }
+            None => ItemRights::Withheld(HoldCause::LostRight),
+            Some(class) => ItemRights::Readable {
+                loses_trust: class == ConsentClass::Guarded && item.consent != Some(class),
+                loses_approval: item.state.approved.is_some() && !is_approved,
+            },
+        })
+    }
+
+    fn exception_for(
+        &self,
+        item: &InboxRow,
+        session: &SessionRow,
+        approval: Option<RequestApproval>,
+        answered: Option<SentRow>,
+    ) -> Result<Option<AccessException>, StoreError> {
+        let state = item.state;
+        Ok(match (approval, answered) {
+            _ if state.has_answered_call => Some(AccessException::Approval),
+            (Some(approval), _)
+                if approval.request == item.id || state.approved == Some(Approved::Act) =>
+            {
+                Some(AccessException::Approval)
+            }
+            (Some(approval), _) if !approval.covers_replies(self.now) => None,
+            (Some(_), _) if state.approved.is_some() => Some(AccessException::Approval),
+            (Some(_), _) => Some(AccessException::Reply),
+            _ if item.task_id.is_some() => {
+                (item.kind == ItemKind::Message).then_some(AccessException::TaskFollowUp)
+            }
+            (None, Some(answered)) => {
+                let reply = IncomingReply {
+                    from: item.from_agent.as_ref(),
+                    earlier_replies: waiting_mail::count_earlier_replies(
+                        self.view, &answered, item.seq,
+                    )?,
+                    is_awaited: state.is_awaited,
+                    is_automatic: state.is_awaited && inbox::is_automatic(self.view, &item.id)?,
+                    is_text: item.attachments == 0,
+                    asks: item.require_reply.is_some(),
+                    answered,
+                };
+                // An approval covers only the replies that it counted when they arrived.
+                self.reply_right(&reply, session)?
+                    .filter(|right| matches!(right, ReplyRight::Awaited | ReplyRight::Free))
+                    .map(|right| right.exception())
+            }
+            (None, None) => None,
+        })
+    }
+
+    /// A bridge ends a guest's session when the person removes or blocks that contact.
+    fn standing_of_guest(&self, item: &InboxRow) -> Result<Standing, StoreError> {
+        let guest = item
+            .from_agent
+            .as_ref()
+            .map(|name| sessions::by_name(self.view, name))
+            .transpose()?
+            .flatten();
+        Ok(if guest.is_some() { Standing::Guarded } else { Standing::NeedsApproval })
+    }
+}
+
+/// Whether the agent has read or answered an item, or begun its task. No later rule takes that back.
+pub(crate) fn was_taken_up(
+    view: &StoreReader<'_>,
     item: &InboxRow,
     session: &SessionRow,
 ) -> Result<bool, StoreError> {
-    // Names are compared, because a window that took over has the reply but not always the question.
-    let answered = item.reply_to.map(|id| sent::get(rules.view, &id)).transpose()?.flatten();
-    let is_reply = item.task_id.is_none()
-        && answered.is_some_and(|sent| {
-            sent.to_device == item.from_device && sent.session_name.as_ref() == Some(&session.name)
-        });
-    if !is_reply && rules.is_blocked(&item.from_person)? {
-        return Ok(false);
+    // A hook fetches an item without showing it, and a closed window has forgotten it.
+    let has_text = item.state.is_fetched
+        && item.task_id.is_none()
+        && !session.hooks
+        && session.kept_at.is_none();
+    if has_text
+        || item.stage == Stage::Read
+        || (session.is_offer() && item.stage != Stage::Delivered)
+    {
+        return Ok(true);
     }
 
-    let is_follow_up = item.kind == ItemKind::Message && item.task_id.is_some();
-    let summary = item.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok());
-    let chain: Vec<_> =
-        summary.iter().flat_map(|summary| &summary.addresses).map(SessionAddress::person).collect();
-    rules.lists_admit_mail(&item.from_person, &chain, session, is_reply || is_follow_up)
-}
-
-/// Whether the agent has fetched or answered an item, or begun its task, without acknowledging it.
-fn was_taken_up(view: &StoreReader<'_>, item: &InboxRow) -> Result<bool, StoreError> {
     let task =
         item.task_id.map(|id| tasks::get(view, &id, TaskRole::Executor)).transpose()?.flatten();
     let has_begun = task.is_some_and(|task| {
@@ -76,7 +220,7 @@ fn was_taken_up(view: &StoreReader<'_>, item: &InboxRow) -> Result<bool, StoreEr
             && task.state != TaskState::Submitted
             && !task.state.is_terminal()
     });
-    Ok(has_begun || inbox::was_fetched(view, &item.id)? || inbox::was_answered(view, item)?)
+    Ok(has_begun || inbox::was_answered(view, item)?)
 }
 
 impl<'turn> Permit<'turn, &'turn InboxRow> {

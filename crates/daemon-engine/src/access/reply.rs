@@ -1,124 +1,174 @@
-//! Decides which replies reach an agent without the person's approval.
+//! Says what a reply is, and which replies reach an agent without a new approval.
 //! Spec: §6.9 "Enforcement"
 
-use messaging_core::consent::{AskLevel, EffectiveChat};
-use messaging_core::ids::{PersonId, Ulid};
-use messaging_core::payload::MessageKind;
-use messaging_ipc::shapes::REPLY_EXTENSION;
-use messaging_store::{StoreError, StoreReader, StoreTx};
+use messaging_core::ids::{MachineId, SessionName, Ulid};
+use messaging_store::StoreError;
 
 use super::AccessRules;
-use crate::inbound::{IncomingMail, is_text_message};
-
-use crate::access::permissions::relation_and_policy;
+use super::standing::AccessException;
 use crate::clients::lineage;
-use crate::store::kept_mail::{self, MailTable};
-use crate::store::sessions::{self, SessionRow};
-use crate::store::{awaited, follow_ups, sent};
+use crate::realm::EnvelopeRecipient;
+use crate::store::inbox::InboxRow;
+use crate::store::kept_mail::MailTable;
+use crate::store::request_approvals::{self, ReplyRight, RequestApproval};
+use crate::store::sent::SentRow;
+use crate::store::sessions::SessionRow;
+use crate::store::{conversations, guard, inbox, kept_mail, reminders, sent, shares};
 
-/// How many replies to one message of an agent skip approval.
-const FREE_REPLIES: u32 = 5;
+/// How many replies to one message of an agent skip approval. All answers to one allowed request share as many.
+pub(crate) const FREE_REPLIES: u32 = 5;
 
-/// A reply from another person that skips approval.
-pub(crate) struct FreeReply {
-    answered: Ulid,
-    /// How many of the message's free replies it uses up.
-    cost: u32,
+/// A stored message, which a later one names in its `replyTo`.
+struct EarlierMessage<'a> {
+    table: MailTable,
+    id: &'a Ulid,
+    agent: Option<&'a SessionName>,
+    peer: &'a MachineId,
 }
 
-impl FreeReply {
-    /// Returns `None` for mail that counts as a new request.
-    pub(crate) fn of(
-        rules: &AccessRules<'_>,
-        own: &PersonId,
-        mail: &IncomingMail<'_>,
-    ) -> Result<Option<Self>, StoreError> {
-        let &AccessRules { view, now, .. } = rules;
-        let sender = &mail.envelope.from.person;
-        if sender == own || mail.payload.kind == MessageKind::Task {
-            return Ok(None);
-        }
-        let Some(session) = sessions::by_name(view, mail.to)? else { return Ok(None) };
-        if session.is_share() {
-            return Ok(None);
-        }
-        let Some(answered_mail) = answered_message(view, mail, &session)? else { return Ok(None) };
-        if exceeds_approval(rules, mail, &answered_mail)? {
-            return Ok(None);
-        }
-        let has_free_replies_left =
-            sent::count_unapproved_replies(view, &answered_mail)? < FREE_REPLIES.into();
+/// What a reply is, and where it stands among the replies to the same message.
+pub(crate) struct IncomingReply<'a> {
+    pub(crate) answered: SentRow,
+    pub(crate) from: Option<&'a SessionName>,
+    pub(crate) earlier_replies: u64,
+    /// Whether the agent still waits for an answer.
+    pub(crate) is_awaited: bool,
+    pub(crate) is_automatic: bool,
+    pub(crate) is_text: bool,
+    /// Whether it needs a turn of the agent.
+    pub(crate) asks: bool,
+}
 
-        let (_, policy) = relation_and_policy(rules.realm, view, own, sender, now)?;
-        let is_sender_refused = policy.chat == EffectiveChat::Blocked
-            || (policy.ask == AskLevel::No && !policy.ask_by_default);
-        let cost = if is_sender_refused {
-            let is_automatic =
-                mail.raw["message"]["metadata"][REPLY_EXTENSION]["automatic"] == true;
-            let is_awaited = !is_automatic && awaited::expects_reply(view, &answered_mail)?;
-            // It uses up all, because the message stays awaited while the judge holds this answer.
-            (has_free_replies_left && is_awaited).then_some(FREE_REPLIES)
-        } else if session.is_cli() {
-            Some(0)
-        } else {
-            has_free_replies_left.then_some(1)
+impl ReplyRight {
+    pub(super) fn exception(&self) -> AccessException {
+        match self {
+            Self::Awaited => AccessException::AwaitedAnswer,
+            Self::FollowUp(_) => AccessException::Approval,
+            Self::Free | Self::Quiet(_) => AccessException::Reply,
+        }
+    }
+}
+
+impl AccessRules<'_> {
+    /// Whether a message between `session` and the device `peer` is a reply to an earlier one.
+    fn is_reply(
+        &self,
+        earlier: &EarlierMessage<'_>,
+        session: &SessionRow,
+        peer: &MachineId,
+    ) -> Result<bool, StoreError> {
+        // Names are compared, because a window that took over has the reply but not always the question.
+        Ok(earlier.agent == Some(&session.name)
+            && earlier.peer == peer
+            && !kept_mail::contains(self.view, earlier.table, earlier.id)?)
+    }
+
+    /// Returns the agent's message to which mail from `peer` replies. An earlier holder of its name does not count.
+    pub(crate) fn answered_message(
+        &self,
+        reply_to: Option<Ulid>,
+        session: &SessionRow,
+        peer: &MachineId,
+    ) -> Result<Option<SentRow>, StoreError> {
+        let Some(row) = reply_to.map(|id| sent::get(self.view, &id)).transpose()?.flatten() else {
+            return Ok(None);
         };
-        Ok(cost.map(|cost| Self { answered: answered_mail, cost }))
+        let earlier = EarlierMessage {
+            table: MailTable::Sent,
+            id: &row.id,
+            agent: row.session_name.as_ref(),
+            peer: &row.to_device,
+        };
+        let is_reply = self.is_reply(&earlier, session, peer)?
+            && lineage::held_name_at(self.view, session, row.ts)?;
+        Ok(is_reply.then_some(row))
     }
 
-    /// Counts the reply, once it is accepted.
-    pub(crate) fn record(&self, tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
-        sent::add_unapproved_replies(tx, &self.answered, self.cost)
+    /// Returns the item to which the agent's mail replies.
+    pub(super) fn answered_item(
+        &self,
+        reply_to: Option<Ulid>,
+        session: &SessionRow,
+        to: &EnvelopeRecipient,
+    ) -> Result<Option<InboxRow>, StoreError> {
+        let Some(item) = reply_to.map(|id| inbox::by_id(self.view, &id)).transpose()?.flatten()
+        else {
+            return Ok(None);
+        };
+        let earlier = EarlierMessage {
+            table: MailTable::Inbox,
+            id: &item.id,
+            agent: Some(&item.session_name),
+            peer: &item.from_device,
+        };
+        let is_reply = self.is_reply(&earlier, session, &to.device)? && item.from_agent == to.agent;
+        Ok(is_reply.then_some(item))
     }
-}
 
-/// Whether a reply to the agent's `answer` goes beyond what the person has said about follow-ups.
-fn exceeds_approval(
-    rules: &AccessRules<'_>,
-    mail: &IncomingMail<'_>,
-    answer: &Ulid,
-) -> Result<bool, StoreError> {
-    let &AccessRules { view, now, .. } = rules;
-    let Some(question) = sent::get(view, answer)?.and_then(|answer| answer.reply_to) else {
-        return Ok(false);
-    };
-    if awaited::expects_reply(view, answer)? {
-        return Ok(false);
+    /// Returns `None` for a reply that counts as a new request.
+    pub(super) fn reply_right(
+        &self,
+        reply: &IncomingReply<'_>,
+        session: &SessionRow,
+    ) -> Result<Option<ReplyRight>, StoreError> {
+        let answered = &reply.answered;
+        let question =
+            answered.reply_to.map(|id| inbox::by_id(self.view, &id)).transpose()?.flatten();
+        if question.as_ref().is_some_and(|question| question.state.is_declined)
+            || shares::is_answer(self.view, &answered.id)?
+        {
+            return Ok(None);
+        }
+
+        let is_own_work = guard::was_sent_unguarded(self.view, &answered.id)?
+            && !reminders::is_automatic(self.view, &answered.id)?;
+        let is_among_first = reply.earlier_replies < FREE_REPLIES.into();
+        let free =
+            (is_own_work && (is_among_first || session.is_cli())).then_some(ReplyRight::Free);
+        if is_own_work && reply.is_awaited {
+            return Ok(if is_among_first && !reply.is_automatic {
+                Some(ReplyRight::Awaited)
+            } else {
+                free
+            });
+        }
+
+        let (Some(question), false) = (question, session.is_cli()) else { return Ok(free) };
+        Ok(match request_approvals::of_item(self.view, &question)? {
+            None if question.state.approval.is_some() => None,
+            Some(approval) if approval.until.is_some() || !is_own_work => {
+                self.right_under_approval(reply, approval, session)?
+            }
+            _ => free,
+        })
     }
-    let Some(conversation) = follow_ups::of_item(view, &question)? else {
-        return follow_ups::limits_follow_ups(view, &question);
-    };
 
-    let Some(sender) = rules.realm.device(&mail.envelope.from.device) else { return Ok(true) };
-    // Another agent's thanks need no approval, because they wake nobody.
-    let asks_again = rules.is_terminal(&sender.machine, mail.from)?
-        || mail.raw["message"]["metadata"][REPLY_EXTENSION]["required"].is_boolean();
-    Ok(asks_again && !(conversation.is_live(now) && is_text_message(mail.payload)))
-}
+    fn right_under_approval(
+        &self,
+        reply: &IncomingReply<'_>,
+        approval: RequestApproval,
+        session: &SessionRow,
+    ) -> Result<Option<ReplyRight>, StoreError> {
+        let is_from_asker =
+            approval.device == reply.answered.to_device && reply.from == Some(&approval.agent);
+        if !is_from_asker
+            || !approval.covers_replies(self.now)
+            || !approval.is_for(self.view, session)?
+        {
+            return Ok(None);
+        }
 
-/// Returns the message that `mail` replies to, if the agent that now holds `session` wrote it to the sender's device.
-pub(super) fn answered_message(
-    view: &StoreReader<'_>,
-    mail: &IncomingMail<'_>,
-    session: &SessionRow,
-) -> Result<Option<Ulid>, StoreError> {
-    let Some(id) = mail.envelope.sealed().and_then(|sealed| sealed.reply_to) else {
-        return Ok(None);
-    };
-    let Some(sent_row) = sent::get(view, &id)? else { return Ok(None) };
-
-    let is_own_sent_message = sent_row.session == Some(session.id)
-        && sent_row.to_device == mail.envelope.from.device
-        && !kept_mail::contains(view, MailTable::Sent, &id)?
-        && lineage::held_name_at(view, session, sent_row.ts)?;
-    Ok(is_own_sent_message.then_some(id))
-}
-
-/// Whether `mail` replies to a share's or a fresh answer. No window has seen that answer, so the reply needs approval.
-pub(super) fn replies_to_share(
-    view: &StoreReader<'_>,
-    mail: &IncomingMail<'_>,
-) -> Result<bool, StoreError> {
-    let replied_to = mail.envelope.sealed().and_then(|sealed| sealed.reply_to);
-    replied_to.map_or(Ok(false), |id| crate::store::shares::is_answer(view, &id))
+        let limits_follow_ups = approval.until.is_some();
+        Ok(
+            if limits_follow_ups
+                && (!reply.is_text || conversations::open(self.view, session)?.is_none())
+            {
+                None
+            } else if limits_follow_ups && reply.asks {
+                (approval.follow_ups > 0).then_some(ReplyRight::FollowUp(approval))
+            } else {
+                (approval.quiet_replies > 0).then_some(ReplyRight::Quiet(approval))
+            },
+        )
+    }
 }

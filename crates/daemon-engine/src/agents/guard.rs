@@ -84,7 +84,7 @@ fn find_guarded_mail(
         let has_guarded_request = guard::facts_for_item(cx.tx, &task.request_id)?.is_some();
         let has_reason = task.state == TaskState::Canceled
             && task_view::build_list_item(&task)?.status.message.is_some();
-        let starts_guard = (has_guarded_request && has_reason)
+        let starts_guard = (has_reason && (has_guarded_request || is_guarded(&task.peer_person)?))
             || guard::has_guarded_text(cx.tx, session, &id)?
             || (!has_request && is_guarded(&task.peer_person)?);
         let exemption = (!starts_guard).then_some(GuardExemption::Awaited);
@@ -108,6 +108,7 @@ pub(crate) fn as_request(
     item: InboxRow,
 ) -> Result<Option<RequestView>, StoreError> {
     let mut reasons = HoldReasons::default();
+    reasons.cause = item.state.withheld;
     reasons.stopped_call = guard::denied_call(view, &item.id)?.map(PeerText::new);
 
     let chain = views::to_inbox_item(&Permit::for_person(&item)).chain;

@@ -242,7 +242,13 @@ fn entry_from_row(
             // person may have forwarded the request.
             let request = inbox::by_id(view, &task.request_id)?;
             let consent = request.and_then(|request| request.consent);
-            let consent = consent.unwrap_or(ConsentClass::Guarded);
+            let consent = match consent {
+                Some(ConsentClass::Trusted) => engine.rules(cx).class_of(&task.peer_person)?,
+                stored => stored.unwrap_or(ConsentClass::Guarded),
+            };
+            if engine.rules(cx).was_removed(&task.peer_device) {
+                return Ok(None);
+            }
             Ok(Some(NewsEntry::Task {
                 task: task_view::build_list_item(&task)?,
                 consent,
@@ -264,7 +270,11 @@ fn entry_from_row(
         },
         NewsRowKind::Line => {
             let Some((line, room)) = load_line_and_room(view, row)? else { return Ok(None) };
-            let consent = engine.rules(cx).class_of(&line.person)?;
+            let rules = engine.rules(cx);
+            if rules.was_removed(&line.device) || rules.is_blocked(&line.person)? {
+                return Ok(None);
+            }
+            let consent = rules.class_of(&line.person)?;
             Ok(Some(NewsEntry::Line { line: chats::to_chat_line(line, room).released, consent }))
         }
     }

@@ -1,6 +1,7 @@
 //! Tells the person about requests that a standing permission has delivered, but that wake no agent until they are approved.
 //! Spec: §11 "Guarded turns"
 
+use messaging_core::ids::SessionName;
 use messaging_core::limits::HELD_TOTAL;
 use messaging_ipc::exchange::ExchangeState;
 use messaging_store::StoreError;
@@ -9,9 +10,9 @@ use super::exchanges;
 use crate::engine::DaemonEngine;
 use crate::people::notices::verified_name;
 use crate::store::exchanges::OpenRequestFilter;
-use crate::store::inbox;
 use crate::store::inbox::{InboxRow, ItemEvent};
 use crate::store::sessions::SessionId;
+use crate::store::{inbox, waiting_mail};
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, NotificationKind, UserNotification};
 
@@ -21,6 +22,15 @@ pub(crate) fn list(
     cx: &TurnContext<'_, '_>,
 ) -> Result<Vec<InboxRow>, StoreError> {
     select(engine, cx, OpenRequestFilter::All)
+}
+
+/// Lists the oldest withheld items that the person can still decide about, for one agent or for all.
+pub(crate) fn withheld(
+    cx: &TurnContext<'_, '_>,
+    agent: Option<&SessionName>,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let items = waiting_mail::withheld(cx.tx, agent)?.into_iter();
+    Ok(items.filter(|item| item.awaits_person(cx.wall())).take(HELD_TOTAL).collect())
 }
 
 fn select(

@@ -10,6 +10,7 @@ use messaging_core::presence::Activity;
 use messaging_core::time::Mono;
 use messaging_core::window::Windows;
 use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::shapes::Approved;
 use messaging_ipc::window::{FormChoice, LineTiming, WindowDisplay};
 use messaging_store::StoreError;
 
@@ -17,8 +18,9 @@ use super::exchanges::awaiting_approval;
 use crate::engine::DaemonEngine;
 use crate::people::notices::verified_name;
 use crate::store::inbox::{self, UnseenItemFilter};
+use crate::store::request_approvals::RequestApproval;
 use crate::store::sessions::{SessionId, SessionRow};
-use crate::store::{exposures, follow_ups};
+use crate::store::{exposures, request_approvals};
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
 
@@ -274,13 +276,18 @@ fn take_follow_up_lines(
 
     let mut lines = Vec::new();
     for item in inbox::unseen(cx.tx, session, UnseenItemFilter::All, "[]", UNSEEN_ITEMS)? {
-        let Some(allowed) = follow_ups::covering(cx.tx, &item.id)? else { continue };
+        let is_follow_up = |approval: &RequestApproval| {
+            approval.request != item.id && item.state.approved == Some(Approved::Answer)
+        };
+        let Some(allowed) = request_approvals::of_item(cx.tx, &item)?.filter(is_follow_up) else {
+            continue;
+        };
         window.follow_ups.insert(item.id);
         if !announced.contains(&item.id) {
             lines.push(format!(
                 "Messaging: {} sent a follow-up ({} more allowed). To end the conversation, run `messaging deny {}`.",
                 verified_name(&engine.realm, &item.from_person),
-                allowed.remaining,
+                allowed.follow_ups,
                 short_id(&allowed.request),
             ));
         }

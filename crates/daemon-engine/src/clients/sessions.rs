@@ -33,7 +33,7 @@ use crate::store::inbox::InboxEvent;
 use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
-use crate::store::{exposures, follow_ups, groups, inbox, news, notes};
+use crate::store::{exposures, groups, inbox, news, notes};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::ProcessId;
 use names::{choose_name, evict_if_at_limit, first_available_name};
@@ -241,7 +241,7 @@ fn transfer_to_successor(
 /// Deletes an ended session's news, groups, allow list, description and note.
 fn delete_session_data(cx: &mut TurnContext<'_, '_>, session: SessionId) -> Result<(), StoreError> {
     exposures::delete(cx.tx, session)?;
-    follow_ups::end(cx.tx, |conversation| conversation.session == session)?;
+
     news::clear(cx.tx, session)?;
     groups::remove(cx.tx, None, session)?;
     crate::store::allowed::delete_for_session(cx.tx, session)?;
@@ -418,11 +418,10 @@ pub(crate) fn keep_addressable(
 }
 
 /// Puts entries back into the session's news if the agent's conversation may have missed them, or
-/// was only told that they exist. Also ends its allowed follow-ups.
+/// was only told that they exist.
 fn forget_conversation(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     pending_delivery::retract(cx, row.id, PendingDeliveryFilter::default())?;
-    inbox::apply_to_many(cx.tx, InboxEvent::ConversationEnded(row.id))?;
-    follow_ups::end(cx.tx, |conversation| conversation.session == row.id)
+    inbox::apply_to_many(cx.tx, InboxEvent::ConversationEnded(row.id))
 }
 
 /// Unregisters a session. An agent's session stays addressable; a terminal's or a guest's session

@@ -7,7 +7,7 @@ use messaging_store::StoreError;
 
 use super::DaemonEngine;
 use crate::agents::news::waiters;
-use crate::agents::{presence, workers};
+use crate::agents::{presence, withholding, workers};
 use crate::membership::{appends, flows, key_directory, rotation};
 use crate::people::{approvers, consent, history};
 use crate::process::{snapshot, timers};
@@ -98,6 +98,12 @@ pub(super) const PARTS: &[EngineComponent] = &[
         deadline: |engine| engine.judging.deadline(),
         forget: |engine, call| engine.judging.senders.drop_failed_call(call),
         store_failed: |engine| engine.judging.store_failed(),
+    },
+    EngineComponent {
+        run_due: withholding::run_due,
+        deadline: |_| None,
+        forget: noop_forget_reply,
+        store_failed: rescheduled_by_sweep,
     },
     EngineComponent {
         run_due: crate::handlers::share_queue::run_due,

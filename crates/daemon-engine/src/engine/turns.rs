@@ -10,7 +10,7 @@ use messaging_store::{
 
 use super::DaemonEngine;
 use super::components::PARTS;
-use crate::agents::wake;
+use crate::agents::{wake, withholding};
 use crate::clients::changes::VolatileState;
 use crate::clients::ipc;
 use crate::events::LogEvent;
@@ -108,6 +108,10 @@ impl StateMachine for DaemonEngine {
         // Tried on every input, because the first input's writes may have failed.
         if may_write {
             lifecycle::start_once(self, &mut cx)?;
+        }
+        // A right may have run out since the last input.
+        if matches!(input, DaemonInput::IpcRequest { .. }) && !self.store_health.is_failing() {
+            withholding::run_due(self, &mut cx)?;
         }
 
         self.dispatch(&mut cx, input)?;

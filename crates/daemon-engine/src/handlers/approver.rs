@@ -5,9 +5,11 @@ use messaging_core::code::Code;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::results::activity::{Approver, Approvers};
+use messaging_ipc::shapes::TypedIn;
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use crate::agents::withholding;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::approvers::{self, MAX_APPROVERS};
@@ -60,6 +62,8 @@ pub(super) fn set(
         }
         ids.push(device);
         RestoredAccess::Approver(&device).clear_alert(cx.tx)?;
+    } else {
+        withholding::withhold_typed(engine, cx, TypedIn::Approver, Some(&device))?;
     }
     approvers::store(cx.tx, &ids)?;
     cx.log(LogEvent::ApproverSet { device, action: if listed { "add" } else { "remove" } });

@@ -5,6 +5,7 @@ use messaging_core::code::Code;
 use messaging_ipc::current::call::{self, Call as Typed};
 use messaging_ipc::error::{AGENT_METHODS_ONLY, Reason, Refusal};
 use messaging_ipc::for_each_method;
+use messaging_ipc::methods::Class;
 use messaging_ipc::methods::{Caller, CredentialScan, KeyScope, Method, RealmRule};
 use messaging_ipc::params::{self, Params};
 use messaging_ipc::request::Request;
@@ -191,6 +192,11 @@ fn run_or_park_call(
     if matches!(method, Method::MsgSend | Method::MsgCheck | Method::FileRoute | Method::PersonSend)
     {
         engine.link.retry_for_send(cx.mono());
+    }
+
+    // Whatever the person changes may take a right away.
+    if !method.is_agent() && method.row().class == Class::Local {
+        engine.consent.recheck_mail();
     }
 
     let masked_params = secret_scan::mask_own_keys(&engine.home.own_keys, method, params);

@@ -7,7 +7,7 @@ use messaging_ipc::exposure::{Exposure, ExposureApprovals, ReportExposure};
 use messaging_ipc::latest::{GuardedSender, HeldAsk, RequestView};
 use messaging_store::{StoreError, StoreReader};
 
-use super::request::tell_sender_of_failure;
+use super::request::delivered::tell_sender_of_failure;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_session_error};
 use crate::clients::sessions::key_hash;
 use crate::engine::DaemonEngine;
@@ -15,8 +15,9 @@ use crate::people::consent::answers::AnsweredRequest;
 use crate::people::notices::{self, NewAlert};
 use crate::store::exposures::{self, ExposureRow};
 use crate::store::inbox::{ItemEvent, UnseenItemFilter};
+use crate::store::request_approvals::EndedApprovals;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{follow_ups, guard, inbox, notices as notice_rows, reminders, stalled};
+use crate::store::{guard, inbox, notices as notice_rows, reminders, request_approvals, stalled};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// What the asker is told. It names no call, because the model chose those.
@@ -48,7 +49,8 @@ pub(super) fn report(
     if exposures::get(cx.tx, session.id)?.is_none_or(|known| known.id != exposure.id) {
         exposures::set(cx.tx, session.id, ExposureRow { id: exposure.id, at: cx.now.wall })?;
         end_shown_requests(engine, cx, &session, Some(&exposure.sender), &[])?;
-        follow_ups::end(cx.tx, |conversation| conversation.session == session.id)?;
+        request_approvals::end(cx.tx, EndedApprovals::GuardedAt(&session.name))?;
+        engine.consent.recheck_mail();
         exposures::revoke_approvals(cx.tx, session.id)?;
         alert_person(engine, cx, &session, &exposure)?;
         cx.mark_session_changed(session.id);
@@ -134,14 +136,11 @@ fn reaches_exposed_agent(
     request: &AnsweredRequest,
 ) -> Result<bool, StoreError> {
     let agents = match request {
-        AnsweredRequest::Asks { rows, .. } => {
+        AnsweredRequest::Asks { rows, items, .. } => {
             let summaries = rows.iter().filter_map(|row| row.shown.as_ref());
-            summaries.filter(|shown| shown.outgoing_to.is_none()).map(|shown| &shown.to).collect()
+            let held = summaries.filter(|shown| shown.outgoing_to.is_none()).map(|shown| &shown.to);
+            held.chain(items.iter().map(|item| &item.session_name)).collect()
         }
-        AnsweredRequest::Unapproved { items, .. } => {
-            items.iter().map(|item| &item.session_name).collect()
-        }
-        AnsweredRequest::Delivered(item) => vec![&item.session_name],
         AnsweredRequest::Contact(_) | AnsweredRequest::Suggestion(_) => Vec::new(),
     };
 

@@ -2,16 +2,14 @@
 //! Spec: §11 "Guarded turns"
 
 use messaging_core::code::Code;
-use messaging_core::stage::Stage;
 use messaging_ipc::exchange::{EndFollowUps, EndedFollowUps};
 
-use super::request::{DECLINED, tell_sender_of_failure};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_session_error};
+use crate::agents::withholding;
 use crate::clients::sessions::key_hash;
-use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::store::inbox::ItemEvent;
-use crate::store::{follow_ups, guard, inbox, sessions};
+use crate::store::request_approvals::RequestApproval;
+use crate::store::{guard, request_approvals, sessions};
 use crate::turn::ctx::{CallError, TurnContext};
 use crate::turn::input::SocketTier;
 
@@ -22,45 +20,56 @@ pub(super) fn end(
     call: &IpcCallContext,
     params: EndFollowUps,
 ) -> HandlerResult<EndedFollowUps> {
-    let mut rows = follow_ups::all(cx.tx)?;
-    if let Some(key) = &params.key {
-        let session =
-            sessions::by_key(cx.tx, &key_hash(key)?)?.ok_or_else(unknown_session_error)?;
-        rows.retain(|row| row.session == session.id);
-    } else if engine.ipc.tier(call.conn()) != Some(SocketTier::Admin)
-        || engine.ipc.is_in_agents_shell(call.conn())
+    let session = match &params.key {
+        Some(key) => Some(
+            sessions::by_key(cx.tx, &key_hash(key)?)?
+                .filter(|row| row.closed_at.is_none())
+                .ok_or_else(unknown_session_error)?,
+        ),
+        None => None,
+    };
+    if session.is_none()
+        && (engine.ipc.tier(call.conn()) != Some(SocketTier::Admin)
+            || engine.ipc.is_in_agents_shell(call.conn()))
     {
         return Err(CallError::refused(
             Code::Forbidden,
             "an agent can end only its own conversations, with its key",
         ));
     }
-    if let Some(id) = &params.id {
-        let id = id.as_str().to_ascii_uppercase();
-        rows.retain(|row| row.request.as_str().ends_with(&id));
-    }
 
+    let may_end = |approval: &RequestApproval| {
+        session.as_ref().is_none_or(|session| session.name == approval.address)
+    };
     let mut result = EndedFollowUps::default();
-    for row in rows {
-        let denied =
-            if params.id.is_some() { follow_ups::open_items(cx.tx, &row)? } else { Vec::new() };
-        for item in denied {
-            // The caller denies a first question that waits again, because the guard has stopped a call for it.
-            if item.id == row.request && guard::denied_call(cx.tx, &item.id)?.is_some() {
-                continue;
-            }
-            inbox::apply(cx.tx, &item.id, ItemEvent::ApprovalRevoked)?;
-            inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
-            inbox::apply(cx.tx, &item.id, ItemEvent::Advanced(Stage::Read, item.arrived_at))?;
-            tell_sender_of_failure(engine, cx, &item, DECLINED)?;
+    engine.consent.recheck_mail();
+    let Some(id) = &params.id else {
+        result.ended = request_approvals::end_follow_ups(cx.tx, may_end)?;
+        // A hook calls this when its conversation was cleared.
+        if let Some(session) = &session
+            && session.kind().has_conversation()
+            && !engine.ipc.is_agents_command(call.conn())
+        {
+            withholding::on_conversation_left(engine, cx, session)?;
         }
-        follow_ups::end(cx.tx, |other| other.request == row.request)?;
+        return Ok(HandlerResponse::Now(result));
+    };
 
-        cx.mark_session_changed(row.session);
-        if let Some(session) = sessions::get(cx.tx, row.session)? {
-            subscriptions::emit_agent_event(&engine.ipc, cx, &session.name);
+    for approval in request_approvals::find(cx.tx, &id.as_str().to_ascii_uppercase())?
+        .into_iter()
+        .filter(may_end)
+    {
+        let request = approval.request;
+        // The caller goes on to deny a request that is listed again, after its confirmation.
+        if guard::denied_call(cx.tx, &request)?.is_some() {
+            result.ended.extend(request_approvals::end_follow_ups(cx.tx, |other| {
+                other.request == request
+            })?);
+        } else {
+            *result.stopped.get_or_insert(0) +=
+                super::request::delivered::deny(engine, cx, &request)?;
+            result.ended.push(request);
         }
-        result.ended.push(row.request);
     }
     Ok(HandlerResponse::Now(result))
 }

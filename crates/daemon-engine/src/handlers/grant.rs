@@ -13,7 +13,6 @@ use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
 use messaging_store::StoreReader;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
-use crate::agents::excluded_mail;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::local_names::unambiguous_channel;
@@ -86,7 +85,7 @@ pub(super) fn set_agents(
     }
 
     agent_lists::set(cx.tx, &list)?;
-    excluded_mail::refuse_all(engine, cx)?;
+
     Ok(HandlerResponse::Now(Done::OK))
 }
 

@@ -4,6 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::receipt::ReceiptStage;
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::results::inbox::{Acked, InboxEntry, InboxPage};
 use messaging_ipc::shapes::A2aObject;
@@ -129,4 +130,23 @@ pub(super) fn message(
 
 fn unknown_item_error() -> CallError {
     CallError::refused(Code::NotFound, "no such item in this session's inbox")
+}
+
+/// Tells an agent why a message that it may know of is no longer in its inbox.
+pub(super) fn check_not_taken_away(
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+    id: &Ulid,
+) -> CallResult<()> {
+    match inbox::by_id(view, id)?
+        .filter(|item| item.session != session.id && item.session_name == session.name)
+    {
+        Some(item) if item.state.is_declined => {
+            Err(CallError::with_reason(Code::NotFound, Reason::RequestEnded))
+        }
+        Some(item) if item.state.withheld.is_some() => {
+            Err(CallError::with_reason(Code::NotFound, Reason::RequestWithheld))
+        }
+        _ => Ok(()),
+    }
 }

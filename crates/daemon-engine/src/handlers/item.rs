@@ -37,6 +37,7 @@ pub(super) fn read(
             message,
         }));
     }
+    inbox::check_not_taken_away(cx.tx, session, &params.id)?;
     let row = sent::get(cx.tx, &params.id)?.filter(|row| row.session == Some(session.id));
     if let Some(row) = &row {
         engine.ipc.watch_request(call.conn(), row.id);

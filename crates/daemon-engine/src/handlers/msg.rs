@@ -29,11 +29,14 @@ use serde_json::{Map, Value, json};
 use super::idempotency::IdempotentCall;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::access::judge::judge_for_person;
-use crate::access::outgoing::{GUEST_STAYS_LOCAL, MailPurpose, OutgoingContent};
+use crate::access::outgoing::{
+    GUEST_STAYS_LOCAL, MailPurpose, OutgoingContent, check_guarded_mail,
+};
 use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
 use crate::agents::follow_ups::replies_to_answer;
 use crate::agents::offers;
-use crate::agents::tasks::{executor, follow_ups, requester};
+use crate::agents::tasks::follow_ups::OutgoingFollowUp;
+use crate::agents::tasks::{executor, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
@@ -41,7 +44,6 @@ use crate::judging::{self, MailUnderReview};
 use crate::membership::key_directory;
 use crate::people::{approvers, browsers};
 use crate::realm::EnvelopeRecipient;
-use crate::store::follow_ups::limits_follow_ups;
 use crate::store::inbox::ItemEvent;
 use crate::store::judging::JudgedMailDirection;
 use crate::store::sessions::{self, SessionRow};
@@ -120,15 +122,12 @@ pub(super) fn send(
     // Checked after idempotency: the task may have ended since the first call, whose response was
     // lost.
     relation.check_open()?;
-    // A plain reply earns no wake, or two agents could keep waking each other.
-    let mut earns_wake = params.reply_to.is_none();
+
     // As a new request, a guarded turn's answer could wait for the asker's approval or be refused.
     // The reply to it would also count as awaited, which after `--act` would skip the guard.
     if params.reply_to.is_none() && matches!(relation, MessageTaskRelation::Nothing) {
         params.reply_to = reply_target::request_being_answered(cx, session, address, is_guarded)?;
-        if let Some(request) = &params.reply_to {
-            earns_wake = is_guarded && !limits_follow_ups(cx.tx, request)?;
-        }
+
         answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
     }
     if let Some(sent) =
@@ -165,6 +164,9 @@ pub(super) fn send(
     check_share(engine, cx, &to, &params)?;
     OutgoingContent::Mail { from: session, purpose: relation.purpose(), reply_to: params.reply_to }
         .check(&engine.rules(cx), &to)?;
+    if is_guarded {
+        check_guarded_mail(&engine.rules(cx), &to, relation.purpose())?;
+    }
     let reply_context = answered.map(|answered| answered.context);
     let links = causal_links(&params, &relation);
     let place = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
@@ -180,7 +182,7 @@ pub(super) fn send(
         }
         MessageTaskRelation::Task(task) => {
             let message = draft.message();
-            let follow_up = follow_ups::OutgoingFollowUp::prepare(cx, task, &message)?;
+            let follow_up = OutgoingFollowUp::prepare(cx, task, &message)?;
             let prepared =
                 outbound::prepare(engine, cx, &draft.to_outgoing_mail(&draft.payload()))?;
             follow_up.write(cx)?;
@@ -215,7 +217,8 @@ pub(super) fn send(
     if is_guarded {
         guard::set_sent_under_guard(cx.tx, &row.id)?;
     }
-    if expects_reply || earns_wake {
+    // A plain reply earns no wake, or two agents could keep waking each other.
+    if expects_reply || params.reply_to.is_none() {
         awaited::expect_reply(cx.tx, &row.id)?;
     }
     if let Some(task) = &params.task_id {

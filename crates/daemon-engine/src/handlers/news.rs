@@ -105,6 +105,7 @@ pub(super) fn settle(
         pending_delivery::confirm(engine, cx, session, selection)?;
     } else {
         pending_delivery::retract(cx, session, selection)?;
+        engine.consent.recheck_mail();
     }
     Ok(HandlerResponse::Now(Done::OK))
 }

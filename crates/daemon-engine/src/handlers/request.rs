@@ -1,33 +1,31 @@
 //! `request.*`.
 //! Spec: §6.9 "Holds", §8.2 "Consent"
 
+pub(super) mod delivered;
+
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::json;
-use messaging_core::task::TaskState;
 use messaging_ipc::latest;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::results::request::{AnswerPreview, RequestText};
 use messaging_ipc::shapes::{Approved, TypedIn};
 use messaging_store::{StoreError, StoreReader};
 
-use super::msg::automatic;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, exposure};
 use crate::access::Permit;
 use crate::agents::guard::as_request;
-use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::agents::unapproved;
 use crate::clients::views::{readable_content, readable_with_chain, to_inbox_item};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::people::consent::answers::AnsweredRequest;
+use crate::people::consent::approval::PersonsAnswer;
 use crate::people::consent::{answers, views};
 use crate::store::inbox::InboxRow;
-use crate::store::{contacts, follow_ups, guard, held, inbox, sessions, suggestions};
-use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
+use crate::store::{contacts, guard, held, inbox, suggestions};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::{inbound, judging};
-
-/// What the sender of a delivered request is told when the person denies it.
-pub(super) const DECLINED: &str = "[automatic] The agent's person declined the work.";
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
 /// requests, then suggestions.
@@ -40,10 +38,13 @@ pub(super) fn list(
     let mut requests = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
         let device = row.device;
-        match views::held_request(&engine.realm, row) {
+        match views::held_request(&engine.rules(cx), row) {
             Some(request) => requests.push(request),
             None => cx.log(LogEvent::HeldDamaged { device }),
         }
+    }
+    for item in unapproved::withheld(cx, None)? {
+        requests.extend(as_request(cx.tx, item)?);
     }
     if params.stopped || params.delivered {
         for item in guard::latest_actionable(cx.tx, !params.delivered, cx.wall())?.into_iter().rev()
@@ -82,7 +83,9 @@ pub(super) fn get(
     let row = held::by_id(cx.tx, &params.id)?
         .filter(|row| row.exp > cx.wall() && row.judged_in.is_none());
     let contents = row.map(|row| held::contents(cx.tx, &row)).transpose()?.flatten();
-    let text = match (contents, guard::actionable_by_id(cx.tx, &params.id, cx.wall())?) {
+    let withheld = inbox::by_id(cx.tx, &params.id)?.filter(|item| item.awaits_person(cx.wall()));
+    let text = match (contents, withheld.or(guard::actionable_by_id(cx.tx, &params.id, cx.wall())?))
+    {
         (Some((_, payload)), _) => readable_content(&payload),
         (None, Some(item)) => {
             let item = Permit::for_person(&item);
@@ -109,7 +112,8 @@ pub(super) fn answer(
     if fresh.is_some() {
         super::share::require_person(engine, call)?;
         let is_text = |item: &InboxRow| item.task_id.is_none() && item.attachments == 0;
-        if !unapproved::list(engine, cx)?.iter().any(|item| item.id == id && is_text(item)) {
+        let waiting = [unapproved::list(engine, cx)?, unapproved::withheld(cx, None)?].concat();
+        if !waiting.iter().any(|item| item.id == id && is_text(item)) {
             check_held_question(cx.tx, &id)?;
         }
         engine.shares.is_due = true;
@@ -123,6 +127,7 @@ pub(super) fn answer(
     let request =
         answers::find_answered_request(cx.tx, &id, answer, all, approval_kind, cx.wall())?;
     super::offer::check_answer(engine, cx, &request, answer, approval_kind)?;
+    delivered::check_answer(engine, cx, &request, answer, approval_kind)?;
     let reaches_window = matches!(answer, Answer::Once | Answer::Always) && fresh.is_none();
     if reaches_window && engine.ipc.person_input_source(call.conn()) != Some(TypedIn::Terminal) {
         exposure::refuse_if_exposed(cx.tx, &request)?;
@@ -132,28 +137,25 @@ pub(super) fn answer(
         judging::redact_request(cx.tx, &id)?;
     }
 
-    let has_follow_ups = match params.follow_ups {
-        Some(are_allowed) => crate::agents::follow_ups::allow(engine, cx, &id, are_allowed)?,
-        None => false,
-    };
-    let answer_result = answers::apply_answer(engine, cx, &id, answer, all, approval_kind, fresh);
-    // A refusal undoes no writes.
-    if has_follow_ups && !answer_result.as_ref().is_ok_and(|result| result.undelivered.is_empty()) {
-        follow_ups::end(cx.tx, |row| row.request == id)?;
-    }
-    let answer_result = answer_result?;
-
-    if matches!(answer, Answer::Decline | Answer::Block) {
-        for id in &answer_result.answered {
-            if let Some(denied) = follow_ups::of_item(cx.tx, id)? {
-                follow_ups::end(cx.tx, |row| row.request == denied.request)?;
-            }
-            if let Some(item) = inbox::by_id(cx.tx, id)? {
-                tell_sender_of_failure(engine, cx, &item, DECLINED)?;
+    let follow_ups = params
+        .follow_ups
+        .map(|are_allowed| crate::agents::follow_ups::prepare(engine, cx, &id, are_allowed))
+        .transpose()?
+        .flatten();
+    let choice = PersonsAnswer { answer, approved: approval_kind, follow_ups, fresh };
+    let mut result = answers::apply_answer(engine, cx, &request, choice)?;
+    if let AnsweredRequest::Asks { items, .. } = &request {
+        for item in items {
+            result.answered.push(item.id);
+            if !choice.is_yes() {
+                delivered::deny(engine, cx, &item.id)?;
+            } else if let Some(code) = delivered::allow(engine, cx, item, choice)? {
+                result.undelivered.insert(item.id, code);
             }
         }
     }
-    Ok(HandlerResponse::Now(answer_result))
+    engine.consent.recheck_mail();
+    Ok(HandlerResponse::Now(result))
 }
 
 /// Refuses a fresh answer to anything but text that waits for approval.
@@ -175,25 +177,6 @@ pub(super) fn check_held_question(view: &StoreReader<'_>, id: &Ulid) -> CallResu
     }
 }
 
-/// Fails a delivered request's task, or else replies to it, because its sender would wait for ever.
-pub(super) fn tell_sender_of_failure(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    item: &InboxRow,
-    notice: &str,
-) -> Result<(), StoreError> {
-    let text = serde_json::json!([{"text": notice}]);
-    let task = item.task_id.map(|id| executor::load_task(cx, &id)).transpose()?.flatten();
-
-    if let Some(task) = task {
-        let state = Some((TaskState::Failed, Some(text)));
-        let report = ExecutorReport { state, ..ExecutorReport::default() };
-        return split_refusal(executor::apply_report(engine, cx, task, report, DAEMON)).map(drop);
-    }
-    let session = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
-    split_refusal(automatic::reply(engine, cx, &session, item, text, true)).map(drop)
-}
-
 /// Describes the effect of an answer in one sentence, without applying it.
 pub(super) fn answer_preview(
     engine: &mut DaemonEngine,
@@ -205,8 +188,7 @@ pub(super) fn answer_preview(
     let answer_target =
         answers::find_answered_request(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;
     super::offer::check_answer(engine, cx, &answer_target, answer, Approved::Answer)?;
-    if let answers::AnsweredRequest::Asks { person, .. } = &answer_target {
-        answers::check_answer_to_own(engine, person, answer, false)?;
-    }
-    Ok(HandlerResponse::Now(views::answer_preview(engine, &id, answer_target, answer)?))
+    delivered::check_answer(engine, cx, &answer_target, answer, Approved::Answer)?;
+    answers::check_answer_to_own(engine, &answer_target, answer, false)?;
+    Ok(HandlerResponse::Now(views::answer_preview(engine, cx.tx, &id, answer_target, answer)?))
 }

@@ -17,12 +17,14 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::agents::withholding;
 use crate::clients::causal_budget;
 use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
+use crate::store::conversations::ConversationId;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self as rows, SessionRow, WorkerTreePosition};
-use crate::store::{inbox, notes, workers};
+use crate::store::{conversations, inbox, notes, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{self, ConnId, ProcessId, SupervisedService};
 
@@ -102,6 +104,15 @@ pub(super) fn register(
     session_origins::set(cx.tx, row.id, &origin)?;
     engine.ipc.bind_session(call.conn(), key.clone(), &row);
 
+    if row.kind().has_conversation() {
+        follow_conversation(
+            engine,
+            cx,
+            known.as_ref(),
+            &row,
+            conversation.as_ref().map(|id| id.as_str()),
+        )?;
+    }
     // The conversation id is later passed to the harness as a command-line argument, so it must not
     // look like an option.
     if let Some(id) = conversation.filter(|id| !id.as_str().starts_with('-'))
@@ -139,6 +150,29 @@ pub(super) fn register(
         taken_over: registered.taken_over,
         peek: notes::is_peek_enabled(cx.tx, row.id)?,
     }))
+}
+
+/// Records which conversation has a session, because an approval is for only one.
+fn follow_conversation(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    before: Option<&SessionRow>,
+    session: &SessionRow,
+    reported: Option<&str>,
+) -> Result<(), StoreError> {
+    let was_named = !conversations::current(cx.tx, session.id)?.is_placeholder();
+    let has_new_id = reported.map_or(Ok(false), |id| {
+        conversations::set(cx.tx, session.id, &ConversationId::reported(id))
+    })?;
+    match before {
+        Some(before) if before.closed_at.is_none() && !(has_new_id && was_named) => {
+            if has_new_id || before.kept_at.is_some() || before.hooks != session.hooks {
+                withholding::on_conversation_continued(engine, cx, session)?;
+            }
+            Ok(())
+        }
+        _ => withholding::on_conversation_changed(engine, cx, session),
+    }
 }
 
 /// Refuses the client kinds that others rely on, unless the caller is entitled to them.
@@ -281,7 +315,9 @@ pub(super) fn unregister(
     let row = call.session()?;
     sessions::unregister(cx, row)?;
     engine.ipc.unbind_session(row);
-    if !row.is_guest {
+    if row.is_guest {
+        engine.consent.recheck_mail();
+    } else {
         engine.presence.mark_changed();
     }
     Ok(HandlerResponse::Now(Done::OK))
@@ -306,6 +342,8 @@ pub(super) fn reset(
         sessions::end(cx, row)?;
         engine.ipc.unbind_session(row);
         engine.presence.mark_changed();
+    } else if !row.is_guest {
+        withholding::on_conversation_left(engine, cx, row)?;
     }
     Ok(HandlerResponse::Now(Done::OK))
 }

@@ -209,7 +209,12 @@ fn load_executor_task(
     session: &SessionRow,
     task: &Ulid,
 ) -> CallResult<TaskRow> {
-    match executor::load_task(cx, task)? {
+    let row = executor::load_task(cx, task)?;
+    if let Some(row) = &row {
+        super::inbox::check_not_taken_away(cx.tx, session, &row.request_id)?;
+    }
+
+    match row {
         Some(row) if row.session == session.id => Ok(row),
         None if requester::load_task(cx, task)?.is_none() => Err(unknown_task_error()),
         _ => {

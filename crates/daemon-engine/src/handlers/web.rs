@@ -9,11 +9,13 @@ use messaging_ipc::params::web::{Authenticate, OneBrowser, Redeem, ReportServer,
 use messaging_ipc::results::Done;
 use messaging_ipc::results::web::{Browser, Browsers, PairingCode, Redeemed, Subscriptions};
 use messaging_ipc::scalars::{Secret, SessionKey};
+use messaging_ipc::shapes::TypedIn;
 use messaging_store::StoreError;
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::agents::tasks::requester;
+use crate::agents::withholding;
 use crate::clients::ipc::IpcConnections;
 use crate::clients::sessions::key_hash;
 use crate::engine::DaemonEngine;
@@ -93,6 +95,8 @@ pub(super) fn remove(
     let removed_browser = paired_browsers.remove(browser_index(&paired_browsers, &name)?);
     browsers::store(cx.tx, &paired_browsers)?;
     requester::cancel_browser_tasks(engine, cx, &removed_browser.tasks)?;
+    // Mail does not say which browser it came from.
+    withholding::withhold_typed(engine, cx, TypedIn::Browser, engine.home.machine.as_ref())?;
     cx.log(LogEvent::BrowserSet { name, action: "remove" });
     Ok(HandlerResponse::Now(Done::OK))
 }

@@ -10,7 +10,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::random;
 use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::latest::RequestView;
+use messaging_ipc::latest::{HoldCause, HoldReasons, RequestView};
 use messaging_ipc::params::consent::{self, Answer, GetRequest};
 use messaging_ipc::results::Done;
 use messaging_ipc::window::{
@@ -129,7 +129,7 @@ fn text_for_form(
     let id = request.id;
     let view = match (held::by_id(cx.tx, &id)?, inbox::by_id(cx.tx, &id)?) {
         (Some(row), None) if request::check_held_question(cx.tx, &id).is_ok() => {
-            views::held_request(&engine.realm, row)
+            views::held_request(&engine.rules(cx), row)
         }
         (None, Some(item)) if item.task_id.is_none() && item.attachments == 0 => {
             as_request(cx.tx, item)?
@@ -138,7 +138,11 @@ fn text_for_form(
     };
     let Some(RequestView::Message(message)) = view else { return Ok(None) };
 
-    let is_plain = message.reason.is_none()
+    let mut warnings = message.reasons();
+    warnings
+        .cause
+        .take_if(|cause| matches!(cause, HoldCause::LostRight | HoldCause::OtherConversation));
+    let is_plain = warnings == HoldReasons::default()
         && message.flags.is_empty()
         && message.chain.is_none()
         && message.person == request.peer.person

@@ -4,6 +4,7 @@
 use messaging_core::a2a::Message;
 use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
+use messaging_core::conv::ChannelOp;
 use messaging_core::envelope::Envelope;
 use messaging_core::history::signal_data;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
@@ -22,7 +23,6 @@ use serde_json::Value;
 use super::{judged, line, task};
 use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
 use crate::access::judge::judge_for_mail;
-use crate::access::reply::FreeReply;
 use crate::access::{self, AccessResult, Permit};
 use crate::agents::{follow_ups, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
@@ -34,8 +34,10 @@ use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, sync};
 use crate::people::{approvers, history, notices};
 use crate::realm::{self, RealmDevice, RealmState};
+use crate::store::guard;
+use crate::store::inbox::ItemState;
 use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemEvent, ItemKind};
-use crate::store::session_kind::SessionKind;
+use crate::store::request_approvals::ReplyRight;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{awaited, contacts, held, suggestions, tombstones, workers};
 use crate::transport::receipts;
@@ -153,6 +155,10 @@ fn store_by_kind(
             }
             Some(Meaning::Line) => line::receive(engine, cx, envelope, payload, &opened.raw, None),
             Some(Meaning::Channel(conv)) => {
+                // A permission for a channel ends with the membership.
+                if conv.op != ChannelOp::Post {
+                    engine.consent.recheck_mail();
+                }
                 line::receive(engine, cx, envelope, payload, &opened.raw, Some(conv))
             }
             Some(Meaning::Sync { grants, .. }) => {
@@ -211,6 +217,10 @@ pub(crate) struct IncomingMail<'a> {
 }
 
 impl IncomingMail<'_> {
+    pub(crate) fn reply_to(&self) -> Option<Ulid> {
+        self.envelope.sealed()?.reply_to
+    }
+
     /// Returns the sending device, which the access decision has found to be current.
     pub(super) fn sender(&self, realm: &RealmState) -> Result<RealmDevice, StoreError> {
         realm.device(&self.envelope.from.device).cloned().ok_or(StoreError::Other)
@@ -248,7 +258,7 @@ fn receive_mail(
         }
     }
 
-    match admit_new(engine, cx, incoming)? {
+    match admit(engine, cx, incoming, ArrivalBasis::New)? {
         Ok(admitted) => {
             let worker = is_prompt.then(|| admitted.session.clone());
             store_in_inbox(engine, cx, incoming, admitted, None)?;
@@ -264,32 +274,12 @@ fn receive_mail(
     }
 }
 
-/// Asks for the permit of mail that has just arrived, and counts a reply that skips approval.
-pub(super) fn admit_new<'turn>(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'turn, '_>,
-    mail: &IncomingMail<'_>,
-) -> AccessResult<Permit<'turn, AdmittedMail>, ArrivalDenial> {
-    let reply = match engine.own_device_and_person() {
-        Some((_, own)) => FreeReply::of(&engine.rules(cx), &own, mail)?,
-        None => None,
-    };
-    let decision = admit(engine, cx, mail, ArrivalBasis::New(reply.as_ref()))?;
-
-    if let Some(reply) = reply
-        && !matches!(decision, Err(ArrivalDenial::Refused(_)))
-    {
-        reply.record(cx.tx)?;
-    }
-    Ok(decision)
-}
-
 /// Asks for a permit, and then checks the limits, in the order of §8.3. Stores no part of the mail.
 pub(super) fn admit<'turn>(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'turn, '_>,
     mail: &IncomingMail<'_>,
-    basis: ArrivalBasis<'_>,
+    basis: ArrivalBasis,
 ) -> AccessResult<Permit<'turn, AdmittedMail>, ArrivalDenial> {
     let decision = access::decide(&engine.rules(cx), cx, ArrivingMail { mail, basis })?;
     if let Ok(permit) = &decision
@@ -381,7 +371,7 @@ pub(super) fn store_in_inbox(
     let sender = incoming.sender(&engine.realm)?;
     let is_person = engine.rules(cx).is_terminal(&sender.machine, incoming.from)?;
     let message = &payload.message;
-    let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
+    let reply_to = incoming.reply_to();
 
     // Derive the sender's relation to the recipient only from this device's own rows, so that
     // nothing a sender writes can claim one.
@@ -434,17 +424,15 @@ pub(super) fn store_in_inbox(
         arrived_at: cx.wall(),
         exp: envelope.exp,
         task_ended: None,
+        state: ItemState::default(),
     };
 
-    let is_awaited = is_awaited(cx, &row, &incoming.raw["message"])?;
-    let earlier_message = follow_ups::earlier_message(cx.tx, &row)?;
-    // A person who replies to an agent's answer wants another, although older versions do not say so.
-    if earlier_message.is_some()
-        && is_person
-        && row.wake_hint
-        && !is_awaited
-        && session.kind() == SessionKind::Agent
-    {
+    let has_right = match (&admitted.reply_right, &reply_to) {
+        (None, Some(sent)) if is_from_guest => guard::was_sent_unguarded(cx.tx, sent)?,
+        (right, _) => matches!(right, Some(ReplyRight::Awaited | ReplyRight::Free)),
+    };
+    let is_awaited = is_awaited(cx, &row, &incoming.raw["message"], has_right)?;
+    if admitted.asks {
         row.require_reply.get_or_insert(false);
     }
 
@@ -458,8 +446,11 @@ pub(super) fn store_in_inbox(
     if is_awaited {
         inbox::apply(cx.tx, &row.id, ItemEvent::Awaited)?;
     }
-    if let Some(earlier) = earlier_message {
-        follow_ups::on_reply_stored(cx, &row, &earlier, is_awaited)?;
+    if let Some(right) = &admitted.reply_right {
+        follow_ups::use_reply_right(cx.tx, &row, right)?;
+    }
+    if class != ConsentClass::Own {
+        row.state = inbox::by_id(cx.tx, &row.id)?.ok_or(StoreError::Other)?.state;
     }
     if judge_for_mail(&engine.rules(cx), incoming)?.is_some_and(|judge| !judge.enforces) {
         judged::queue_for_judge(engine, cx, incoming)?;
@@ -490,13 +481,21 @@ fn is_awaited(
     cx: &mut TurnContext<'_, '_>,
     item: &InboxRow,
     message: &Value,
+    has_right: bool,
 ) -> Result<bool, StoreError> {
     let is_automatic = message["metadata"][REPLY_EXTENSION]["automatic"] == true;
     match (item.kind, &item.task_id, &item.reply_to) {
         (ItemKind::Message, Some(task), _) => awaited::take_question(cx.tx, item.session, task),
         (ItemKind::Message, None, Some(_)) if is_automatic && !item.wake_hint => Ok(false),
         (ItemKind::Message, None, Some(sent)) => {
-            awaited::take_reply(cx.tx, item.session, &item.from_device, sent, is_automatic)
+            // What a guarded turn asks belongs to its approval, and earns no wake of its own.
+            Ok(awaited::take_reply(
+                cx.tx,
+                &item.session_name,
+                &item.from_device,
+                sent,
+                is_automatic,
+            )? && (item.consent != Some(ConsentClass::Guarded) || has_right))
         }
         _ => Ok(false),
     }

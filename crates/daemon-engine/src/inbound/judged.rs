@@ -14,10 +14,11 @@ use super::release::{ApprovedRequest, release_held_request};
 use crate::engine::DaemonEngine;
 use crate::judging::{self, MailUnderReview};
 use crate::people::consent::holds;
-use crate::store::exposures;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::ItemKind;
 use crate::store::judging::{JudgedMailDirection, MailJudgeDecision};
+use crate::store::request_approvals;
+use crate::store::request_approvals::EndedApprovals;
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
@@ -117,19 +118,14 @@ pub(crate) fn apply_verdict(
         MailJudgeDecision::Pass => request.map(|_| judging::FOLLOWS_HELD_TASK.to_owned()),
         MailJudgeDecision::Hold | MailJudgeDecision::Refuse => Some(reason),
     };
-    // The person agreed before there was anything to warn of.
-    let exposure =
-        row.shown.as_ref().map_or(Ok(None), |shown| exposures::of_agent(cx.tx, &shown.to))?;
-    let needs_new_approval = consent_class == ConsentClass::Guarded
-        && fresh.is_none()
-        && exposure.is_some_and(|exposure| row.at <= exposure.at);
-
-    let needs_person = reason.is_some() || needs_new_approval;
+    let needs_person =
+        reason.is_some() || row.shown.as_ref().is_some_and(|shown| shown.cause.is_some());
     let store_result = if verdict == MailJudgeDecision::Refuse
         || (needs_person && engine.rules(cx).is_blocked(&row.person)?)
     {
         Err(Code::Refused)
     } else if needs_person {
+        request_approvals::end(cx.tx, EndedApprovals::Request(id))?;
         row.shown = row.shown.map(|shown| held::HeldRequestSummary { reason, ..shown });
         holds::hold_row_for_approval(engine, cx, &row, &envelope, &payload)?
     } else {

@@ -90,6 +90,9 @@ pub(crate) fn release_held_request(
     if store_result.is_ok()
         && let Some(approved) = approved
     {
+        inbox::apply(cx.tx, &envelope.id, ItemEvent::JoinedApproval(&envelope.id))?;
+        // The judge may have taken so long that another conversation has the address.
+        engine.consent.recheck_mail();
         inbox::apply(cx.tx, &envelope.id, ItemEvent::Approved(approved))?;
     }
     Ok(store_result)

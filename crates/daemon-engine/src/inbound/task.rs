@@ -13,9 +13,7 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{
-    IncomingMail, StorePayloadResult, admit, admit_new, hold_or_refuse, store_in_inbox,
-};
+use super::deliver::{IncomingMail, StorePayloadResult, admit, hold_or_refuse, store_in_inbox};
 use super::judged;
 use crate::access::Permit;
 use crate::access::incoming::{ArrivalBasis, ArrivalDenial};
@@ -26,6 +24,7 @@ use crate::realm::RealmDevice;
 use crate::store::exposures;
 use crate::store::inbox::AdmittedMail;
 use crate::store::tasks::{TaskContents, TaskRow};
+use crate::store::{inbox, sessions};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -39,7 +38,7 @@ pub(super) fn on_task_request(
     if executor::load_task(cx, id)?.is_some() {
         return Ok(Err(Code::InvalidRequest));
     }
-    match admit_new(engine, cx, incoming)? {
+    match admit(engine, cx, incoming, ArrivalBasis::New)? {
         Ok(admitted) => create_task(engine, cx, incoming, admitted, id),
         Err(ArrivalDenial::Refused(code)) => Ok(Err(code)),
         // Reject an invalid chain now, so that the person is not asked to approve a request that must fail.
@@ -151,7 +150,7 @@ pub(super) fn on_follow_up(
     {
         return Ok(Err(Code::NotFound));
     }
-    match admit(engine, cx, incoming, ArrivalBasis::FollowUp)? {
+    match admit(engine, cx, incoming, ArrivalBasis::New)? {
         Ok(admitted) => store_follow_up(engine, cx, incoming, admitted, id),
         // A follow-up waits for approval only at an exposed conversation.
         Err(ArrivalDenial::NeedsApproval(session))
@@ -168,13 +167,17 @@ pub(super) fn store_follow_up(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
-    admitted: Permit<'_, AdmittedMail>,
+    mut admitted: Permit<'_, AdmittedMail>,
     id: &Ulid,
 ) -> Result<StorePayloadResult, StoreError> {
     let task_row = executor::load_task(cx, id)?;
     let Some(row) = task_row.filter(|row| row.peer_device == incoming.envelope.from.device) else {
         return Ok(Err(Code::NotFound));
     };
+    if inbox::by_id(cx.tx, &row.request_id)?.is_some_and(|request| request.state.withheld.is_some())
+    {
+        admitted.withhold_in(sessions::get(cx.tx, row.session)?.ok_or(StoreError::Corrupt)?);
+    }
     let accepted_follow_up =
         match split_refusal(follow_ups::check_incoming(cx, row, incoming.to, &admitted.message))? {
             Ok(taken) => taken,

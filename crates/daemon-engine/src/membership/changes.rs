@@ -36,6 +36,7 @@ pub(crate) fn on_device_removed(
     if engine.own_device_and_person().is_some_and(|(_, own)| device.person == own) {
         engine.consent.on_own_device_left();
     }
+    engine.consent.recheck_mail();
     presence::delete(cx.tx, &device.machine)?;
     chats::on_device_removed(engine, cx, &device.machine)?;
     chats::remove_departed_person(engine, cx, &device.person, Some(&device.machine))?;

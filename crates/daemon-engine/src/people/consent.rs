@@ -7,6 +7,7 @@
 //! contacts. [`previews`] writes the previews.
 
 pub(crate) mod answers;
+pub(crate) mod approval;
 pub(crate) mod cards;
 pub(crate) mod grants;
 pub(crate) mod holds;
@@ -19,6 +20,7 @@ pub(crate) mod sync;
 pub(crate) mod views;
 
 use messaging_core::payload::MessagePayload;
+use messaging_core::time::Ms;
 
 /// The in-memory state of consent.
 #[derive(Debug)]
@@ -28,11 +30,13 @@ pub(crate) struct ConsentState {
     /// Whether one of the person's devices was removed. The others may then disagree, so each sends
     /// all its grants.
     parted: bool,
+    /// When the rights of waiting mail must next be checked.
+    pub(crate) recheck_at: Option<Ms>,
 }
 
 impl Default for ConsentState {
     fn default() -> Self {
-        Self { due: true, parted: false }
+        Self { due: true, parted: false, recheck_at: Some(Ms(0)) }
     }
 }
 
@@ -41,6 +45,11 @@ impl ConsentState {
     /// connected.
     pub(crate) fn mark_due(&mut self) {
         self.due = true;
+    }
+
+    /// Has the rights of waiting mail checked before this input ends.
+    pub(crate) fn recheck_mail(&mut self) {
+        self.recheck_at = Some(Ms(0));
     }
 
     /// Records that one of this person's own devices left the team.

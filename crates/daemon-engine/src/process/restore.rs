@@ -22,8 +22,9 @@ use crate::membership::{rotation, team_move};
 use crate::people::approvers;
 use crate::people::browsers::PairedBrowserRecord;
 use crate::people::notices::{self, NewAlert};
+use crate::store::request_approvals::EndedApprovals;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{follow_ups, history_links, kv, notices as notice_rows, unconfirmed};
+use crate::store::{history_links, kv, notices as notice_rows, request_approvals, unconfirmed};
 use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The key of each offer in `offers.json`.
@@ -106,7 +107,7 @@ pub(crate) fn run(
     }
 
     unconfirmed::clear(cx.tx)?;
-    follow_ups::end(cx.tx, |_| true)?;
+    request_approvals::end(cx.tx, EndedApprovals::All)?;
     let has_tau = engine.lifecycle.feature_files.contains(&TAU_CONTACTS);
     let lists = if has_tau {
         "`messaging grant list` and `messaging tau contacts`"

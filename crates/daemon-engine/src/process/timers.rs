@@ -4,8 +4,8 @@
 use messaging_core::time::Mono;
 use messaging_store::{StoreError, StoreReader};
 
+use crate::agents::stages;
 use crate::agents::tasks::{endings, executor, resend_missed};
-use crate::agents::{excluded_mail, stages};
 use crate::clients::sessions::kept;
 use crate::config::ChatRetention;
 use crate::engine::DaemonEngine;
@@ -119,8 +119,8 @@ pub(crate) fn run_due(
         }
         grants::resend_future_dated(engine, cx)?;
         endings::fail_orphaned(engine, cx)?;
-        // This finds the mail that an older version left behind a list or a block.
-        excluded_mail::refuse_all(engine, cx)?;
+        // This finds the mail that a failed write or an older version has left.
+        engine.consent.recheck_mail();
         if may_expire {
             expire(engine, cx)?;
         }

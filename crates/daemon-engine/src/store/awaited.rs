@@ -4,7 +4,7 @@
 //! `sent.wakes` counts the wakes that a message still earns: one for an automatic notice, and one
 //! for the real answer. `tasks.questions` counts the executor's questions since the last answer.
 
-use messaging_core::ids::{MachineId, Ulid};
+use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::sessions::SessionId;
@@ -23,13 +23,13 @@ pub(crate) fn expects_reply(view: &StoreReader<'_>, sent: &Ulid) -> Result<bool,
 /// Uses up the wake that a session's message to `from` earned. Returns whether there was one.
 pub(crate) fn take_reply(
     tx: &mut StoreTx<'_>,
-    session: SessionId,
+    agent: &SessionName,
     from: &MachineId,
     sent: &Ulid,
     is_automatic: bool,
 ) -> Result<bool, StoreError> {
-    let sql = "UPDATE sent SET wakes = ?4 WHERE id = ?1 AND session_id = ?2 AND to_device = ?3 AND wakes > ?4";
-    Ok(tx.execute(sql, params![sent.as_str(), session.0, from.as_str(), is_automatic])? > 0)
+    let sql = "UPDATE sent SET wakes = ?4 WHERE id = ?1 AND session_name = ?2 AND to_device = ?3 AND wakes > ?4";
+    Ok(tx.execute(sql, params![sent.as_str(), agent.as_str(), from.as_str(), is_automatic])? > 0)
 }
 
 /// Counts a question about a task of this session.

@@ -13,6 +13,7 @@ use super::reminders::AnswerDelayReason;
 use super::sent::{self, SentRow};
 use super::sessions::SessionId;
 use super::stalled::OPEN;
+use super::waiting_mail::WITHHELD_TASKS;
 
 /// A received request that has no answer yet.
 #[derive(Debug)]
@@ -54,7 +55,8 @@ pub(crate) fn open_requests(
     filter: OpenRequestFilter,
     now: Ms,
 ) -> Result<Vec<OpenRequestRow>, StoreError> {
-    let open_tasks = format!("FROM tasks WHERE role = 'executor' AND {OPEN}");
+    let open_tasks =
+        format!("FROM tasks WHERE role = 'executor' AND {OPEN} AND id NOT IN ({WITHHELD_TASKS})");
     let unseen = format!(
         "SELECT seq FROM inbox INDEXED BY inbox_session
          WHERE stage = 'delivered' AND NOT pointed AND consent IS NOT 'self' AND exp > ?1

@@ -6,6 +6,7 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{MachineId, PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
+use messaging_ipc::latest::HoldCause;
 use messaging_ipc::shapes::DelegationSummary;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
@@ -74,6 +75,9 @@ pub(crate) struct HeldRequestSummary {
     /// The passages that the judge proposes to remove.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) redactions: Vec<String>,
+    /// Why the daemon itself holds it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cause: Option<HoldCause>,
 }
 
 const COLUMNS: &str = "device, id, session_id, person, kind, task, shown, at, exp, judged_in";

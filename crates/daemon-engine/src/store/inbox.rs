@@ -2,8 +2,10 @@
 //! Spec: §8.2 "Inbox", §5, §8.8
 
 mod events;
+mod state;
 
 pub(crate) use events::{InboxEvent, ItemEvent, apply, apply_to_many};
+pub(crate) use state::ItemState;
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
@@ -11,7 +13,7 @@ use messaging_core::prefilter::Flag;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::Kinship;
+use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION};
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
@@ -20,6 +22,7 @@ use super::guard_rule::ItemAwaited::AnsweredCall;
 use super::guard_rule::{IS_GUARDED, MAY_WAKE};
 use super::sessions::SessionId;
 use crate::access::Permit;
+use crate::store::request_approvals::ReplyRight;
 use crate::store::sessions::SessionRow;
 
 /// The kind of an inbox item.
@@ -92,12 +95,21 @@ pub(crate) struct InboxRow {
     pub(crate) flags: Vec<Flag>,
     /// The final state of its task, once that has ended. Read from the task, never written.
     pub(crate) task_ended: Option<TaskState>,
+    pub(crate) state: ItemState,
+}
+
+impl InboxRow {
+    /// Whether it is withheld, and the person can still decide about it.
+    pub(crate) fn awaits_person(&self, now: Ms) -> bool {
+        self.state.withheld.is_some() && self.task_ended.is_none() && now < self.exp
+    }
 }
 
 pub(super) const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
   message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, iif(reported = 3, 'rejected', stage),
     bytes, ts, arrived_at, exp, wake_hint, relation, steer_key, require_reply, flags,
-  (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor')";
+  (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor'),
+  approved, inbox.conversation, awaited, reported, fetched, withheld";
 
 pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
     let mut columns = ColumnReader::of(row);
@@ -131,6 +143,7 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
         require_reply: columns.row_id_or_none()?.map(|flag| flag != 0),
         flags: columns.json_or_none()?.unwrap_or_default(),
         task_ended: columns.variant_or_none(TaskState::parse)?.filter(|state| state.is_terminal()),
+        state: ItemState::read(&mut columns)?,
     })
 }
 
@@ -142,6 +155,10 @@ pub(crate) struct AdmittedMail {
     pub(crate) message: Value,
     /// The same as text.
     pub(crate) json: String,
+    /// What lets it in, if it is a reply that needs no approval.
+    pub(crate) reply_right: Option<ReplyRight>,
+    /// Whether it is a reply that needs a turn of the agent.
+    pub(crate) asks: bool,
 }
 
 /// Stores the permit's message for the permit's session. `row` describes it.
@@ -429,17 +446,6 @@ pub(crate) fn is_unseen(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, Store
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
 
-/// Whether a client has been given the text of plain mail without acknowledging it.
-pub(crate) fn was_fetched(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
-    Ok(view
-        .row(
-            "SELECT 1 FROM inbox WHERE id = ?1 AND fetched AND task_id IS NULL",
-            params![id.as_str()],
-            |_| Ok(()),
-        )?
-        .is_some())
-}
-
 /// Whether an agent may know an item's text, even if it still counts as news.
 pub(crate) fn may_be_known(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND (stage <> 'delivered' OR pointed OR fetched)";
@@ -479,12 +485,9 @@ pub(crate) fn unanswered(
     Ok(rows.into_iter().filter(|row| row.task_ended.is_none()).take(20).collect())
 }
 
-/// Lists other people's items that wait for an agent or an offer to take them.
-pub(crate) fn waiting_from_others(view: &StoreReader<'_>) -> Result<Vec<InboxRow>, StoreError> {
-    let sql = format!(
-        "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
-         WHERE session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL AND share IS NULL)
-           AND stage = 'delivered' AND consent IS NOT 'self' ORDER BY seq"
-    );
-    view.rows(&sql, (), read)
+/// Whether an item says that a daemon wrote it.
+pub(crate) fn is_automatic(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
+    let path = format!("$.metadata.\"{REPLY_EXTENSION}\".automatic");
+    let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND json_type(message, ?2) = 'true'";
+    Ok(view.row(sql, [id.as_str(), &path], |_| Ok(()))?.is_some())
 }

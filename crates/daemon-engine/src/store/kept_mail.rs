@@ -56,8 +56,8 @@ pub(super) fn expire(
 ) -> Result<usize, StoreError> {
     let mut count = 0;
     for (table, days, keeps, condition) in [
-        (MailTable::Inbox, config.read_days, config.keeps_read, "stage = 'read' AND read_at <= ?1"),
-        (MailTable::Inbox, config.orphaned_days, config.keeps_read && config.keeps_orphaned, "stage <> 'read' AND session_id IN (SELECT id FROM sessions WHERE closed_at <= ?1)"),
+        (MailTable::Inbox, config.read_days, config.keeps_read, "stage = 'read' AND read_at <= ?1 AND withheld IS NULL"),
+        (MailTable::Inbox, config.orphaned_days, config.keeps_read && config.keeps_orphaned, "stage <> 'read' AND withheld IS NULL AND session_id IN (SELECT id FROM sessions WHERE closed_at <= ?1)"),
         (MailTable::Sent, config.sent_days, config.keeps_sent, "type = 'message' AND coalesce(settled_at, exp) <= ?1"),
         (MailTable::Sent, config.sent_days, false, "type <> 'message' AND coalesce(settled_at, exp) <= ?1"),
         (MailTable::Tasks, config.task_days, config.keeps_tasks, "updated_at <= ?1

@@ -23,6 +23,10 @@ pub(crate) fn move_to_successor(
         params![old_device, new_device],
     )?;
     inbox::apply_to_many(tx, InboxEvent::SenderReplaced { old, new })?;
+    tx.execute(
+        "UPDATE request_approvals SET device = ?2 WHERE device = ?1",
+        [old_device, new_device],
+    )?;
     tx.execute("UPDATE held SET device = ?2 WHERE device = ?1", params![old_device, new_device])?;
     tx.execute(
         "UPDATE tasks SET peer_device = ?2, peer_label = coalesce(?3, peer_label) WHERE peer_device = ?1",

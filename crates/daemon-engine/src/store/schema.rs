@@ -1,9 +1,13 @@
 //! The tables of `messaging.db`: schema 1, and what later schemas add.
 //! Spec: §8.8
 
+mod rights;
+
 use messaging_store::{
     MigrationStep, SchemaMigration, SchemaVersionLocation, StoreLayout, StorePageConfig,
 };
+
+use self::rights::SCHEMA_12;
 
 /// The layout of `messaging.db`.
 ///
@@ -13,13 +17,13 @@ pub const LAYOUT: StoreLayout = StoreLayout {
     records: "kv",
     schema_at: SchemaVersionLocation::Record,
     generation: 2,
-    schema: 11,
+    schema: 12,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
     migrations: &[
         SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8, SCHEMA_9, SCHEMA_10,
-        SCHEMA_11,
+        SCHEMA_11, SCHEMA_12,
     ],
     ignored: &[],
     pages: StorePageConfig::SMALL,

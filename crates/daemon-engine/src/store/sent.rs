@@ -350,3 +350,9 @@ pub(super) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> 
     tx.execute(&sql, params![id.as_str()])?;
     tx.execute("DELETE FROM sent WHERE id = ?1", params![id.as_str()]).map(drop)
 }
+
+/// Lists an agent's own replies to an item.
+pub(crate) fn answers_to(view: &StoreReader<'_>, item: &Ulid) -> Result<Vec<SentRow>, StoreError> {
+    let sql = format!("SELECT {COLUMNS} FROM sent WHERE reply_to = ?1 AND NOT automatic");
+    view.rows(&sql, [item.as_str()], read)
+}

@@ -239,6 +239,7 @@ pub(crate) fn finished(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreE
         "SELECT {COLUMNS} FROM sessions AS s WHERE closed_at IS NULL AND kept_at IS NOT NULL
            AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = s.id AND stage IN ('delivered', 'handed_to_agent'))
            AND NOT EXISTS (SELECT 1 FROM held WHERE session_id = s.id)
+           AND NOT EXISTS (SELECT 1 FROM inbox WHERE withheld IS NOT NULL AND session_name = s.name)
            AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = s.id AND state NOT IN
              ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
          ORDER BY kept_at, id"

@@ -73,6 +73,11 @@ pub(crate) fn run(
             "DELETE FROM tombstones WHERE (id, person) IN (SELECT id, person FROM tombstones WHERE until <= ?1 LIMIT ?2)",
             now,
         ),
+        (
+            "DELETE FROM request_approvals WHERE rowid IN (
+               SELECT rowid FROM request_approvals WHERE at <= ?1 LIMIT ?2)",
+            cutoff_for_days(APPROVAL_DAYS),
+        ),
         // Keep an extra day, so that setting the clock back cannot make one of today's grants valid
         // again.
         (
@@ -130,6 +135,9 @@ const DAY_MS: u64 = 86_400_000;
 /// The maximum rows of one table deleted per turn, so that a large backlog does not block other
 /// work for long.
 const SLICE: u32 = 500;
+
+/// How long an approval is kept: longer than a closed window keeps its address.
+const APPROVAL_DAYS: u16 = 60;
 
 #[cfg(test)]
 mod tests {

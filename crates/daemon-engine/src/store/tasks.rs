@@ -16,6 +16,7 @@ use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
 use super::sessions::SessionId;
+use super::waiting_mail::WITHHELD_TASKS;
 use crate::store::inbox::{self, InboxEvent};
 
 /// One side's record of a task, without its contents.
@@ -333,6 +334,7 @@ pub(crate) fn without_session(
 ) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = 'executor'
+           AND id NOT IN ({WITHHELD_TASKS})
            AND NOT EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL
              AND (kept_at IS NULL OR max(kept_at, tasks.created_at) > ?1))"
     );

@@ -54,6 +54,11 @@ pub(crate) struct OutboxSendState {
 }
 
 impl OutboxSendState {
+    /// Whether the relay may be getting this envelope right now.
+    pub(crate) fn is_in_flight(&self, id: &Ulid) -> bool {
+        self.in_flight.contains_key(id)
+    }
+
     pub(crate) fn new() -> Self {
         Self {
             in_flight: BTreeMap::new(),

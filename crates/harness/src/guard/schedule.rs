@@ -1,6 +1,7 @@
 //! Chooses the news that a turn is shown, so that it serves either the person or one guarded sender.
 //! Spec: §11 "Guarded turns"
 
+use messaging_core::consent::ConsentClass;
 use messaging_ipc::latest::{GuardExemption, GuardedMail, GuardedSender};
 use messaging_ipc::results::news::NewsEntry;
 
@@ -35,7 +36,8 @@ enum NewsOrigin<'a> {
     Own,
     /// The daemon, whose notes any turn may see.
     Daemon,
-    Channel,
+    /// A channel, or a sender whom the daemon calls neither trusted nor guarded. Such news waits for a guard's end.
+    Other,
     Guarded(&'a GuardedMail),
 }
 
@@ -74,7 +76,7 @@ impl<'a> NewsSchedule<'a> {
                     || (self.active.is_some() && mail.exemption == Some(GuardExemption::Act));
                 mail.may_wake && (is_answered || !self.may_show(entry))
             }
-            NewsOrigin::Daemon | NewsOrigin::Channel => false,
+            NewsOrigin::Daemon | NewsOrigin::Other => false,
         }
     }
 
@@ -110,7 +112,7 @@ impl<'a> NewsSchedule<'a> {
                 {
                     waking_senders.push(&mail.sender)
                 }
-                NewsOrigin::Guarded(_) | NewsOrigin::Daemon | NewsOrigin::Channel => {}
+                NewsOrigin::Guarded(_) | NewsOrigin::Daemon | NewsOrigin::Other => {}
             }
         }
 
@@ -138,19 +140,21 @@ impl<'a> NewsSchedule<'a> {
             (NewsOrigin::Own, Some(_)) => {
                 matches!(entry, NewsEntry::Item { from_terminal: true, .. })
             }
-            (NewsOrigin::Channel, Some(_)) => false,
+            (NewsOrigin::Other, Some(_)) => false,
         }
     }
 
     fn origin_of(self, entry: &NewsEntry) -> NewsOrigin<'a> {
-        match entry {
-            NewsEntry::Undelivered { .. } => NewsOrigin::Daemon,
-            NewsEntry::Line { .. } => NewsOrigin::Channel,
-            NewsEntry::Item { .. } | NewsEntry::Task { .. } => self
-                .guarded
-                .iter()
-                .find(|mail| mail.id == entry.id())
-                .map_or(NewsOrigin::Own, NewsOrigin::Guarded),
+        let class = match entry {
+            NewsEntry::Undelivered { .. } => return NewsOrigin::Daemon,
+            NewsEntry::Line { .. } => return NewsOrigin::Other,
+            NewsEntry::Item { item, .. } => item.consent,
+            NewsEntry::Task { consent, .. } => Some(*consent),
+        };
+        match (self.guarded.iter().find(|mail| mail.id == entry.id()), class) {
+            (Some(mail), _) => NewsOrigin::Guarded(mail),
+            (None, Some(ConsentClass::Own | ConsentClass::Trusted)) => NewsOrigin::Own,
+            (None, _) => NewsOrigin::Other,
         }
     }
 }

@@ -10,13 +10,14 @@ use messaging_ipc::current::call::{FollowUpsEnd, SessionRegister, SessionUnregis
 use messaging_ipc::exchange::EndFollowUps;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
+use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::SessionState;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
 use super::stop::StopHookWait;
 use super::{CALLS, HookHandler, HookOptions, session_state};
-use crate::hook_state::read_unlocked;
+use crate::hook_state::{LockedHookState, read_unlocked};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_file::{LoadedSessionFile, conversations};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
@@ -109,12 +110,34 @@ pub(crate) fn end_follow_ups(daemon: &mut Blocking, session_file: &LoadedSession
     daemon.call::<FollowUpsEnd>(&params).is_ok()
 }
 
+/// Tells the daemon which conversation a new window shows, unless a hook has. A resumed one then gets its approvals back.
+pub(crate) fn report_conversation(
+    place: &Place,
+    conversation: &str,
+    session_file: &LoadedSessionFile,
+) -> Option<()> {
+    let deadline = Instant::now() + CALLS;
+    // The lock keeps a hook from beginning a turn meanwhile.
+    let locked_state = LockedHookState::open_by(&session_file.shown, deadline)?;
+    if locked_state.shown.conversation.is_some() {
+        return None;
+    }
+
+    let registration = Register {
+        hooks: Some(true),
+        conversation: Printable::parse(conversation).ok(),
+        ..session_file.record.registration(SessionState::Idle)?
+    };
+    let mut daemon = Blocking::connect(place, Socket::Agent, deadline).ok()?;
+    daemon.call::<SessionRegister>(&registration.into()).ok().map(drop)
+}
+
 fn unregister(mut daemon: Blocking, session_file: &LoadedSessionFile) -> Option<()> {
     daemon.set_deadline(Instant::now() + CALLS);
     let register_params =
         Register { hooks: Some(false), ..session_file.record.registration(SessionState::Idle)? };
     daemon.call::<SessionRegister>(&register_params.clone().into()).ok()?;
-    end_follow_ups(&mut daemon, session_file);
+
     // The server's own session stays, for the next conversation.
     if session_file.record.beside.is_some() {
         daemon.call::<SessionUnregister>(&KeyOnly { key: register_params.key }).ok()?;

@@ -11,7 +11,7 @@ use messaging_ipc::current::call::{NewsSettle, SessionTurn, SessionUpdate};
 use messaging_ipc::params::news::SettleNews;
 use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
 use messaging_ipc::params::session::Update;
-use messaging_ipc::scalars::{Nullable, Str};
+use messaging_ipc::scalars::{Nullable, Printable, Str};
 use messaging_ipc::shapes::TurnRole;
 use messaging_runtime::clock;
 
@@ -106,11 +106,10 @@ impl HookHandler<'_> {
             if hook_state.was_cleared {
                 hook_state.was_cleared = !direct::end_follow_ups(&mut daemon, session_file);
             }
-            let mut session = HookDaemonSession::open(
-                daemon,
-                session_file,
-                &self.registration(session_file, state)?,
-            )?;
+            let mut registration = self.registration(session_file, state)?;
+            registration.conversation =
+                hook_state.conversation.as_deref().and_then(|id| Printable::parse(id).ok());
+            let mut session = HookDaemonSession::open(daemon, session_file, &registration)?;
             self.settle_pending_delivery(&mut session, step.proof)?;
             self.report_activity(&mut session, hook_state, rng);
             if wait.since.is_none() {

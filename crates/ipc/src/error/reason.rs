@@ -69,6 +69,10 @@ reasons! {
     NoTasks "no_tasks" super::NO_TASKS;
     /// The recipient is an offer, and the message is not a task.
     OnlyTasks "only_tasks" "that address is an offer, which accepts only tasks";
+    /// The person has taken back their approval of the request, or the guard has ended it.
+    RequestEnded "request_ended" "your person has ended this request, and its sender was told";
+    /// The request was taken from the agent until its person allows it again.
+    RequestWithheld "request_withheld" "this request waits for your person's approval; you get it again if they allow it";
     /// The recipient is a worker that has ended.
     WorkerEnded "worker_ended" super::WORKER_ENDED;
     /// The sender's or the recipient's messaging scope does not include the other.

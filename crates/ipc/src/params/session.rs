@@ -105,8 +105,8 @@ crate::latest::grown_params! {
         /// too.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub beside: Option<SessionKey>,
-        /// The harness's id for a worker's conversation, used by `spawn --resume`. Only the first id
-        /// reported is kept.
+        /// The harness's id for the conversation. An approval is for one conversation. A worker's first id
+        /// is kept for `spawn --resume`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub conversation: Option<Printable<1, 128>>,
         /// The key of a new session's parent. The new session's scope is at most the parent's.

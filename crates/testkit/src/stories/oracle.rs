@@ -243,9 +243,8 @@ impl Oracle {
             Reason::None | Reason::Allowed(_) => false,
             Reason::Awaited | Reason::PartOfTask(_) => true,
             Reason::FirstFiveReplies => self.grant != Grant::AskNo,
-            Reason::FollowUp(number) | Reason::Remark(number) => {
-                covers_replies(number) && self.grant != Grant::AskNo
-            }
+            Reason::FollowUp(number) => covers_replies(number),
+            Reason::Remark(number) => covers_replies(number) && self.grant != Grant::AskNo,
         };
         if (skips_approval || self.grant == Grant::Open) && !self.is_exposed {
             Access::Guarded

@@ -231,7 +231,14 @@ impl Story {
         self.end_turn();
         self.call_as_agent("news.wait", json!({"forms": true}));
         self.call_as_agent("news.dismiss", json!({}));
-        let token = self.call_as_agent("form.open", json!({}))["result"]["form"]["token"].take();
+        // The form has the text, which only Bob sees.
+        let token = self.team.call_from(
+            self.window.server,
+            "form.open",
+            json!({"key": self.key()}),
+            SETTLE_MS,
+        )["result"]["form"]["token"]
+            .take();
         if token.is_null() {
             return false;
         }

@@ -8,6 +8,7 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, SessionName};
 use messaging_core::task::TaskState;
 use messaging_ipc::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::latest::HoldCause;
 use messaging_ipc::shapes::{Direction, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
@@ -31,31 +32,62 @@ pub(crate) struct DeliveredRequest {
     pub(crate) exchange: OpenExchange,
 }
 
-/// Lists the requests that no inbox has yet, for one agent or for all.
+/// Lists the requests that are held or withheld, for one agent or for all.
 pub(super) fn held_requests(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     agent: Option<&SessionName>,
 ) -> Result<Vec<OpenExchange>, StoreError> {
-    let mut exchanges = Vec::new();
+    let state = ExchangeProgress::Unapproved.state();
+    let mut waiting = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
-        let Some((shown, device)) = row.shown.zip(engine.realm.device(&row.device)) else {
-            continue;
-        };
-        if shown.outgoing_to.is_some()
-            || agent.is_some_and(|agent| *agent != shown.to)
-            || is_ignored(engine, cx, &row.person)?
+        if let Some((shown, device)) = row.shown.zip(engine.realm.device(&row.device))
+            && shown.outgoing_to.is_none()
+            && agent.is_none_or(|agent| *agent == shown.to)
         {
+            let peer = views::peer(&row.person, row.device, &device.label, Some(&shown.from));
+            waiting.push((
+                OpenExchange::new(
+                    row.id,
+                    Direction::In,
+                    peer,
+                    shown.to,
+                    state,
+                    shown.preview.into(),
+                ),
+                row.task,
+            ));
+        }
+    }
+    for item in crate::agents::unapproved::withheld(cx, agent)? {
+        if item.state.withheld != Some(HoldCause::RemovedDevice) {
+            let peer = views::peer(
+                &item.from_person,
+                item.from_device,
+                &item.from_label,
+                item.from_agent.as_ref(),
+            );
+            waiting.push((
+                OpenExchange::new(
+                    item.id,
+                    Direction::In,
+                    peer,
+                    item.session_name,
+                    state,
+                    item.preview.into(),
+                ),
+                item.task_id,
+            ));
+        }
+    }
+
+    let mut exchanges = Vec::new();
+    for (mut exchange, task) in waiting {
+        if is_ignored(engine, cx, &exchange.peer.person)? {
             continue;
         }
-
-        let session = sessions::by_name(cx.tx, &shown.to)?;
-        let peer = views::peer(&row.person, row.device, &device.label, Some(&shown.from));
-        let state = ExchangeProgress::Unapproved.state();
-        let mut exchange =
-            OpenExchange::new(row.id, Direction::In, peer, shown.to, state, shown.preview.into());
-        exchange.task_id = row.task;
-        if let Some(session) = session {
+        exchange.task_id = task;
+        if let Some(session) = sessions::by_name(cx.tx, &exchange.session)? {
             exchange.offers_follow_ups = offers_follow_ups(engine, cx.tx, &exchange, &session)?;
         }
         exchanges.push(exchange);
@@ -101,6 +133,7 @@ pub(crate) fn delivered_requests(
             item.preview.as_str().into(),
         );
         exchange.task_id = item.task_id;
+        exchange.allowed = item.state.approved.is_some();
         if is_within_limit(&exchange) {
             exchange.offers_follow_ups = offers_follow_ups(engine, cx.tx, &exchange, &session)?;
             requests.push(DeliveredRequest { item, is_seen: row.is_seen, exchange });

@@ -114,7 +114,7 @@ pub(crate) fn retract(
         let Some(item) = inbox::by_id(cx.tx, &row.id)? else { continue };
         match row.stages {
             // Showing it again would invite a second answer.
-            _ if inbox::was_answered(cx.tx, &item)? => {}
+            _ if item.state.is_declined || inbox::was_answered(cx.tx, &item)? => {}
             Some((was, _)) => inbox::apply(cx.tx, &item.id, ItemEvent::Retracted(was))?,
             None => inbox::apply(cx.tx, &item.id, ItemEvent::PointerRetracted)?,
         }

@@ -340,7 +340,10 @@ fn other_waking_persons(
             }
             _ => {
                 let Some(sent_row) = sent::get(cx.tx, &row.id)? else { continue };
-                if row.kind != NewsRowKind::Undelivered {
+                // What a guarded turn sent must not start a later turn.
+                if row.kind != NewsRowKind::Undelivered
+                    || !crate::store::guard::was_sent_unguarded(cx.tx, &row.id)?
+                {
                     continue;
                 }
                 let class = engine.rules(cx).class_of(&sent_row.to_person)?;

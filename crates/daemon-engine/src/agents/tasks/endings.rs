@@ -10,10 +10,11 @@ use messaging_store::StoreError;
 use serde_json::json;
 
 use super::{executor, requester};
-use crate::agents::excluded_mail;
+use crate::agents::withholding;
 use crate::engine::DaemonEngine;
+use crate::store::request_approvals::EndedApprovals;
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{news, outbox as queue, sessions};
+use crate::store::{news, outbox as queue, request_approvals, sessions};
 use crate::transport::outbox;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -61,6 +62,10 @@ pub(crate) fn on_device_removed(
     if engine.realm.successor(removed).is_some() {
         return Ok(());
     }
+    if !engine.is_this_device(removed) {
+        withholding::take_unseen_results(engine, cx, removed)?;
+    }
+
     // Key replacement also removes the old keys, but their tasks continue.
     let is_this_device_removed = engine.is_this_device(removed)
         && engine.member_status() == crate::realm::home::MemberStatus::Removed;
@@ -82,14 +87,17 @@ fn fail_unreachable(
     Ok(())
 }
 
-/// Cancels a blocked person's tasks on this device, and withdraws the results not yet sent to them.
-pub(crate) fn on_person_blocked(
+/// Withdraws the selected tasks' updates that have not left for a person, and sends the bare state of those that have ended.
+pub(crate) fn withdraw_results(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
+    selects: impl Fn(&Ulid) -> bool,
 ) -> Result<(), StoreError> {
     let mut unreported_task_ids: Vec<Ulid> = Vec::new();
-    for (envelope, task) in queue::task_updates(cx.tx, person)? {
+    for (envelope, task) in
+        queue::task_updates(cx.tx, person)?.into_iter().filter(|(_, task)| selects(task))
+    {
         outbox::withdraw(&mut engine.outbox, cx, &envelope)?;
         unreported_task_ids.push(task);
     }
@@ -100,7 +108,19 @@ pub(crate) fn on_person_blocked(
             split_refusal(executor::resend::resend_task_state(engine, cx, &row))?.ok();
         }
     }
-    excluded_mail::refuse_all(engine, cx)?;
+    Ok(())
+}
+
+/// Ends a blocked person's approvals and tasks on this device, and withdraws the results not yet sent to them.
+pub(crate) fn on_person_blocked(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    person: &PersonId,
+) -> Result<(), StoreError> {
+    withdraw_results(engine, cx, person, |_| true)?;
+    request_approvals::end(cx.tx, EndedApprovals::Person(person))?;
+    withholding::recheck_all(engine, cx)?;
+
     for row in tasks::open(cx.tx, TaskRole::Executor)? {
         if row.peer_person == *person {
             end_task(engine, cx, row, TaskState::Canceled, BY_PERSON)?;

@@ -36,6 +36,7 @@ impl RepliedToMessage {
 
             return Ok(Some(Self { context: item.context_id, peer }));
         }
+        super::super::inbox::check_not_taken_away(cx.tx, session, id)?;
         let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
             return Err(CallError::refused(
                 Code::NotFound,

@@ -25,17 +25,17 @@ use messaging_store::{StoreError, StoreReader};
 use super::{chain_persons, grants, outgoing, requests};
 use crate::access::permissions::relation_and_policy;
 use crate::agents::stages;
-use crate::clients::sessions::shares::add_for_fresh_answer;
-use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::inbound::{self, ApprovedRequest};
+use crate::people::consent::approval::{AllowedRequest, PersonsAnswer};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
 use crate::store::exchanges::OpenRequestFilter;
 use crate::store::held::{self, HeldRequestRow};
-use crate::store::inbox::{self, InboxRow, ItemEvent, ItemKind};
+use crate::store::inbox::{self, InboxRow, ItemKind};
+use crate::store::request_approvals::EndedApprovals;
 use crate::store::suggestions::{self, SuggestionRow};
-use crate::store::{exchanges, guard, sessions, stopped_calls};
+use crate::store::{exchanges, guard, request_approvals, sessions, waiting_mail};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
@@ -44,16 +44,12 @@ const ANSWERS_FOR_AGENTS: &str =
 
 /// The subject of an answer.
 pub(crate) enum AnsweredRequest {
-    /// One person's held requests, oldest first, including the one that was answered.
-    Asks { person: PersonId, rows: Vec<HeldRequestRow> },
+    /// One person's requests, oldest first: those that are held, and those that have reached an inbox.
+    Asks { person: PersonId, rows: Vec<HeldRequestRow>, items: Vec<InboxRow> },
     /// A person's message request. Each person has at most one.
     Contact(ContactRow),
     /// A suggestion from one of the person's own agents.
     Suggestion(SuggestionRow),
-    /// A guarded request that its agent already has.
-    Delivered(Box<InboxRow>),
-    /// One person's delivered requests that wake their agent only once they are approved.
-    Unapproved { person: PersonId, items: Vec<InboxRow> },
 }
 
 /// Finds the subject of an answer, and writes nothing.
@@ -68,14 +64,29 @@ pub(crate) fn find_answered_request(
     approved: Approved,
     now: Ms,
 ) -> CallResult<AnsweredRequest> {
-    if let Some(row) = held::by_id(view, id)?.filter(|row| row.exp > now && row.judged_in.is_none())
-    {
+    let row = held::by_id(view, id)?.filter(|row| row.exp > now && row.judged_in.is_none());
+    let withheld = inbox::by_id(view, id)?.filter(|item| item.awaits_person(now));
+    let sender =
+        row.as_ref().map(|row| &row.person).or(withheld.as_ref().map(|item| &item.from_person));
+    if let Some(person) = sender.cloned() {
         if answer == Answer::Accept {
             return Err(not_of_the_kind(ANSWERS_FOR_AGENTS));
         }
-        let person = row.person.clone();
-        let rows = if all { held::open(view, Some(&person), now)? } else { vec![row] };
-        return Ok(AnsweredRequest::Asks { person, rows });
+        if !all {
+            return Ok(AnsweredRequest::Asks {
+                person,
+                rows: Vec::from_iter(row),
+                items: Vec::from_iter(withheld),
+            });
+        }
+
+        let mut items = waiting_mail::withheld(view, None)?;
+        items.retain(|item| item.from_person == person && item.awaits_person(now));
+        return Ok(AnsweredRequest::Asks {
+            rows: held::open(view, Some(&person), now)?,
+            person,
+            items,
+        });
     }
     if let Some(row) = contacts::by_id(view, id)?.filter(|row| row.exp > now) {
         if matches!(answer, Answer::Once | Answer::Always) {
@@ -91,6 +102,11 @@ pub(crate) fn find_answered_request(
         }
         return Ok(AnsweredRequest::Suggestion(row));
     }
+    let delivered = |item: InboxRow| AnsweredRequest::Asks {
+        person: item.from_person.clone(),
+        rows: Vec::new(),
+        items: vec![item],
+    };
     if let Some(item) = guard::actionable_by_id(view, id, now)?
         && (approved == Approved::Act || guard::denied_call(view, id)?.is_some())
     {
@@ -99,7 +115,7 @@ pub(crate) fn find_answered_request(
                 "this request is already allowed; add --act to let the agent carry it out, or deny it",
             ));
         }
-        return Ok(AnsweredRequest::Delivered(Box::new(item)));
+        return Ok(delivered(item));
     }
 
     let requests = exchanges::open_requests(view, OpenRequestFilter::All, now)?;
@@ -111,46 +127,36 @@ pub(crate) fn find_answered_request(
         }
         let person = item.from_person.clone();
         items.retain(|item| item.id == *id || (all && item.from_person == person));
-        return Ok(AnsweredRequest::Unapproved { person, items });
+        return Ok(AnsweredRequest::Asks { person, rows: Vec::new(), items });
+    }
+    // The person can change their mind until the agent has answered.
+    if matches!(answer, Answer::Decline | Answer::Block)
+        && let Some(item) = inbox::by_id(view, id)?
+        && item.consent == Some(ConsentClass::Guarded)
+        && !item.state.is_declined
+        && item.task_ended.is_none()
+        && !inbox::was_answered(view, &item)?
+        && sessions::get(view, item.session)?
+            .is_some_and(|session| session.kind().has_conversation())
+    {
+        return Ok(delivered(item));
     }
     Err(CallError::refused(Code::NotFound, "no pending request has that id"))
 }
 
-/// Applies an answer, and returns the ids of the requests that it settled.
+/// Applies an answer, and returns the ids of the requests that it settled. The caller answers those in an inbox.
 ///
-/// Errors: as [`find_answered_request`] and [`grants::sign_replacement_grant`]; then nothing is done. A request that cannot be delivered any more is
+/// Errors: as  [`grants::sign_replacement_grant`]; then nothing is done. A request that cannot be delivered any more is
 /// refused with its code, and counts as answered.
 pub(crate) fn apply_answer(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    id: &Ulid,
-    answer: Answer,
-    all: bool,
-    approved: Approved,
-    fresh: Option<Ulid>,
+    request: &AnsweredRequest,
+    choice: PersonsAnswer,
 ) -> CallResult<latest::Answered> {
     let settled = |answered| latest::Answered::from(Answered { answered });
-    let now = cx.wall();
-    let (person, rows) = match find_answered_request(cx.tx, id, answer, all, approved, now)? {
-        AnsweredRequest::Delivered(item) => {
-            if let Some(grant) = implied_grant(engine, cx, &item.from_person, answer)? {
-                grants::store_and_announce(engine, cx, &grant)?;
-            }
-            stopped_calls::delete(cx.tx, &item.id)?;
-            if approved == Approved::Act {
-                inbox::apply(cx.tx, &item.id, ItemEvent::Reopened)?;
-                inbox::apply(cx.tx, &item.id, ItemEvent::Approved(approved))?;
-                cx.mark_session_changed(item.session);
-            } else {
-                inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
-            }
-            subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
-            return Ok(settled(vec![item.id]));
-        }
-        AnsweredRequest::Unapproved { person, items } => {
-            answer_unapproved(engine, cx, &person, &items, answer, fresh)?;
-            return Ok(settled(items.iter().map(|item| item.id).collect()));
-        }
+    let answer = choice.answer;
+    let (person, rows) = match request {
         AnsweredRequest::Suggestion(row) => {
             suggestions::delete(cx.tx, &row.id)?;
             notices::ack_request_notice(cx, &row.id)?;
@@ -160,20 +166,25 @@ pub(crate) fn apply_answer(
             match implied_grant(engine, cx, &row.person, answer)? {
                 // The grant answers the request.
                 Some(grant) => grants::store_and_announce(engine, cx, &grant)?,
-                None => requests::decline(engine, cx, &row)?,
+                None => requests::decline(engine, cx, row)?,
             }
             return Ok(settled(vec![row.id]));
         }
-        AnsweredRequest::Asks { person, rows } => (person, rows),
+        AnsweredRequest::Asks { person, rows, .. } => (person, rows),
     };
-    check_answer_to_own(engine, &person, answer, approved == Approved::Act || fresh.is_some())?;
-    if let Some(grant) = implied_grant(engine, cx, &person, answer)? {
+    check_answer_to_own(
+        engine,
+        request,
+        answer,
+        choice.approved == Approved::Act || choice.fresh.is_some(),
+    )?;
+    if let Some(grant) = implied_grant(engine, cx, person, answer)? {
         grants::store_and_announce(engine, cx, &grant)?;
     }
     let mut result = settled(rows.iter().map(|row| row.id).collect());
     for row in rows {
         if let (Some(code), Answer::Once | Answer::Always) =
-            (answer_one(engine, cx, &row, answer, approved, fresh)?, answer)
+            (answer_one(engine, cx, row, choice)?, answer)
         {
             result.undelivered.insert(row.id, code);
         }
@@ -184,57 +195,23 @@ pub(crate) fn apply_answer(
 /// Refuses the answers that make sense only for another person's request.
 pub(crate) fn check_answer_to_own(
     engine: &DaemonEngine,
-    sender: &PersonId,
+    request: &AnsweredRequest,
     answer: Answer,
     has_option: bool,
 ) -> CallResult<()> {
-    if is_own_person(engine, sender)
-        && (has_option || !matches!(answer, Answer::Once | Answer::Decline))
-    {
-        return Err(not_of_the_kind(
-            "this is your own message, which the judge held: allow it once, or deny it",
-        ));
+    if request.is_own(engine) && (has_option || !matches!(answer, Answer::Once | Answer::Decline)) {
+        return Err(not_of_the_kind("this is your own message: allow it once, or deny it"));
     }
     Ok(())
 }
 
-pub(super) fn is_own_person(engine: &DaemonEngine, person: &PersonId) -> bool {
-    engine.own_device().is_some_and(|own| own.person == *person)
-}
-
-/// Lets delivered requests wake their agent under the guard or get a fresh answer, or takes them out of its news.
-fn answer_unapproved(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    person: &PersonId,
-    items: &[InboxRow],
-    answer: Answer,
-    fresh: Option<Ulid>,
-) -> CallResult<()> {
-    if engine.rules(cx).is_blocked(person)? {
-        return Err(CallError::refused(Code::NotFound, "the sender of that request is blocked"));
+impl AnsweredRequest {
+    /// Whether the person or one of their agents wrote it. A guest only writes under the person's name.
+    pub(super) fn is_own(&self, engine: &DaemonEngine) -> bool {
+        let Self::Asks { person, items, .. } = self else { return false };
+        engine.own_device().is_some_and(|own| own.person == *person)
+            && items.iter().all(|item| item.consent != Some(ConsentClass::Guarded))
     }
-    if let Some(grant) = implied_grant(engine, cx, person, answer)? {
-        grants::store_and_announce(engine, cx, &grant)?;
-    }
-
-    for item in items {
-        if let Some(settings) = fresh {
-            let agent = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
-            let session = add_for_fresh_answer(cx, &agent, settings)?;
-            inbox::apply(cx.tx, &item.id, ItemEvent::Moved(session.id))?;
-        }
-        if matches!(answer, Answer::Once | Answer::Always) {
-            inbox::apply(cx.tx, &item.id, ItemEvent::Approved(Approved::Answer))?;
-        } else {
-            inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
-            inbox::apply(cx.tx, &item.id, ItemEvent::Advanced(Stage::Read, item.arrived_at))?;
-        }
-        cx.mark_session_changed(item.session);
-        subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
-    }
-
-    Ok(())
 }
 
 /// Signs the grant that this answer implies. Other levels stay unchanged.
@@ -260,14 +237,13 @@ fn implied_grant(
 }
 
 /// Answers one request. Returns why it was not delivered.
-fn answer_one(
+pub(crate) fn answer_one(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     row: &HeldRequestRow,
-    answer: Answer,
-    approved: Approved,
-    fresh: Option<Ulid>,
+    choice: PersonsAnswer,
 ) -> Result<Option<Code>, StoreError> {
+    let PersonsAnswer { answer, approved, fresh, .. } = choice;
     // Load the contents only for delivery, so that a damaged request can still be declined.
     let contents = match answer {
         Answer::Once | Answer::Always => {
@@ -280,7 +256,7 @@ fn answer_one(
     notices::ack_request_notice(cx, &row.id)?;
     if let (None, ItemKind::Task, Some(task)) = (&contents, row.kind, &row.task) {
         for follow_up in held::of_task(cx.tx, &row.device, task)? {
-            answer_one(engine, cx, &follow_up, answer, approved, None)?;
+            answer_one(engine, cx, &follow_up, choice)?;
         }
     }
 
@@ -312,6 +288,19 @@ fn answer_one(
                 json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
             match consent_class_for_answer(engine, cx, row, &message, answer)? {
                 Ok(class) => {
+                    if class != ConsentClass::Own {
+                        let shown = row.shown.as_ref().ok_or(StoreError::Corrupt)?;
+                        choice.record(
+                            cx,
+                            &AllowedRequest {
+                                id: row.id,
+                                person: &row.person,
+                                device: row.device,
+                                from: &shown.from,
+                                to: &shown.to,
+                            },
+                        )?;
+                    }
                     let was_judged = row.shown.as_ref().is_some_and(|shown| shown.reason.is_some());
                     let approved_request = ApprovedRequest {
                         envelope,
@@ -329,6 +318,7 @@ fn answer_one(
         }
     };
     if let Some(code) = refusal {
+        request_approvals::end(cx.tx, EndedApprovals::Request(&row.id))?;
         receipts::send(engine, cx, &row.device, &Receipt::rejected(row.id, code))?;
     }
     Ok(refusal)

@@ -128,6 +128,7 @@ fn summarize(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
         fresh: None,
         reason: None,
         outgoing_to: None,
+        cause: None,
         redactions: Vec::new(),
         chain: chain
             .and_then(|chain| jcs::to_value(&chain).ok())

@@ -29,7 +29,7 @@ use crate::people::chats::{self, ChatMessageDraft, NewChatMessage};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
 use crate::store::rooms::RoomKey;
-use crate::store::{follow_ups, lines};
+use crate::store::{lines, request_approvals};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -88,11 +88,12 @@ pub(crate) fn apply_grant(
     cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
+    engine.consent.recheck_mail();
     let Subject::Person(person) = &grant.subject else { return Ok(()) };
     if matches!(grant.chat, Some(ChatLevel::Blocked | ChatLevel::Muted))
         || grant.ask == Some(AskLevel::No)
     {
-        follow_ups::end(cx.tx, |conversation| conversation.person == *person)?;
+        request_approvals::end_follow_ups(cx.tx, |approval| approval.person == *person)?;
     }
 
     let should_accept = match grant.chat {

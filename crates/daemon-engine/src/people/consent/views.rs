@@ -7,15 +7,16 @@ use messaging_core::consent::{
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::HoldReasons;
 use messaging_ipc::latest::{HeldAsk, RequestView};
+use messaging_ipc::latest::{HoldCause, HoldReasons};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::results::request::{AnswerPreview, RequestKind};
 use messaging_ipc::shapes::{GrantSubject, GrantView, NoticeFrom, ReviewItem};
 use messaging_store::{StoreError, StoreReader};
 
-use super::answers::{AnsweredRequest, is_own_person};
+use super::answers::AnsweredRequest;
 use super::{previews, requests};
+use crate::access::AccessRules;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
 use crate::realm::RealmState;
@@ -25,6 +26,7 @@ use crate::store::grants::LapsedGrantRow;
 use crate::store::held::{HeldRequestRow, HeldRequestSummary};
 use crate::store::inbox::ItemKind;
 use crate::store::suggestions::SuggestionRow;
+use crate::store::{guard, sessions};
 
 /// Converts a grant to its IPC view.
 pub(crate) fn grant(view: &StoreReader<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
@@ -104,9 +106,12 @@ fn sender_device_label(realm: &RealmState, device: &MachineId) -> Option<Label> 
 
 /// Converts a held request to its IPC view. Returns `None` if its stored data is damaged. It can
 /// still be declined.
-pub(crate) fn held_request(realm: &RealmState, row: HeldRequestRow) -> Option<RequestView> {
+pub(crate) fn held_request(rules: &AccessRules<'_>, row: HeldRequestRow) -> Option<RequestView> {
+    let realm = rules.realm;
     let (shown, label) = row.shown.clone().zip(sender_device_label(realm, &row.device))?;
-    let reasons = hold_reasons(realm, &shown);
+    let mut reasons = hold_reasons(realm, &shown);
+    reasons.cause =
+        if rules.was_removed(&row.device) { Some(HoldCause::RemovedDevice) } else { shown.cause };
     let view = messaging_ipc::shapes::HeldAsk {
         id: row.id,
         address: SessionAddress::new(&row.person, &shown.from, &label),
@@ -198,74 +203,65 @@ fn describe_verified_sender(realm: &RealmState, person: &PersonId) -> String {
 /// Describes the effect of an answer.
 pub(crate) fn answer_preview(
     engine: &DaemonEngine,
+    view: &StoreReader<'_>,
     named: &Ulid,
     about: AnsweredRequest,
     answer: Answer,
 ) -> Result<AnswerPreview, StoreError> {
+    let is_own = about.is_own(engine);
     match about {
-        AnsweredRequest::Asks { person, rows } => {
-            let count = rows.len();
-            let row = rows.iter().find(|row| row.id == *named).ok_or(StoreError::Other)?;
-            let request_summary = row.shown.clone().ok_or(StoreError::Corrupt)?;
-            if is_own_person(engine, &person) {
-                let verb = if answer == Answer::Once { "Send" } else { "Discard" };
-                let sentence = match count {
-                    1 => format!(
-                        "{verb} the message from {} to {}, which the judge held.",
-                        request_summary.from,
-                        describe_recipient(&engine.realm, &request_summary)
-                    ),
-                    _ => format!("{verb} all {count} of your messages that the judge held."),
-                };
-                return Ok(AnswerPreview {
-                    kind: request_kind(row.kind),
-                    sentence,
-                    from: notices::notice_sender(&engine.realm, &person),
-                    agent: Some(request_summary.from),
-                    to: None,
-                    count: count as u64,
-                });
-            }
+        AnsweredRequest::Asks { person, rows, items } => {
+            let count = rows.len() + items.len();
+            let (kind, from, to, recipient) = match rows.into_iter().find(|row| row.id == *named) {
+                Some(row) => {
+                    let shown = row.shown.ok_or(StoreError::Corrupt)?;
+                    let recipient = describe_recipient(&engine.realm, &shown);
+                    (row.kind, shown.from, shown.to, recipient)
+                }
+                None => {
+                    let item = items
+                        .into_iter()
+                        .find(|item| item.id == *named)
+                        .ok_or(StoreError::Other)?;
+                    let recipient = format!("your agent {}", item.session_name);
+                    (
+                        item.kind,
+                        item.from_agent.ok_or(StoreError::Other)?,
+                        item.session_name,
+                        recipient,
+                    )
+                }
+            };
 
+            let name = engine.realm.display_name(&person);
+            let verb = if answer == Answer::Once { "Send" } else { "Discard" };
+            let sentence = if is_own && count == 1 {
+                format!("{verb} the message from {from} to {recipient}.")
+            } else if is_own {
+                format!("{verb} all {count} of your messages that wait for approval.")
+            } else if guard::denied_call(view, named)?.is_some() {
+                previews::describe_guard_refusal(&name, answer)
+            } else {
+                let is_closed =
+                    sessions::by_name(view, &to)?.is_some_and(|agent| agent.kept_at.is_some());
+                let note = if is_closed && matches!(answer, Answer::Once | Answer::Always) {
+                    " The agent is closed, so this covers the next conversation that you open there."
+                } else {
+                    ""
+                };
+                previews::describe_answer(&name, &to, answer, count)
+                    + note
+                    + &describe_verified_sender(&engine.realm, &person)
+            };
             Ok(AnswerPreview {
-                kind: request_kind(row.kind),
-                sentence: previews::describe_answer(
-                    &engine.realm.display_name(&person),
-                    &request_summary.to,
-                    answer,
-                    count,
-                ) + &describe_verified_sender(&engine.realm, &person),
+                kind: request_kind(kind),
+                sentence,
                 from: notices::notice_sender(&engine.realm, &person),
-                agent: Some(request_summary.from),
-                to: Some(request_summary.to),
+                agent: Some(from),
+                to: (!is_own).then_some(to),
                 count: count as u64,
             })
         }
-        AnsweredRequest::Unapproved { person, items } => {
-            let item = items.iter().find(|item| item.id == *named).ok_or(StoreError::Other)?;
-            let name = engine.realm.display_name(&person);
-            let sentence =
-                previews::describe_answer(&name, &item.session_name, answer, items.len());
-            Ok(AnswerPreview {
-                kind: request_kind(item.kind),
-                sentence: sentence + &describe_verified_sender(&engine.realm, &person),
-                from: notices::notice_sender(&engine.realm, &person),
-                agent: item.from_agent.clone(),
-                to: Some(item.session_name.clone()),
-                count: items.len() as u64,
-            })
-        }
-        AnsweredRequest::Delivered(item) => Ok(AnswerPreview {
-            kind: request_kind(item.kind),
-            sentence: previews::describe_guard_refusal(
-                &engine.realm.display_name(&item.from_person),
-                answer,
-            ),
-            from: notices::notice_sender(&engine.realm, &item.from_person),
-            agent: item.from_agent,
-            to: Some(item.session_name),
-            count: 1,
-        }),
         AnsweredRequest::Contact(row) => Ok(AnswerPreview {
             kind: RequestKind::Contact,
             sentence: previews::describe_contact_answer(

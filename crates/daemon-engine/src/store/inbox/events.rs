@@ -5,6 +5,7 @@ use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
+use messaging_ipc::latest::HoldCause;
 use messaging_ipc::shapes::{Approved, TypedIn};
 use messaging_store::{StoreError, StoreTx, params};
 use serde_json::{Value, json};
@@ -43,6 +44,12 @@ pub(crate) enum ItemEvent<'a> {
     JoinedApproval(&'a Ulid),
     Approved(Approved),
     ApprovalRevoked,
+    /// Its sender is no longer trusted.
+    TrustLost,
+    /// It waits for the person, at least until this time.
+    Withheld(HoldCause, Ms),
+    /// It no longer waits for the person.
+    Released,
     /// The person was notified that it needs approval.
     Notified,
     /// The guard has stopped this call for it.
@@ -139,12 +146,23 @@ pub(crate) fn apply(
         ItemEvent::Approved(approved) => {
             set_provenance(tx, id, Approved::MEMBER, Some(json!(approved)))?;
             let level = if approved == Approved::Act { ToAct } else { ToAnswer };
-            tx.execute(&set(&format!("approved = {level}")), [id])
+            // The person was told that it is guarded, even if the agent had asked for it.
+            let columns = format!(
+                "approved = {level}, wake_hint = wake_hint OR awaited = {AwaitedAnswer},
+                 awaited = {NotAwaited}"
+            );
+            tx.execute(&set(&columns), [id])
         }
         ItemEvent::ApprovalRevoked => {
             set_provenance(tx, id, Approved::MEMBER, None)?;
             tx.execute(&set(&unapproved_columns()), [id])
         }
+        ItemEvent::TrustLost => tx.execute(&set("consent = 'guarded', notified = 0"), [id]),
+        ItemEvent::Withheld(cause, until) => tx.execute(
+            &set("withheld = ?2, exp = max(exp, ?3), denied = NULL"),
+            params![id, json!(cause).to_string(), until.as_i64()],
+        ),
+        ItemEvent::Released => tx.execute(&set("withheld = NULL"), [id]),
         ItemEvent::Notified => tx.execute(&set("notified = 1"), [id]),
         ItemEvent::CallStopped(call) => tx.execute(&set("denied = ?2"), [id, call]),
         ItemEvent::CallAnswered(at) => {
@@ -169,7 +187,7 @@ pub(crate) fn apply(
             tx.execute(&set(&format!("reported = {Declined}, denied = NULL")), [id])
         }
         ItemEvent::Excluded(at) => tx.execute(
-            &set(&format!("reported = {Excluded}, stage = 'read', read_at = ?2")),
+            &set(&format!("reported = {Excluded}, stage = 'read', read_at = ?2, withheld = NULL")),
             params![id, at.as_i64()],
         ),
         ItemEvent::Archived => tx.execute(&set("bytes = 0"), [id]),

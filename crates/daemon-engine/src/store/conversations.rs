@@ -1,0 +1,78 @@
+//! Tracks which conversation of a harness has each session.
+//! Spec: §11 "Guarded turns"
+
+use messaging_core::ids::Ulid;
+use messaging_store::{StoreError, StoreReader, StoreTx, params};
+
+use crate::store::sessions::{SessionId, SessionRow};
+
+/// A harness's id of a conversation. Until a hook reports that, a placeholder stands for it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ConversationId(pub(super) String);
+
+impl ConversationId {
+    pub(crate) fn reported(id: &str) -> Self {
+        Self(format!("={id}"))
+    }
+
+    pub(crate) fn placeholder(id: Ulid) -> Self {
+        Self(format!("?{id}"))
+    }
+
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.0.starts_with('?')
+    }
+}
+
+/// Returns the conversation that has a session, or had it last.
+pub(crate) fn current(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<ConversationId, StoreError> {
+    let sql = "SELECT coalesce(harness_conversation, '?' || key_hash) FROM sessions WHERE id = ?1";
+    view.row(sql, [session.0], |row| row.get(0).map(ConversationId))?.ok_or(StoreError::Other)
+}
+
+/// Returns a session's conversation, unless that has ended or its window is closed.
+pub(crate) fn open(
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+) -> Result<Option<ConversationId>, StoreError> {
+    let conversation = current(view, session.id)?;
+    let is_open = session.kept_at.is_none() && (session.hooks || conversation.is_placeholder());
+    Ok(is_open.then_some(conversation))
+}
+
+/// Records a session's conversation, and returns whether it has changed.
+pub(crate) fn set(
+    tx: &mut StoreTx<'_>,
+    session: SessionId,
+    next: &ConversationId,
+) -> Result<bool, StoreError> {
+    let last = current(tx, session)?;
+    if last == *next {
+        return Ok(false);
+    }
+
+    tx.execute(
+        "UPDATE sessions SET harness_conversation = ?2 WHERE id = ?1",
+        params![session.0, next.0],
+    )?;
+    if last.is_placeholder() && !next.is_placeholder() {
+        tx.execute(
+            "UPDATE request_approvals SET conversation = ?2 WHERE conversation = ?1",
+            [&last.0, &next.0],
+        )?;
+    }
+    Ok(true)
+}
+
+/// Gives a session's conversation what the person allowed while none was open at its address.
+pub(crate) fn take_waiting_approvals(
+    tx: &mut StoreTx<'_>,
+    session: &SessionRow,
+) -> Result<(), StoreError> {
+    let Some(conversation) = open(tx, session)? else { return Ok(()) };
+    let sql = "UPDATE request_approvals SET conversation = ?2 WHERE address = ?1 AND conversation IS NULL";
+    tx.execute(sql, [session.name.as_str(), &conversation.0]).map(drop)
+}

@@ -104,6 +104,9 @@ fn describe(device: &DeviceWithdrawal) -> &'static str {
         WithdrawalState::OlderVersion => {
             "runs an older version; if the message reached it, it stays there"
         }
+        _ if matches!(device.code, Some(Code::NotMember | Code::UnknownDevice)) => {
+            "was removed, so it cannot be asked; it may still have the message"
+        }
         _ if device.code.is_some() => "refused; it may still have the message",
         _ => "cannot be reached any more; it may still have the message",
     }

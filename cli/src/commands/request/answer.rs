@@ -4,8 +4,8 @@
 use std::io::IsTerminal as _;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::wording;
 use messaging_actions::wording::undelivered_reason;
+use messaging_actions::wording::{self, count_with_noun};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_ipc::current::call;
@@ -230,6 +230,9 @@ impl RequestSelectionArgs {
         let follow_ups = match confirm_answer(context, &link, &params, &extra).await? {
             AnswerConfirmation::Ended(output) => return Ok(output),
             AnswerConfirmation::AsGiven => None,
+            AnswerConfirmation::Shown(ids) => {
+                return answer_each(context, &link, &ids, answer).await;
+            }
             AnswerConfirmation::FollowUps(are_allowed) => Some(are_allowed),
         };
 
@@ -264,10 +267,7 @@ impl RequestSelectionArgs {
         }
 
         let (verb, done) = command_and_wording(answer, context.screen.tty);
-        let reasons = answer_result.undelivered.iter().map(|(id, code)| {
-            format!("request {id} was not delivered: {}\n", undelivered_reason(*code))
-        });
-        let failures: String = reasons.collect();
+        let failures = describe_undelivered(&answer_result);
         let text = match answer_result.answered.len() - answer_result.undelivered.len() {
             0 => String::new(),
             1 if follow_ups == Some(true) => format!(
@@ -295,6 +295,53 @@ impl RequestSelectionArgs {
             "{more_waiting_note}: give the same answer with `messaging request {verb} {next_request_id} --all`."
         )))
     }
+}
+
+/// Gives exactly these requests the same answer. One that fails does not keep the others waiting.
+pub(super) async fn answer_each(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    ids: &[Ulid],
+    answer: Answer,
+) -> Result<CliOutput, CliError> {
+    let mut total =
+        latest::Answered::from(messaging_ipc::results::request::Answered { answered: Vec::new() });
+    let mut failures = String::new();
+    for &id in ids {
+        match link
+            .call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false }.into())
+            .await
+        {
+            Ok(result) => {
+                total.answered.extend(&result.answered);
+                total.undelivered.extend(result.undelivered);
+            }
+            Err(fault) => {
+                failures += &format!("request {id} was not answered: {}\n", fault.message)
+            }
+        }
+    }
+
+    let count = total.answered.len() - total.undelivered.len();
+    let (_, done) = command_and_wording(answer, context.screen.tty);
+    let text = format!(
+        "{done} {}\n{}{failures}",
+        count_with_noun(count as u64, "request"),
+        describe_undelivered(&total)
+    );
+    let exit =
+        if count == 0 || !failures.is_empty() { CliExitCode::Failed } else { CliExitCode::Done };
+    Ok(CliOutput { exit, ..CliOutput::of(&total, text) })
+}
+
+fn describe_undelivered(result: &latest::Answered) -> String {
+    result
+        .undelivered
+        .iter()
+        .map(|(id, code)| {
+            format!("request {id} was not delivered: {}\n", undelivered_reason(*code))
+        })
+        .collect()
 }
 
 /// Returns a sender's waiting messages and tasks, oldest first.

@@ -5,6 +5,7 @@ use messaging_actions::action::UserAction;
 use messaging_actions::detail::{ItemDetail, RequestRecipient};
 use messaging_actions::wording;
 use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{ListRequests, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
@@ -21,6 +22,8 @@ use crate::screen::OutputSettings;
 /// What the person has agreed to.
 pub(super) enum AnswerConfirmation {
     AsGiven,
+    /// They were shown these requests. One that has arrived since is not covered.
+    Shown(Vec<Ulid>),
     /// They were asked whether the approval covers follow-ups.
     FollowUps(bool),
     /// They said no, or chose a fresh answer.
@@ -55,11 +58,12 @@ pub(super) async fn confirm_answer(
 
     let will_prompt = !context.globals.yes && prompt::can_ask();
     let mut detail = ItemDetail::default();
+    let mut shown = Vec::new();
     if options.shows
         || options.act
         || (will_prompt && matches!(answer, Answer::Once | Answer::Always))
     {
-        detail = show_requests(context, link, params, options.act, will_prompt).await?;
+        (detail, shown) = show_requests(context, link, params, options.act, will_prompt).await?;
     }
     let question_for =
         |action| detail.choices.iter().find(|choice| choice.action == action)?.question.clone();
@@ -85,6 +89,9 @@ pub(super) async fn confirm_answer(
         fresh::note_if_closed(context, link, id).await;
     }
     Ok(match context.confirm(&question).await? {
+        true if all && will_prompt && matches!(answer, Answer::Once | Answer::Always) => {
+            AnswerConfirmation::Shown(shown)
+        }
         true => AnswerConfirmation::AsGiven,
         false => AnswerConfirmation::Ended(CliOutput::declined()),
     })
@@ -98,17 +105,26 @@ async fn confirm_conversation(question: &str) -> Result<AnswerConfirmation, CliE
     })
 }
 
-/// Prints every request that the answer allows, and returns the named one with its choices.
+/// Prints every request that the answer allows, and returns the named one with its choices, and the ids of all.
 async fn show_requests(
     context: &CliContext,
     link: &DaemonLink<'_>,
     params: &AnswerRequest,
     is_act: bool,
     will_prompt: bool,
-) -> Result<ItemDetail, CliError> {
+) -> Result<(ItemDetail, Vec<Ulid>), CliError> {
     let screen = OutputSettings::for_questions();
     let list_params = if is_act { ListRequests::FOR_ACT } else { ListRequests::WAITING };
-    let requests = link.call::<call::RequestList>(&list_params).await?.requests;
+    let mut requests = link.call::<call::RequestList>(&list_params).await?.requests;
+    if params.all {
+        // --all covers either the held requests or the delivered ones, and none that is already allowed.
+        let held = link.call::<call::RequestList>(&ListRequests::default()).await?.requests;
+        let is_held = |id| held.iter().any(|request| request.id() == id);
+        requests.retain(|request| {
+            is_held(request.id()) == is_held(params.id) && !super::list::is_stopped(request)
+        });
+    }
+
     // `always` and --all also approve the sender's other requests.
     let covers_sender = params.all || params.answer == Answer::Always;
     let sender = requests
@@ -117,6 +133,7 @@ async fn show_requests(
         .and_then(request_sender);
 
     let mut detail = ItemDetail::default();
+    let mut shown = Vec::new();
     for request in &requests {
         let is_named = request.id() == params.id;
         let text = if is_named && (will_prompt || is_act) {
@@ -142,6 +159,7 @@ async fn show_requests(
             continue;
         };
         context.print_to_stderr(&(text + "\n"));
+        shown.push(request.id());
     }
-    Ok(detail)
+    Ok((detail, shown))
 }

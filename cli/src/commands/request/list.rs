@@ -104,7 +104,7 @@ impl RequestListArgs {
     }
 }
 
-fn is_stopped(request: &RequestView) -> bool {
+pub(super) fn is_stopped(request: &RequestView) -> bool {
     matches!(request, RequestView::Message(held) | RequestView::Task(held) if held.is_stopped())
 }
 

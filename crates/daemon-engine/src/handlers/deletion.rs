@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_ipc::deletion::{
-    ClearChat, Deletion, FindMessages, FoundMessages, OneMessage, Withdrawal,
+    ClearChat, Deletion, FindMessages, FoundMessages, OneMessage, Withdrawal, WithdrawalState,
 };
 use messaging_ipc::scalars::Room;
 
@@ -40,7 +40,18 @@ pub(super) fn withdraw(
     require_person(engine, call)?;
     let is_new = withdrawals::list(cx.tx, &id)?.is_empty();
     let task = if is_new { start_withdrawal(engine, cx, &id)? } else { None };
-    Ok(HandlerResponse::Now(Withdrawal::new(withdrawals::list(cx.tx, &id)?, task)))
+    let mut devices = withdrawals::list(cx.tx, &id)?;
+
+    for device in devices
+        .iter_mut()
+        .filter(|device| matches!(device.state, WithdrawalState::Waiting | WithdrawalState::Failed))
+    {
+        if engine.rules(cx).was_removed(&device.device) {
+            device.state = WithdrawalState::Failed;
+            device.code = Some(engine.realm.unknown_device_code());
+        }
+    }
+    Ok(HandlerResponse::Now(Withdrawal::new(devices, task)))
 }
 
 /// Withdraws a chat message or mail, or cancels a task and returns its id.

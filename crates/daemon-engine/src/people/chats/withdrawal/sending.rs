@@ -17,7 +17,7 @@ use super::{ChatPlace, WithdrawalSignal, receiving, replace_with_note};
 use crate::agents::{mail_deletion, stages};
 use crate::engine::DaemonEngine;
 use crate::people::chats::{post, resend};
-use crate::realm::{EnvelopeRecipient, RealmDevice};
+use crate::realm::{EnvelopeRecipient, RealmDevice, RealmState};
 use crate::store::lines::ChatMessageRow;
 use crate::store::rooms::RoomKey;
 use crate::store::sent::{self, SentRow};
@@ -44,9 +44,30 @@ pub(crate) fn withdraw_chat_message(
     let place = ChatPlace { room: row.room.to_string(), at: row.at, thread: row.thread };
     send(engine, cx, &WithdrawalSignal { message: row.id, chat: Some(place) }, targets)?;
 
+    record_removed_readers(&engine.realm, cx, row)?;
     replace_with_note(engine, cx, row, me)?;
     withdrawals::insert(cx.tx, &row.id, &me.machine, &me.person, &me.label)?;
     Ok(withdrawals::set_answer(cx.tx, &row.id, &me.machine, None)?)
+}
+
+/// Lists in the withdrawal the removed devices that may have a message, although nothing can reach them.
+fn record_removed_readers(
+    realm: &RealmState,
+    cx: &mut TurnContext<'_, '_>,
+    row: &ChatMessageRow,
+) -> Result<(), StoreError> {
+    let copies = copies::for_chat_message(cx.tx, &row.id)?;
+    let readers = readers(cx.tx, row)?;
+    for device in realm.device_spans().into_values() {
+        let Some(removed) = &device.removed else { continue };
+        // Linked devices copy each other's chats, so one that was sent nothing may have it too.
+        let may_have_it = copies.iter().any(|copy| copy.device == device.machine)
+            || (readers.contains(&device.person) && removed.at >= row.at);
+        if may_have_it && realm.successor(&device.machine).is_none() {
+            withdrawals::insert(cx.tx, &row.id, &device.machine, &device.person, &device.label)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the people whose devices may have a message. Only the device that sent it knows who joined later.

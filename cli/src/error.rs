@@ -248,6 +248,9 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
             "free some disk space and try again; `messaging doctor` checks the disk."
         }
         Some(Reason::NoRelay) => ADD_A_RELAY,
+        Some(Reason::HeldForPerson) => {
+            "do not send it again, or in another way; tell your person that it waits."
+        }
         Some(Reason::RequestEnded | Reason::RequestWithheld) => {
             "stop working on it, and send nothing more about it."
         }

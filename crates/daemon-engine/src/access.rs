@@ -26,6 +26,7 @@ pub(crate) mod reply;
 mod rules;
 pub(crate) mod share_list;
 pub(crate) mod standing;
+pub(crate) mod unattended;
 
 use messaging_store::StoreError;
 

@@ -87,6 +87,8 @@ pub(crate) struct IpcCallContext {
     access: CallAuthorization,
     /// A credential found in the call's parameters, which must not be sent.
     credential: Option<Found>,
+    /// Whether this is an agent's held call, which the person has now allowed.
+    is_allowed_by_person: bool,
 }
 
 impl IpcCallContext {

@@ -40,7 +40,9 @@ pub use chat::{
     DeletedMessages, FileExpiry, Held, HeldPage, Hits,
 };
 pub use delay::Delay;
-pub use guard::{AnsweredCall, GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage};
+pub use guard::{
+    AnsweredCall, GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage, RunningTurn,
+};
 pub use hold::{HoldCause, HoldReasons};
 pub use offer::ListOfferTasks;
 pub use question::{Choice, Question};

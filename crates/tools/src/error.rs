@@ -67,6 +67,9 @@ impl From<LinkError> for ToolError {
             Some(Reason::RequestEnded | Reason::RequestWithheld) => {
                 Some("stop working on it, and send nothing more about it.")
             }
+            Some(Reason::HeldForPerson) => {
+                Some("do not send it again, or in another way; tell your person that it waits.")
+            }
             Some(Reason::KeyRevoked) => Some("do not retry; tell your person."),
             _ => lacks_retry_time.then_some(RETRY_UNTIMED),
         };

@@ -20,9 +20,11 @@ use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::consent::views::request_view;
 use crate::realm::RealmState;
+use crate::store::guarded_senders::ConversationEvent;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionId;
 use crate::store::{guard, tasks};
+use crate::store::{guarded_senders, reminders};
 use crate::turn::ctx::TurnContext;
 
 /// Describes a session's item or task, if a guarded sender wrote its text.
@@ -35,6 +37,31 @@ pub(crate) fn classify(
     let Some(mut mail) = find_guarded_mail(engine, cx, session, id)? else { return Ok(None) };
     mail.sender_email = sender_email(&engine.realm, &mail.sender);
     Ok(Some(mail))
+}
+
+/// Notes that a turn is the person's own if it is shown their message, or goes on with their work.
+pub(crate) fn on_news_shown(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    session: SessionId,
+    ids: &[Ulid],
+) -> Result<(), StoreError> {
+    if guarded_senders::list(cx.tx, session)?.is_empty() {
+        return Ok(());
+    }
+
+    for id in ids {
+        if reminders::load_record(cx.tx, id)?.is_typed
+            && inbox::is_awaiting_handover(cx.tx, session, id)?
+        {
+            guarded_senders::apply(cx.tx, session, ConversationEvent::Prompted)?;
+        } else if find_guarded_mail(engine, cx, session, *id)?
+            .is_some_and(|mail| mail.may_wake && mail.exemption.is_some())
+        {
+            guarded_senders::apply(cx.tx, session, ConversationEvent::WorkContinued)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the verified address by which prompts and notes name a sender, unless another known person has it too.

@@ -283,7 +283,13 @@ fn prepare(
         method,
         params,
     )?;
-    let call = IpcCallContext { reply: reply.clone(), session, access, credential };
+    let call = IpcCallContext {
+        reply: reply.clone(),
+        session,
+        access,
+        credential,
+        is_allowed_by_person: false,
+    };
     if method.credential_scan() != CredentialScan::RefuseInHandler {
         call.refuse_secrets(cx)?;
     }

@@ -27,11 +27,13 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use super::idempotency::IdempotentCall;
+use super::request::outgoing::hold_if_needed;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::access::judge::judge_for_person;
 use crate::access::outgoing::{
     GUEST_STAYS_LOCAL, MailPurpose, OutgoingContent, check_guarded_mail,
 };
+use crate::access::unattended::AgentSend;
 use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
 use crate::agents::follow_ups::replies_to_answer;
 use crate::agents::offers;
@@ -44,6 +46,7 @@ use crate::judging::{self, MailUnderReview};
 use crate::membership::key_directory;
 use crate::people::{approvers, browsers};
 use crate::realm::EnvelopeRecipient;
+use crate::store::held_sends::HeldCall;
 use crate::store::inbox::ItemEvent;
 use crate::store::judging::JudgedMailDirection;
 use crate::store::sessions::{self, SessionRow};
@@ -167,6 +170,20 @@ pub(super) fn send(
     if is_guarded {
         check_guarded_mail(&engine.rules(cx), &to, relation.purpose())?;
     }
+    let send = AgentSend {
+        from: session,
+        persons: std::slice::from_ref(&to.person),
+        agent: to.agent.as_ref(),
+        answers: params.reply_to,
+        is_guarded: Some(is_guarded),
+        is_new_task: kind == TaskOrMessage::Task,
+    };
+    hold_if_needed(engine, cx, call, &send, || {
+        let mut held = latest::Send::from(params.clone());
+        held.guarded = is_guarded;
+        HeldCall::Send(Box::new(held))
+    })?;
+
     let reply_context = answered.map(|answered| answered.context);
     let links = causal_links(&params, &relation);
     let place = causal_budget::chain_position(&engine.config, cx, session, &to, &links)?;
@@ -242,7 +259,7 @@ pub(super) fn send(
         }],
     };
     idempotent_call.store_result(cx, &result)?;
-    if awaits_judge {
+    if awaits_judge && !call.is_allowed_by_person {
         engine.judging.senders.add(call.reply.clone(), result, cx.mono());
         return Ok(HandlerResponse::Later);
     }

@@ -74,6 +74,7 @@ pub(super) fn ack(
     let session = call.session()?;
     let contains_id =
         |list: &Option<List<Ulid, 0, 100>>, id| list.as_ref().is_some_and(|ids| ids.contains(id));
+    guard::on_news_shown(engine, cx, session.id, &params.ids)?;
     for id in params.ids.iter() {
         let Some(item) = load_session_item(cx.tx, session, id)? else { continue };
         if contains_id(&params.pointers, id) {

@@ -23,7 +23,7 @@ use crate::engine::DaemonEngine;
 use crate::store::inbox::{InboxRow, ItemEvent, UnseenItemFilter};
 use crate::store::reminders::{self, AnswerDelayReason, ReminderRecord};
 use crate::store::sessions::SessionRow;
-use crate::store::{awaited, inbox, kv, stalled, workers};
+use crate::store::{awaited, held_sends, inbox, kv, stalled, workers};
 use crate::turn::ctx::{TurnContext, split_refusal};
 use crate::turn::input::{DaemonEffect, NotificationKind, UserNotification};
 
@@ -34,7 +34,7 @@ struct AgentTurnEnd<'a> {
     said: String,
     /// Whether a guarded sender has steered that text, so that no agent may get it.
     is_guarded: bool,
-    /// The requests for which a stopped call waits for the person.
+    /// The requests for which a stopped call or an answer waits for the person.
     awaiting_approval: Vec<Ulid>,
 }
 
@@ -68,7 +68,11 @@ pub(super) fn end_turn(
     let agent_text = secrets::redact(output::clean(said).trim());
     let mut calls = stopped_calls::list_unblocked_calls(engine, cx, Some(session.id))?;
     calls.retain(|call| call.decision.is_none());
-    let awaiting_approval = calls.iter().map(|call| call.request).collect();
+    let awaiting_approval = calls
+        .iter()
+        .map(|call| call.request)
+        .chain(held_sends::all(cx.tx)?.into_iter().filter_map(|held| held.answers))
+        .collect();
     let turn_end =
         AgentTurnEnd { session, said: agent_text, is_guarded: params.guarded, awaiting_approval };
     let audience = UnseenItemFilter::of(params.peer.as_ref(), params.peer_turns);

@@ -2,6 +2,7 @@
 //! Spec: §6.9 "Holds", §8.2 "Consent"
 
 pub(super) mod delivered;
+pub(super) mod outgoing;
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
@@ -23,7 +24,7 @@ use crate::people::consent::answers::AnsweredRequest;
 use crate::people::consent::approval::PersonsAnswer;
 use crate::people::consent::{answers, views};
 use crate::store::inbox::InboxRow;
-use crate::store::{contacts, guard, held, inbox, suggestions};
+use crate::store::{contacts, guard, held, held_sends, inbox, suggestions};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::{inbound, judging};
 
@@ -43,6 +44,9 @@ pub(super) fn list(
             None => cx.log(LogEvent::HeldDamaged { device }),
         }
     }
+    let own = engine.active_member()?.me;
+    requests
+        .extend(held_sends::all(cx.tx)?.into_iter().map(|held| outgoing::as_request(own, held)));
     for item in unapproved::withheld(cx, None)? {
         requests.extend(as_request(cx.tx, item)?);
     }
@@ -80,6 +84,12 @@ pub(super) fn get(
     _: &IpcCallContext,
     params: GetRequest,
 ) -> HandlerResult<RequestText> {
+    if let Some(held) = held_sends::get(cx.tx, &params.id)? {
+        return Ok(HandlerResponse::Now(RequestText {
+            text: outgoing::text(cx.tx, &held)?.into(),
+        }));
+    }
+
     let row = held::by_id(cx.tx, &params.id)?
         .filter(|row| row.exp > cx.wall() && row.judged_in.is_none());
     let contents = row.map(|row| held::contents(cx.tx, &row)).transpose()?.flatten();
@@ -108,6 +118,10 @@ pub(super) fn answer(
     call: &IpcCallContext,
     params: latest::AnswerRequest,
 ) -> HandlerResult<latest::Answered> {
+    if let Some(held) = held_sends::get(cx.tx, &params.id)? {
+        return outgoing::answer(engine, cx, call, &held, &params).map(HandlerResponse::Now);
+    }
+
     let latest::AnswerRequest { id, answer, all, act, fresh, redacted, .. } = params;
     if fresh.is_some() {
         super::share::require_person(engine, call)?;
@@ -184,6 +198,10 @@ pub(super) fn answer_preview(
     _: &IpcCallContext,
     params: AnswerRequest,
 ) -> HandlerResult<AnswerPreview> {
+    if let Some(held) = held_sends::get(cx.tx, &params.id)? {
+        return outgoing::preview(engine, held, params.answer).map(HandlerResponse::Now);
+    }
+
     let AnswerRequest { id, answer, all } = params;
     let answer_target =
         answers::find_answered_request(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;

@@ -22,9 +22,10 @@ use crate::clients::causal_budget;
 use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
 use crate::store::conversations::ConversationId;
+use crate::store::guarded_senders::ConversationEvent;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self as rows, SessionRow, WorkerTreePosition};
-use crate::store::{conversations, inbox, notes, workers};
+use crate::store::{conversations, guarded_senders, inbox, notes, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{self, ConnId, ProcessId, SupervisedService};
 
@@ -61,6 +62,7 @@ pub(super) fn register(
     let parent = params.parent.as_ref().map(sessions::key_hash).transpose()?;
     let scope = params.scope;
     let proxied = params.proxied;
+    let turn = params.turn.clone();
     let state = if hooks == Some(true) { params.state } else { None };
 
     let mut options = session_options(params)?;
@@ -112,6 +114,18 @@ pub(super) fn register(
             &row,
             conversation.as_ref().map(|id| id.as_str()),
         )?;
+        if let Some(turn) = &turn
+            && engine.config.enforces_guard
+        {
+            let event = turn
+                .guarded_for
+                .as_ref()
+                .map_or(ConversationEvent::UnguardedTurn, ConversationEvent::GuardedTurn);
+            guarded_senders::apply(cx.tx, row.id, event)?;
+        }
+        if state == Some(SessionState::Idle) || hooks == Some(false) {
+            guarded_senders::apply(cx.tx, row.id, ConversationEvent::TurnEnded)?;
+        }
     }
     // The conversation id is later passed to the harness as a command-line argument, so it must not
     // look like an option.
@@ -299,6 +313,10 @@ pub(super) fn update(
     }
     if row.tree.parent.is_none() {
         causal_budget::reset_for_session(cx, row.id)?;
+    }
+    // Only a hook has seen a prompt. A worker's comes from its lead.
+    if !row.tree.is_worker && !engine.ipc.is_agents_command(call.conn()) {
+        guarded_senders::apply(cx.tx, row.id, ConversationEvent::Prompted)?;
     }
     engine.workers.waits.on_user_prompt(cx, row.id);
     Ok(HandlerResponse::Now(Done::OK))

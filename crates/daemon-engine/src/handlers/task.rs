@@ -15,10 +15,13 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
+use super::request::outgoing::hold_if_needed;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::access::unattended::AgentSend;
 use crate::agents::tasks::executor::{self, ExecutorReport, ReportedArtifact, TaskReportAuthor};
 use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
+use crate::store::held_sends::HeldCall;
 use crate::store::inbox::InboxEvent;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
@@ -161,6 +164,12 @@ pub(super) fn update(
     }
     executor::check_transition(&row, params.state, params.artifact.is_some())?;
     call.refuse_secrets(cx)?;
+    if params.message.is_some() || params.artifact.is_some() || params.metadata.is_some() {
+        hold_if_needed(engine, cx, call, &send_about(session, &row), || {
+            HeldCall::TaskUpdate(Box::new(params.clone()))
+        })?;
+    }
+
     let state =
         params.state.map(|state| (state, params.message.map(|parts| with_note(json!(parts)))));
     let artifact = params.artifact.map(|artifact| ReportedArtifact {
@@ -197,8 +206,26 @@ pub(super) fn cancel(
     let row = requester::load_requested_task(cx, session, &params.task_id)?;
     call.refuse_secrets(cx)?;
     let reason = params.reason.as_ref().map(|reason| reason.as_str());
+    // A cancel must not wait, but its reason is the agent's text.
+    if reason.is_some() && engine.rules(cx).reason_to_hold(&send_about(session, &row))?.is_some() {
+        return Err(CallError::refused(
+            Code::InvalidRequest,
+            "text for this recipient needs your person's approval now, so cancel without a reason",
+        ));
+    }
     let (row, sent) = requester::cancel(engine, cx, Some(session.id), row, reason)?;
     Ok(HandlerResponse::Now(Cancelled { task: view::build_record(cx.tx, &row)?, sent }))
+}
+
+fn send_about<'a>(session: &'a SessionRow, task: &'a TaskRow) -> AgentSend<'a> {
+    AgentSend {
+        from: session,
+        persons: std::slice::from_ref(&task.peer_person),
+        agent: Some(&task.peer_agent),
+        answers: Some(task.request_id),
+        is_guarded: None,
+        is_new_task: false,
+    }
 }
 
 /// Loads the record of a task that `session` executes.

@@ -59,10 +59,11 @@ pub(crate) fn set(
         params![session.0, next.0],
     )?;
     if last.is_placeholder() && !next.is_placeholder() {
-        tx.execute(
-            "UPDATE request_approvals SET conversation = ?2 WHERE conversation = ?1",
-            [&last.0, &next.0],
-        )?;
+        for table in ["request_approvals", "guarded_senders"] {
+            let sql =
+                format!("UPDATE OR IGNORE {table} SET conversation = ?2 WHERE conversation = ?1");
+            tx.execute(&sql, [&last.0, &next.0])?;
+        }
     }
     Ok(true)
 }

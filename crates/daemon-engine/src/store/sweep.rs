@@ -2,6 +2,7 @@
 //! Spec: §8.5
 
 use messaging_core::ids::PersonId;
+use messaging_core::limits::TTL_MS;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreTx, params};
 
@@ -77,6 +78,11 @@ pub(crate) fn run(
             "DELETE FROM request_approvals WHERE rowid IN (
                SELECT rowid FROM request_approvals WHERE at <= ?1 LIMIT ?2)",
             cutoff_for_days(APPROVAL_DAYS),
+        ),
+        (
+            "DELETE FROM held_sends WHERE rowid IN (
+               SELECT rowid FROM held_sends WHERE at <= ?1 LIMIT ?2)",
+            now.minus(TTL_MS),
         ),
         // Keep an extra day, so that setting the clock back cannot make one of today's grants valid
         // again.

@@ -3,11 +3,13 @@
 
 use std::io;
 
-use messaging_ipc::latest::{GuardedMail, GuardedSender};
+use messaging_ipc::latest::{GuardedMail, GuardedSender, RunningTurn};
 use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::shapes::SessionState;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 
 use super::HookHandler;
+use super::session::{HookDaemonSession, register_with_turn};
 use crate::guard::rules::ASYNC_QUESTION_TOOLS;
 use crate::guard::schedule::{GuardChange, NewsDeliveryPoint, NewsSchedule};
 use crate::guard::state::{ConversationGuard, GuardFiles, HookedSession};
@@ -51,6 +53,23 @@ impl HookHandler<'_> {
     /// Errors: the conversation is guarded, and the file is damaged.
     pub(super) fn load_guard(&self) -> io::Result<Option<ConversationGuard>> {
         self.guard_files().map_or(Ok(None), |files| files.read_guard(&self.event.conversation))
+    }
+
+    /// Says whether the conversation is guarded now, if this hook enforces that.
+    pub(super) fn running_turn(&self, shown: &HookState) -> Option<RunningTurn> {
+        let guard = self.guard_files()?.read_guard(shown.conversation.as_ref()?).ok()?;
+        let mut turn = RunningTurn::default();
+        turn.guarded_for = guard.map(|guard| guard.sender);
+        Some(turn)
+    }
+
+    /// Tells the daemon whose turn has just begun. After a failure, the turn's next hook does.
+    pub(super) fn report_new_turn(&self, session: &mut HookDaemonSession<'_>, shown: &HookState) {
+        if let Some(turn) = self.running_turn(shown)
+            && let Some(registration) = self.registration(session.session_file, SessionState::Busy)
+        {
+            register_with_turn(&mut session.daemon, &registration, Some(turn));
+        }
     }
 
     /// Tells the session's tools which conversation to guard, and returns it. A subagent may have another id.

@@ -3,8 +3,10 @@
 
 use messaging_client::blocking::Blocking;
 use messaging_core::bounded::List;
+use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_ipc::current::call::{InboxGet, NewsAck, SessionRegister, WorkerObserved};
+use messaging_ipc::latest::{self, RunningTurn};
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::session::Register;
@@ -31,8 +33,9 @@ impl<'a> HookDaemonSession<'a> {
         mut daemon: Blocking,
         session_file: &'a LoadedSessionFile,
         register: &Register,
+        turn: Option<RunningTurn>,
     ) -> Option<Self> {
-        let registered = daemon.call::<SessionRegister>(&register.clone().into()).ok()?;
+        let registered = register_with_turn(&mut daemon, register, turn)?;
         window::record_in_hook(session_file, &registered.name);
         Some(Self { daemon, session_file, registered })
     }
@@ -103,5 +106,21 @@ impl<'a> HookDaemonSession<'a> {
         let pointers = List::new(pointers).ok();
         let ack = AckNews { key: self.key(), ids, read: read_ids, pointers, as_of: Some(mark) };
         self.daemon.call::<NewsAck>(&ack).ok().map(|acked| acked.mark)
+    }
+}
+
+/// Registers, and says whether the running turn is guarded. A daemon before 0.6.0 refuses that member.
+pub(super) fn register_with_turn(
+    daemon: &mut Blocking,
+    register: &Register,
+    turn: Option<RunningTurn>,
+) -> Option<Registered> {
+    let mut params = latest::Register::from(register.clone());
+    params.turn = turn;
+    match daemon.call::<SessionRegister>(&params) {
+        Err(error) if error.code() == Code::InvalidRequest && params.turn.is_some() => {
+            register_with_turn(daemon, register, None)
+        }
+        registered => registered.ok(),
     }
 }

@@ -262,9 +262,11 @@ impl HookHandler<'_> {
                 self.turn_state(shown).record_held_stop(self.harness, &self.event);
                 shown.explained |= !note.ids.is_empty();
                 session.daemon.set_deadline(Instant::now() + CALLS);
-                session
+                let mark = session
                     .record_pending_delivery(note, Vec::new(), page.released.mark)
-                    .unwrap_or(page.released.mark)
+                    .unwrap_or(page.released.mark);
+                self.report_new_turn(session, shown);
+                mark
             }
             // A turn for a peer runs alongside the agent's own, so its end does not make the
             // session idle.
@@ -404,6 +406,7 @@ impl HookHandler<'_> {
                 daemon.ok()?,
                 session_file,
                 &self.registration(session_file, SessionState::Busy)?,
+                None,
             )
         };
         // Skip the check for a worker: its hook is ended along with its other processes, and may be

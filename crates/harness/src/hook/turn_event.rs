@@ -109,7 +109,13 @@ impl HookHandler<'_> {
             let mut registration = self.registration(session_file, state)?;
             registration.conversation =
                 hook_state.conversation.as_deref().and_then(|id| Printable::parse(id).ok());
-            let mut session = HookDaemonSession::open(daemon, session_file, &registration)?;
+            // At a prompt, the news has yet to decide whose turn begins.
+            let follows_call =
+                matches!(event.kind, HookEventKind::Tool { .. } | HookEventKind::Batch { .. });
+            let turn = self
+                .running_turn(hook_state)
+                .filter(|turn| follows_call || turn.guarded_for.is_some());
+            let mut session = HookDaemonSession::open(daemon, session_file, &registration, turn)?;
             self.settle_pending_delivery(&mut session, step.proof)?;
             self.report_activity(&mut session, hook_state, rng);
             if wait.since.is_none() {
@@ -134,6 +140,9 @@ impl HookHandler<'_> {
                 true => self.print_news(&mut session, hook_state, page, print, rng)?,
                 false => page.released.mark,
             };
+            if matches!(event.kind, HookEventKind::Prompt(_)) {
+                self.report_new_turn(&mut session, hook_state);
+            }
             if step.seals {
                 self.turn_state(hook_state).seal_pending_deliveries(self.harness, event, news_mark);
             }

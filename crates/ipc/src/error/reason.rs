@@ -73,6 +73,8 @@ reasons! {
     RequestEnded "request_ended" "your person has ended this request, and its sender was told";
     /// The request was taken from the agent until its person allows it again.
     RequestWithheld "request_withheld" "this request waits for your person's approval; you get it again if they allow it";
+    /// The daemon has kept the call, and makes it if the person allows that.
+    HeldForPerson "held_for_person" "not sent yet: this waits for your person in `messaging status`, and is sent if they allow it";
     /// The recipient is a worker that has ended.
     WorkerEnded "worker_ended" super::WORKER_ENDED;
     /// The sender's or the recipient's messaging scope does not include the other.

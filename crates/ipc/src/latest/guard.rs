@@ -186,6 +186,17 @@ impl std::fmt::Display for GuardedSender {
     }
 }
 
+/// What a hook reports of the running turn.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RunningTurn {
+    /// Whose turn it is, if it is guarded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guarded_for: Option<GuardedSender>,
+}
+
 /// The parameters of `request.list`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

@@ -93,8 +93,9 @@ impl Story {
 
     /// Reports what every hook does. One that follows a call of the model also says whether it was guarded.
     pub(super) fn run_hook(&mut self, follows_call: bool) {
-        let params = json!({"hooks": true, "conversation": format!("conversation-{}", self.oracle.conversation)});
+        let mut params = json!({"hooks": true, "conversation": format!("conversation-{}", self.oracle.conversation)});
         if follows_call {
+            params["turn"] = self.guard().map_or(json!({}), |sender| json!({"guardedFor": sender}));
             let is_guarded = self.guard().is_some();
             self.window.is_attended &= !is_guarded;
             let conversation = self.oracle.current();

@@ -19,10 +19,13 @@ use serde_json::json;
 use super::super::idempotency::IdempotentCall;
 use super::super::{HandlerResponse, HandlerResult, IpcCallContext, conv, invalid_field_error};
 use crate::access::outgoing::check_chat_author;
+use crate::access::unattended::AgentSend;
 use crate::engine::DaemonEngine;
+use crate::handlers::request::outgoing::hold_if_needed;
 use crate::membership::key_directory;
 use crate::people::chats::{self, ChatMessageDraft};
 use crate::people::notices;
+use crate::store::held_sends::HeldCall;
 use crate::store::lines::ChatTable;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{suggestions, workers};
@@ -102,6 +105,17 @@ pub(super) fn send(
     if let Some(first) = idempotent_call.stored_result(cx)? {
         return Ok(HandlerResponse::Now(first));
     }
+
+    let persons = Vec::from_iter(chats::addressees(cx.tx, room)?);
+    let send = AgentSend {
+        from: session,
+        persons: &persons,
+        agent: None,
+        answers: None,
+        is_guarded: Some(false),
+        is_new_task: false,
+    };
+    hold_if_needed(engine, cx, call, &send, || HeldCall::Send(Box::new(params.clone().into())))?;
 
     let is_new_suggestion = match contact {
         Some(email) => check_suggestion(cx, &session.name, email)?,

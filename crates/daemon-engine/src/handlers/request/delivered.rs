@@ -6,7 +6,7 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::HoldCause;
+use messaging_ipc::latest::{GuardedSender, HoldCause};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
@@ -21,10 +21,13 @@ use crate::engine::DaemonEngine;
 use crate::handlers::msg::automatic;
 use crate::people::consent::answers::AnsweredRequest;
 use crate::people::consent::approval::{AllowedRequest, PersonsAnswer};
+use crate::store::guarded_senders::ConversationEvent;
 use crate::store::inbox::{InboxRow, ItemEvent, ItemKind};
 use crate::store::request_approvals::EndedApprovals;
 use crate::store::sessions::SessionRow;
-use crate::store::{held, inbox, request_approvals, sent, sessions, stopped_calls};
+use crate::store::{
+    guarded_senders, held, held_sends, inbox, request_approvals, sent, sessions, stopped_calls,
+};
 use crate::transport::outbox;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
@@ -192,7 +195,18 @@ fn deny_item(
     };
 
     stopped_calls::delete(cx.tx, &item.id)?;
+    held_sends::delete(cx.tx, &item.id)?;
     inbox::apply(cx.tx, &item.id, ItemEvent::ApprovalRevoked)?;
+    if is_open
+        && item.consent == Some(ConsentClass::Guarded)
+        && session.kind().has_conversation()
+        && inbox::may_be_known(cx.tx, &item.id)?
+    {
+        let guest =
+            if engine.is_this_device(&item.from_device) { item.from_agent.clone() } else { None };
+        let sender = GuardedSender::new(item.from_person.clone(), guest);
+        guarded_senders::apply(cx.tx, session.id, ConversationEvent::Denied(&sender))?;
+    }
     if item.state.withheld.is_none() && was_taken_up(cx.tx, item, &session)? {
         inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
         inbox::apply(cx.tx, &item.id, ItemEvent::Advanced(Stage::Read, cx.now.wall))?;

@@ -251,8 +251,13 @@ fn request(
     };
     let reply = keeper.clone();
     let session = Some(parent.clone());
-    let parent_call_context =
-        IpcCallContext { reply, session, access: CallAuthorization::Whole, credential: None };
+    let parent_call_context = IpcCallContext {
+        reply,
+        session,
+        access: CallAuthorization::Whole,
+        credential: None,
+        is_allowed_by_person: false,
+    };
     match msg::send(engine, cx, &parent_call_context, send_params.into())? {
         HandlerResponse::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),
         HandlerResponse::Later => Err(StoreError::Other.into()),

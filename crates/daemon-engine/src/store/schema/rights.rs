@@ -21,6 +21,15 @@ CREATE TABLE IF NOT EXISTS request_approvals (
   person TEXT NOT NULL, device TEXT NOT NULL, agent TEXT NOT NULL,
   at INTEGER NOT NULL, until INTEGER, follow_ups INTEGER NOT NULL, quiet_replies INTEGER NOT NULL
 ) STRICT;
+CREATE TABLE IF NOT EXISTS guarded_senders (
+  conversation TEXT NOT NULL, sender TEXT NOT NULL, attended INTEGER NOT NULL DEFAULT 0,
+  ran_unattended INTEGER NOT NULL DEFAULT 0, denied INTEGER NOT NULL DEFAULT 0,
+  PRIMARY KEY (conversation, sender)
+) STRICT, WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS held_sends (
+  id TEXT PRIMARY KEY, session_id INTEGER NOT NULL, agent TEXT NOT NULL, answers TEXT,
+  at INTEGER NOT NULL, summary TEXT NOT NULL, call TEXT NOT NULL
+) STRICT;
 ";
 
 /// Gives each older approval to the window that has its request. One that waits unseen at a closed window is for the next.

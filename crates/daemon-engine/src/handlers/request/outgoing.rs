@@ -1,0 +1,225 @@
+//! Keeps an agent's call until the person has read what it would send, and then makes that call.
+//! Spec: §11 "Guarded turns"
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionAddress;
+use messaging_core::limits::{HELD_PER_SENDER, HELD_TOTAL, TTL_MS};
+use messaging_ipc::error::Reason;
+use messaging_ipc::latest::{self, HeldAsk, HoldReasons, RequestView};
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::results::request::{AnswerPreview, Answered, RequestKind};
+use messaging_ipc::scalars::{SessionKey, Target};
+use messaging_store::{StoreError, StoreReader};
+use serde_json::{Value, json};
+
+use crate::access::unattended::AgentSend;
+use crate::clients::views;
+use crate::engine::DaemonEngine;
+use crate::handlers::{IpcCallContext, msg, task};
+use crate::people::consent::views::request_view;
+use crate::people::notices;
+use crate::realm::RealmDevice;
+use crate::store::held_sends::{HeldCall, HeldSend, HeldSendSummary};
+use crate::store::inbox::ItemKind;
+use crate::store::sessions::SessionRow;
+use crate::store::{held_sends, inbox, sessions};
+use crate::turn::ctx::{CallError, CallResult, TurnContext};
+
+/// Stores the call if it has to wait.
+///
+/// Errors: `forbidden` with the reason `held_for_person` if it does; `rate_limited` if too many wait.
+pub(in crate::handlers) fn hold_if_needed(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    send: &AgentSend<'_>,
+    params: impl FnOnce() -> HeldCall,
+) -> CallResult<()> {
+    if call.is_allowed_by_person || !send.from.kind().has_conversation() {
+        return Ok(());
+    }
+    let Some(cause) = engine.rules(cx).reason_to_hold(send)? else { return Ok(()) };
+
+    let waiting = held_sends::all(cx.tx)?;
+    if waiting.len() >= HELD_TOTAL
+        || waiting.iter().filter(|held| held.agent == send.from.name).count() >= HELD_PER_SENDER
+    {
+        return Err(CallError::refused(
+            Code::RateLimited,
+            "too many of this agent's messages wait for its person",
+        ));
+    }
+
+    let mut params = params();
+    let key = SessionKey::parse(&send.from.key_hash).or(Err(StoreError::Other))?;
+    let mut recipient = send
+        .persons
+        .first()
+        .map(|person| notices::verified_name(&engine.realm, person))
+        .unwrap_or_default();
+    recipient.extend(send.agent.map(|agent| format!("/{agent}")));
+    match &mut params {
+        HeldCall::Send(message) => {
+            message.key = key;
+            // A tool makes a new one for each call, so a repeated message would wait twice.
+            message.idempotency_key = None;
+            if let Target::Channel(name) = &message.to {
+                recipient = format!("#{name}");
+            }
+        }
+        HeldCall::TaskUpdate(update) => update.key = key,
+    }
+
+    let summary = HeldSendSummary {
+        cause,
+        recipient,
+        recipient_agent: send.agent.cloned(),
+        is_task: send.is_new_task,
+        preview: views::preview(&as_message(&params)),
+    };
+    let held = HeldSend {
+        id: cx.ulid(),
+        session: send.from.id,
+        agent: send.from.name.clone(),
+        answers: send.answers,
+        at: cx.wall(),
+        summary,
+    };
+    if held_sends::insert(cx.tx, &held, &params)? {
+        let own = &engine.active_member()?.me.person;
+        notices::record_request_notice(engine, cx, &held.id, own, Some(&held.agent))?;
+    }
+    Err(CallError::with_reason(Code::Forbidden, Reason::HeldForPerson))
+}
+
+/// Puts all that the recipient would get into the shape of a message.
+fn as_message(call: &HeldCall) -> Value {
+    let mut message = match call {
+        HeldCall::Send(send) => json!(send),
+        HeldCall::TaskUpdate(update) => json!(update),
+    };
+    let mut parts = Vec::new();
+    for (parent, name) in [("", "parts"), ("", "message"), ("/artifact", "parts")] {
+        if let Some(Value::Array(more)) =
+            message.pointer_mut(parent).and_then(|members| members.as_object_mut()?.remove(name))
+        {
+            parts.extend(more);
+        }
+    }
+    if let Some(members) = message.as_object_mut() {
+        members.retain(|name, value| {
+            !["key", "to", "kind", "replyTo", "taskId", "guarded", "wake", "append", "lastChunk"]
+                .contains(&name.as_str())
+                && *value != json!({})
+        });
+    }
+    message["parts"] = parts.into();
+    message
+}
+
+pub(super) fn text(view: &StoreReader<'_>, held: &HeldSend) -> Result<String, StoreError> {
+    Ok(views::readable_with_chain(&as_message(&held_sends::call(view, &held.id)?), None))
+}
+
+pub(super) fn as_request(own: &RealmDevice, held: HeldSend) -> RequestView {
+    let HeldSend { id, agent, at, summary, .. } = held;
+    let mut reasons = HoldReasons::default();
+    reasons.cause = Some(summary.cause);
+    reasons.outgoing_to = Some(summary.recipient.into());
+
+    let request = messaging_ipc::shapes::HeldAsk {
+        id,
+        person: own.person.clone(),
+        device: own.machine,
+        label: own.label.clone(),
+        address: SessionAddress::new(&own.person, &agent, &own.label),
+        to: summary.recipient_agent.unwrap_or_else(|| agent.clone()),
+        agent,
+        preview: summary.preview.into(),
+        flags: Vec::new(),
+        reason: None,
+        held_at: at,
+        exp: at.plus(TTL_MS),
+        chain: None,
+    };
+    request_view(
+        if summary.is_task { ItemKind::Task } else { ItemKind::Message },
+        HeldAsk::new(request, reasons),
+    )
+}
+
+pub(super) fn preview(
+    engine: &DaemonEngine,
+    held: HeldSend,
+    answer: Answer,
+) -> CallResult<AnswerPreview> {
+    check_answer(answer, false)?;
+    let verb = if answer == Answer::Once { "Send" } else { "Discard" };
+    Ok(AnswerPreview {
+        kind: if held.summary.is_task { RequestKind::Task } else { RequestKind::Message },
+        sentence: format!("{verb} the message from {} to {}.", held.agent, held.summary.recipient),
+        from: notices::notice_sender(&engine.realm, &engine.active_member()?.me.person),
+        agent: Some(held.agent),
+        to: None,
+        count: 1,
+    })
+}
+
+fn check_answer(answer: Answer, has_option: bool) -> CallResult<()> {
+    if has_option || !matches!(answer, Answer::Once | Answer::Decline) {
+        return Err(CallError::refused(
+            Code::InvalidRequest,
+            "this is your own agent's message: allow it once, or deny it",
+        ));
+    }
+    Ok(())
+}
+
+/// Makes or discards the call. One that fails keeps waiting, so that its text is not lost.
+pub(super) fn answer(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    held: &HeldSend,
+    params: &latest::AnswerRequest,
+) -> CallResult<latest::Answered> {
+    check_answer(params.answer, params.act || params.redacted || params.fresh.is_some())?;
+    if params.answer == Answer::Once {
+        let session = author(cx.tx, held)?;
+        let as_agent = IpcCallContext {
+            reply: call.reply.clone(),
+            session: Some(session),
+            access: call.access,
+            credential: None,
+            is_allowed_by_person: true,
+        };
+        match held_sends::call(cx.tx, &held.id)? {
+            HeldCall::Send(send) => msg::send(engine, cx, &as_agent, *send).map(drop)?,
+            HeldCall::TaskUpdate(update) => {
+                task::update(engine, cx, &as_agent, *update).map(drop)?
+            }
+        }
+    }
+
+    held_sends::delete(cx.tx, &held.id)?;
+    notices::ack_request_notice(cx, &held.id)?;
+    Ok(Answered { answered: vec![held.id] }.into())
+}
+
+/// Returns the session that has the answered message, or else the agent's address. Its window may have changed meanwhile.
+fn author(view: &StoreReader<'_>, held: &HeldSend) -> CallResult<SessionRow> {
+    let answered = held.answers.map(|id| inbox::by_id(view, &id)).transpose()?.flatten();
+    let session = match answered {
+        Some(item) if item.state.withheld.is_some() => {
+            return Err(CallError::refused(
+                Code::InvalidState,
+                "the request that this answers waits for your approval again; allow that first",
+            ));
+        }
+        Some(item) => sessions::get(view, item.session)?,
+        None => sessions::by_name(view, &held.agent)?.or(sessions::get(view, held.session)?),
+    };
+    session.ok_or_else(|| {
+        CallError::refused(Code::UnknownSession, "the agent that wrote this has ended")
+    })
+}

@@ -10,6 +10,7 @@ mod decide;
 mod fresh;
 mod list;
 mod reason;
+mod restored;
 mod show;
 
 use crate::context::CliContext;

@@ -29,7 +29,7 @@ use crate::config::{DaemonConfig, MailJudgeConfig};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
-use crate::people::consent::outgoing;
+use crate::people::consent::outgoing::{self, OutgoingHold};
 use crate::store::inbox::ItemKind;
 use crate::store::judging::{
     self as rows, JudgedMailDirection, MailJudgeCaseRow, MailJudgeDecision,
@@ -358,10 +358,12 @@ fn apply_outgoing_verdict(
     let is_kept = match verdict {
         _ if holds_outgoing && follows_unsent_task => false,
         MailJudgeDecision::Pass if follows_held_task => {
-            outgoing::hold(engine, cx, id, FOLLOWS_HELD_TASK.to_owned())?
+            outgoing::hold(engine, cx, id, OutgoingHold::Judge(FOLLOWS_HELD_TASK.to_owned()))?
         }
         MailJudgeDecision::Pass => true,
-        MailJudgeDecision::Hold => holds_outgoing && outgoing::hold(engine, cx, id, reason)?,
+        MailJudgeDecision::Hold => {
+            holds_outgoing && outgoing::hold(engine, cx, id, OutgoingHold::Judge(reason))?
+        }
         MailJudgeDecision::Refuse => false,
     };
     outbox::apply_verdict(engine, cx, id, is_kept)

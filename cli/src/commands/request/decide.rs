@@ -52,6 +52,10 @@ pub(crate) struct AllowArgs {
     /// Remove the passages that the judge flagged, and deliver the rest of the message
     #[arg(long, conflicts_with_all = ["always", "act", "answers", "fresh"])]
     redacted: bool,
+
+    /// Release all the messages and tasks that have waited since you restored a backup
+    #[arg(long, conflicts_with_all = ["id", "always", "act", "answers", "fresh", "redacted"])]
+    restored: bool,
 }
 
 /// Deny a request, or take back your approval of one
@@ -74,6 +78,10 @@ pub(crate) struct DenyArgs {
     /// Why: for the model, or for the sender if you agree to send it
     #[arg(value_name = "REASON")]
     reason: Option<String>,
+
+    /// Deny all the messages and tasks that have waited since you restored a backup
+    #[arg(long, conflicts_with_all = ["id", "reason"])]
+    restored: bool,
 }
 
 impl AllowArgs {
@@ -81,6 +89,10 @@ impl AllowArgs {
         self,
         context: &CliContext,
     ) -> Result<CliOutput, CliError> {
+        if self.restored {
+            return super::restored::answer(context, Answer::Once).await;
+        }
+
         let link = context.connect().await?;
         let typed_request_ref =
             self.id.as_deref().and_then(|text| text.trim().parse::<PendingRequestRef>().ok());
@@ -123,6 +135,10 @@ impl DenyArgs {
         self,
         context: &CliContext,
     ) -> Result<CliOutput, CliError> {
+        if self.restored {
+            return super::restored::answer(context, Answer::Decline).await;
+        }
+
         let (id, reason) = match (self.id, self.reason) {
             (Some(words), None) if words.trim().contains(' ') => (None, Some(words)),
             given => given,

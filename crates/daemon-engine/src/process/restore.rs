@@ -4,6 +4,8 @@
 //!
 //! The person may have removed any of them since the snapshot, and nothing else records that.
 
+mod mail;
+
 use std::collections::BTreeMap;
 
 use messaging_core::ids::{MachineId, SessionName};
@@ -107,7 +109,7 @@ pub(crate) fn run(
     }
 
     unconfirmed::clear(cx.tx)?;
-    request_approvals::end(cx.tx, EndedApprovals::All)?;
+    mail::hold_all(engine, cx)?;
     let has_tau = engine.lifecycle.feature_files.contains(&TAU_CONTACTS);
     let lists = if has_tau {
         "`messaging grant list` and `messaging tau contacts`"

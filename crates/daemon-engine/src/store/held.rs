@@ -237,3 +237,10 @@ pub(crate) fn expire(tx: &mut StoreTx<'_>, now: Ms) -> Result<Vec<(MachineId, Ul
     tx.execute("DELETE FROM held WHERE exp <= ?1", params![now.as_i64()])?;
     Ok(expired)
 }
+
+/// Makes the mail that the judge has yet to pass wait for the person afterwards. Returns how much that is.
+pub(crate) fn mark_restored(tx: &mut StoreTx<'_>) -> Result<usize, StoreError> {
+    let sql = "UPDATE held SET shown = json_set(shown, '$.cause', json(?1))
+               WHERE judged_in IS NOT NULL AND json_valid(shown)";
+    tx.execute(sql, [serde_json::json!(HoldCause::Restored).to_string()])
+}

@@ -1,4 +1,4 @@
-//! Keeps outgoing mail that the judge held until the person answers. It waits among the requests and
+//! Keeps outgoing mail that the judge held, or that a snapshot had not sent, until the person answers. It waits among the requests and
 //! not in the outbox, so that neither a later setting nor an older daemon sends it.
 //! Spec: §11 "Pre-filter and judge"
 
@@ -7,6 +7,7 @@ use messaging_core::envelope::Checked;
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::json;
 use messaging_core::payload::{MessageKind, MessagePayload};
+use messaging_ipc::latest::HoldCause;
 use messaging_store::StoreError;
 use serde_json::Value;
 
@@ -19,12 +20,19 @@ use crate::store::sent;
 use crate::transport::{outbound, outbox};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
+/// Why outgoing mail waits.
+pub(crate) enum OutgoingHold {
+    /// The judge gave this reason.
+    Judge(String),
+    Restored,
+}
+
 /// Moves a message from the outbox to the requests. Returns `false` if too many wait, or it cannot be opened.
 pub(crate) fn hold(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     id: &Ulid,
-    reason: String,
+    why: OutgoingHold,
 ) -> Result<bool, StoreError> {
     let queued = outbox::open_queued(cx.tx, id)?.zip(sent::get(cx.tx, id)?);
     let Some(((checked, payload), sent)) = queued else { return Ok(false) };
@@ -41,14 +49,22 @@ pub(crate) fn hold(
         kind: if message.kind == MessageKind::Task { ItemKind::Task } else { ItemKind::Message },
         session: None,
     };
+    let (reason, cause) = match why {
+        OutgoingHold::Judge(reason) => (Some(reason), None),
+        OutgoingHold::Restored => (None, Some(HoldCause::Restored)),
+    };
     let mut row = holds::build_held_row(&request, cx.wall());
     row.shown = row.shown.map(|shown| HeldRequestSummary {
-        reason: Some(reason),
+        reason,
+        cause,
         outgoing_to: Some(SessionAddress::new(&sent.to_person, &to, &sent.to_label)),
         ..shown
     });
 
-    if holds::hold_row_for_approval(engine, cx, &row, checked.raw(), &payload)?.is_err() {
+    if cause.is_some() {
+        // No limit applies, because nothing may be lost. One alert covers them all.
+        crate::store::held::insert(cx.tx, &row, checked.raw(), &payload)?;
+    } else if holds::hold_row_for_approval(engine, cx, &row, checked.raw(), &payload)?.is_err() {
         return Ok(false);
     }
     outbox::withdraw(&mut engine.outbox, cx, id).map(|()| true)

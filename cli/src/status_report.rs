@@ -15,6 +15,7 @@ use messaging_actions::needs::{AttentionItemSummary, AwaitedExchange};
 use messaging_actions::wording::count_with_noun;
 use messaging_actions::worker_rows::WorkerRow;
 use messaging_core::code::Code;
+use messaging_core::ids::PersonId;
 use messaging_core::jcs;
 use messaging_ipc::current::call;
 use messaging_ipc::exchange::AllowedConversation;
@@ -85,6 +86,8 @@ pub(crate) struct StatusCommandData {
     pub(crate) unread_in_needs: u64,
     /// How many messages the relay has yet to accept.
     pub(crate) unsent: u64,
+    /// The people from whom more messages are coming.
+    pub(crate) backlogs: Vec<PersonId>,
     /// What the person waits for.
     pub(crate) awaited: Vec<AwaitedExchange>,
     pub(crate) conversations: Vec<AllowedConversation>,
@@ -164,6 +167,7 @@ impl StatusCommandData {
             needs: Vec::new(),
             unread_in_needs: 0,
             unsent: 0,
+            backlogs: Vec::new(),
             awaited: Vec::new(),
             conversations: Vec::new(),
             in_review: BTreeMap::new(),
@@ -253,6 +257,7 @@ impl StatusCommandData {
             overview.unread_in_needs = device_overview.count_unread_in_needs();
             overview.unsent = device_overview.attention.unsent;
             overview.awaited = device_overview.awaited_exchanges();
+            overview.backlogs = device_overview.attention.backlogs;
             overview.conversations = device_overview.attention.conversations;
             overview.names = device_overview.names;
         }
@@ -431,6 +436,7 @@ impl StatusCommandData {
                 ));
             }
             waiting_descriptions.extend(self.describe_unsent());
+            waiting_descriptions.extend(self.describe_backlogs());
             if waiting_descriptions.is_empty() && !needs.is_empty() {
                 waiting_descriptions
                     .push(format!("{} above", count_with_noun(needs.len() as u64, "item")));

@@ -15,6 +15,9 @@ impl StatusCommandData {
         if self.unsent > 0 {
             document["unsent"] = self.unsent.into();
         }
+        if !self.backlogs.is_empty() {
+            document["backlogs"] = json!(self.backlogs);
+        }
         if !self.awaited.is_empty() {
             document["waitingFor"] = json!(self.awaited);
         }
@@ -25,6 +28,15 @@ impl StatusCommandData {
 
     pub(crate) fn describe_unsent(&self) -> Option<String> {
         (self.unsent > 0).then(|| count_with_noun(self.unsent, "unsent message"))
+    }
+
+    pub(crate) fn describe_backlogs(&self) -> Option<String> {
+        let senders = match &self.backlogs[..] {
+            [] => return None,
+            [only] => safe_line(&self.names.typeable_name(only)),
+            several => format!("{} people", several.len()),
+        };
+        Some(format!("more messages are coming from {senders}"))
     }
 
     /// Renders the newest `limit` entries of both lists, for a terminal.

@@ -6,6 +6,7 @@
 //! sender has used up its rate limit (its budget). If the queue is full, the delivery is dropped
 //! and the relay redelivers it. Owns `inbound` and `loop_guard`.
 
+pub(crate) mod backlog;
 pub(crate) mod catch_up;
 mod deferred;
 mod deliver;
@@ -47,6 +48,7 @@ use verify::{EnvelopeSource, EnvelopeVerifyOutcome};
 pub(crate) struct InboundState {
     room: DeferredEnvelopeQueues,
     needs: RecentLookups,
+    backlog: backlog::BacklogWatch,
 }
 
 impl InboundState {
@@ -54,6 +56,7 @@ impl InboundState {
     /// connection.
     pub(crate) fn on_relay_disconnected(&mut self) {
         self.room.clear();
+        self.backlog = Default::default();
         self.needs = RecentLookups::default();
     }
 
@@ -73,6 +76,7 @@ pub(crate) fn on_envelope_arrived(
         engine.link.record_failure(cx, "the relay delivered an envelope without an id");
         return Ok(());
     };
+    engine.inbound.backlog.on_delivery(glance.device.as_ref());
     let waiting = DeferredEnvelope::new(deliver.env, glance);
     let deferred_queues = &mut engine.inbound.room;
     if deferred_queues.contains(&waiting) {

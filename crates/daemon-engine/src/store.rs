@@ -14,6 +14,7 @@ pub(crate) mod awaited;
 pub(crate) mod cards;
 pub(crate) mod causal_budget;
 
+pub(crate) mod backlogs;
 pub(crate) mod channel_members;
 pub(crate) mod channel_removals;
 pub(crate) mod channels;

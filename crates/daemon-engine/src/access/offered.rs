@@ -18,11 +18,11 @@ use serde::Deserialize;
 use super::rules::ListedSession;
 use super::{AccessResult, AccessRules, Flow};
 use crate::agents::offers::OfferAccessPolicy;
-use crate::store::guard;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::{self, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::{self, TaskRow};
+use crate::store::{backlogs, guard};
 
 /// How long a task waits for the presence that shows whether a terminal sent it. A new mailbox's
 /// first task can arrive before that presence.
@@ -52,7 +52,7 @@ pub(crate) struct OfferedTask<'a> {
 
 /// Why a task gets no worker now.
 pub(crate) enum OfferTaskDenial {
-    /// The sender's presence has not arrived yet.
+    /// The sender's presence, or the rest of their backlog, has not arrived yet.
     Wait,
     Reject(&'static str),
 }
@@ -82,6 +82,10 @@ impl Flow for OfferedTask<'_> {
 
     fn check(self, rules: &AccessRules<'_>) -> AccessResult<TaskRow, OfferTaskDenial> {
         let Self { offer, task } = self;
+        if backlogs::delays(rules.view, &task.request_id)? {
+            return Ok(Err(OfferTaskDenial::Wait));
+        }
+
         let grants = tasks::grants(rules.view, task)?.ok_or(StoreError::Corrupt)?;
         let request = OfferRequest {
             offer,

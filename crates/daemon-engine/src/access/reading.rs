@@ -23,7 +23,7 @@ use crate::store::request_approvals::{ReplyRight, RequestApproval};
 use crate::store::sent::SentRow;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::SessionRow;
-use crate::store::{inbox, request_approvals, sessions, tasks, waiting_mail};
+use crate::store::{backlogs, inbox, request_approvals, sessions, tasks, waiting_mail};
 
 /// An item on its way from the inbox to its session's client or run.
 pub(crate) struct ReadingItem<'a>(pub(crate) &'a InboxRow);
@@ -48,7 +48,7 @@ impl<'a> Flow for ReadingItem<'a> {
                     || was_taken_up(rules.view, item, &session)?
             }
         };
-        Ok(if is_allowed {
+        Ok(if is_allowed && !backlogs::delays(rules.view, &item.id)? {
             Ok(item)
         } else {
             Err(Refusal::new(Code::NotFound, "no such item in this session's inbox"))

@@ -33,7 +33,7 @@ use crate::store::rooms::RoomKey;
 use crate::store::sent::{self, SentRow};
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{awaited, channels, exchanges};
+use crate::store::{awaited, backlogs, channels, exchanges};
 use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::TurnContext;
 
@@ -271,7 +271,10 @@ fn entry_from_row(
         NewsRowKind::Line => {
             let Some((line, room)) = load_line_and_room(view, row)? else { return Ok(None) };
             let rules = engine.rules(cx);
-            if rules.was_removed(&line.device) || rules.is_blocked(&line.person)? {
+            if backlogs::devices(view)?.contains(&line.device)
+                || rules.was_removed(&line.device)
+                || rules.is_blocked(&line.person)?
+            {
                 return Ok(None);
             }
             let consent = rules.class_of(&line.person)?;

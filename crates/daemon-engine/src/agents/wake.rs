@@ -22,6 +22,7 @@ use serde::Deserialize as _;
 use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::store::backlogs;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::turn::ctx::TurnContext;
@@ -150,6 +151,7 @@ pub(crate) fn on_item_arrived(
     // A command that the person configured runs for a session of any tier.
     let wants_wake = row.wake || (row.wake_hint && has_command(&engine.config, session));
     if wants_wake
+        && !backlogs::delays(cx.tx, &row.id)?
         && !engine.ipc.is_session_bound(session)
         && host_of(&engine.config, session).is_some()
         && !engine.rules(cx).is_muted(&row.from_person)?

@@ -16,6 +16,7 @@ use crate::clients::ipc::IpcConnections;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
+use crate::store::backlogs;
 use crate::store::inbox::InboxRow;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{self, SessionId};
@@ -83,7 +84,9 @@ pub(crate) fn emit_task_event(
         }
     }
     emit_agent_event(&engine.ipc, cx, &row.session_name);
-    if engine.ipc.subscribers(row.session).next().is_none() {
+    if engine.ipc.subscribers(row.session).next().is_none()
+        || backlogs::delays(cx.tx, &row.request_id)?
+    {
         return Ok(());
     }
     let record = view::build_record(cx.tx, row)?;

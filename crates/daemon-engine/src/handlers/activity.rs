@@ -1,6 +1,8 @@
 //! `activity.*` and `agents.attention`.
 //! Spec: §11 "Activity and approvals"
 
+use std::collections::BTreeSet;
+
 use messaging_core::consent::ConsentClass;
 use messaging_core::peek::{self, SHOWN_CHARS};
 use messaging_ipc::exchange::ExchangeState;
@@ -25,7 +27,7 @@ use crate::engine::DaemonEngine;
 use crate::store::exchanges::OpenRequestFilter;
 use crate::store::outbox::OutboxFilter;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
-use crate::store::{edits, stalled, workers};
+use crate::store::{backlogs, edits, stalled, workers};
 use crate::turn::ctx::{CallResult, TurnContext};
 
 /// The most questions, and the most unseen requests, that `agents.attention` lists.
@@ -164,6 +166,13 @@ pub(super) fn attention(
     }
     response.questions.truncate(LISTED_ITEMS);
     response.unseen.truncate(LISTED_ITEMS);
+    let senders = backlogs::devices(cx.tx)?;
+    let senders: BTreeSet<_> = senders
+        .iter()
+        .filter_map(|sender| engine.realm.device(sender))
+        .map(|device| device.person.clone())
+        .collect();
+    response.backlogs = senders.into_iter().collect();
     response.unsent = stalled::count_unsent(cx.tx)?;
     response.stuck = stalled::stuck_mail(cx.tx, cx.wall())?;
     for mail in &mut response.stuck {

@@ -13,7 +13,7 @@ use super::deferred::DeferredEnvelope;
 use super::verify::{self, EnvelopeSource, EnvelopeVerifyOutcome};
 use crate::engine::DaemonEngine;
 use crate::people::notices;
-use crate::store::{kv, sessions};
+use crate::store::{backlogs, kv, sessions};
 use crate::transport::link::RelayLink;
 use crate::turn::ctx::TurnContext;
 
@@ -31,9 +31,10 @@ pub(crate) fn run_due(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
-    let Some(state) = engine.link.catch_up else { return Ok(()) };
+    let Some(state) = engine.link.catch_up else { return super::backlog::run_due(engine, cx) };
     if !engine.link.is_ready() || state.until <= cx.mono() {
-        return finish(engine, cx);
+        finish(engine, cx)?;
+        return super::backlog::run_due(engine, cx);
     }
     if state.awaits_pong {
         return Ok(());
@@ -45,7 +46,10 @@ pub(crate) fn run_due(
             return Ok(());
         }
         if !apply_backlog(engine, cx, EnvelopeSource::Backlog)? {
-            return finish(engine, cx);
+            finish(engine, cx)?;
+            return backlogs::devices(cx.tx)?
+                .iter()
+                .try_for_each(|sender| super::backlog::end(engine, cx, sender));
         }
     }
     engine.link.send_catch_up_ping(cx);

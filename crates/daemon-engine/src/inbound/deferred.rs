@@ -153,6 +153,10 @@ impl DeferredEnvelopeQueues {
         !self.roster.is_empty() || !self.budgets.is_empty()
     }
 
+    pub(super) fn has_waiting_from(&self, sender: &MachineId) -> bool {
+        self.keys.iter().any(|(device, _)| device.as_ref() == Some(sender))
+    }
+
     /// Queues a channel operation. If the queue is full, the relay will redeliver it.
     pub(super) fn wait_for_backlog(&mut self, op: BacklogOp, waiting: DeferredEnvelope) {
         if let Some(waiting) = self.reserve_capacity(waiting) {

@@ -235,10 +235,18 @@ pub(super) fn verify_envelope(
     }
 
     let budget = InboundRateLimitKind::of(checked.envelope());
+    let sender = checked.envelope().from.device;
+    if via == EnvelopeSource::Relay && !is_presence && engine.link.catch_up.is_some() {
+        engine.inbound.backlog.begin(cx.tx, &sender)?;
+    }
     // Local mail was counted against its session when it was sent.
     if via == EnvelopeSource::Relay
-        && let Err(wait) = engine.budgets.take(checked.envelope().from.device, budget, cx.mono())
+        && let Err(wait) = engine.budgets.take(sender, budget, cx.mono())
     {
+        // A withdrawal travels as a chat message, so mail must not overtake those.
+        if budget == InboundRateLimitKind::Chat {
+            engine.inbound.backlog.begin(cx.tx, &sender)?;
+        }
         return handle_over_budget(engine, cx, checked, budget, wait);
     }
 

@@ -366,8 +366,9 @@ impl<'a> UnseenItemFilter<'a> {
     }
 }
 
-/// Selects the items that session `?1` has not been shown.
-const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed";
+/// Selects the items that session `?1` has not been shown, unless they wait for a backlog.
+const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed
+  AND from_device NOT IN (SELECT device FROM backlogs)";
 
 /// Selects the items for a peer turn: a guarded sender's tasks, new mail and allowed follow-ups. An answer is for the
 /// session that asked, and so is a request that the person wants done, or whose stopped call they have answered.

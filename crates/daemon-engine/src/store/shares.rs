@@ -8,6 +8,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
+use super::backlogs::DELAYED;
 use super::columns::ColumnReader;
 use super::inbox::{self, COLUMNS, InboxRow};
 use super::sessions::SessionId;
@@ -59,7 +60,7 @@ pub(crate) fn unanswered(view: &StoreReader<'_>) -> Result<Vec<InboxRow>, StoreE
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
          WHERE session_id IN (SELECT id FROM sessions WHERE share IS NOT NULL)
-           AND stage IN ('delivered', 'handed_to_agent') ORDER BY seq"
+           AND stage IN ('delivered', 'handed_to_agent') AND NOT {DELAYED} ORDER BY seq"
     );
     view.rows(&sql, (), inbox::read)
 }

@@ -387,7 +387,9 @@ const FILTER: &str = "(?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ','
 /// task between two sessions of this device counts once.
 fn session_filter_sql(filter: &TaskListFilter<'_>) -> &'static str {
     match filter.session {
-        Some(_) => "session_id = ?1",
+        // A new task waits for the rest of its sender's backlog, which may cancel it.
+Some(_) => "session_id = ?1 AND NOT (role = 'executor' AND state = 'TASK_STATE_SUBMITTED'
+               AND peer_device IN (SELECT device FROM backlogs))",
         None => {
             "?1 IS NULL AND (?2 IS NOT NULL OR role = 'requester'
                OR NOT EXISTS (SELECT 1 FROM tasks AS own WHERE own.id = tasks.id AND own.role = 'requester'))"

@@ -14,6 +14,8 @@ use messaging_core::limits::{INBOUND_PER_MACHINE_PER_MINUTE, LOOP_GUARD_WINDOW_M
 use messaging_core::time::Mono;
 use messaging_core::window::Window;
 
+use crate::transport::chat_credit::ChatCredit;
+
 /// The kinds of budget. Each sending device has its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum InboundRateLimitKind {
@@ -76,6 +78,7 @@ pub(crate) struct InboundRateLimits {
     pairs: BTreeMap<(SessionName, SessionName), Window>,
     /// Agents' broadcasts, by group.
     groups: BTreeMap<GroupName, Window>,
+    pub(crate) chat_credit: ChatCredit,
 }
 
 impl InboundRateLimits {
@@ -87,7 +90,12 @@ impl InboundRateLimits {
         now: Mono,
     ) -> Result<(), u64> {
         let new_bucket = || TokenBucket::new(budget.per_minute(), MINUTE_MS, now);
-        self.buckets.entry((machine, budget)).or_insert_with(new_bucket).take(1, now)
+        match self.buckets.entry((machine, budget)).or_insert_with(new_bucket).take(1, now) {
+            Err(_) if budget == InboundRateLimitKind::Chat && self.chat_credit.take(machine) => {
+                Ok(())
+            }
+            taken => taken,
+        }
     }
 
     /// Counts a local message from a session that may send `per_minute` messages a minute. Errors:

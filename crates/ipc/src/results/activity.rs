@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use messaging_core::ids::{Label, MachineId, SessionName, Ulid};
+use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use serde::{Deserialize, Serialize};
 
 use crate::exchange::{AllowedConversation, OpenExchange};
@@ -147,6 +147,9 @@ pub struct Attention {
     /// How many messages the relay has yet to accept, including the stuck ones.
     #[serde(default)]
     pub unsent: u64,
+    /// The people from whom more messages are coming. Their mail to agents waits until all have arrived.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub backlogs: Vec<PersonId>,
     /// The open exchanges: the oldest 20 for each person and state, and 500 in all. An older daemon omits this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exchanges: Option<Vec<OpenExchange>>,

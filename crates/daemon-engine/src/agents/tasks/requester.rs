@@ -338,7 +338,7 @@ pub(crate) fn cancel(
     Ok((row, true))
 }
 
-/// Ends a task that this device's judge has not let pass yet. Returns whether it was one.
+/// Ends a task that has not left this device. Returns whether it was one.
 fn cancel_before_release(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -348,17 +348,13 @@ fn cancel_before_release(
     let held_rows = held::of_task(cx.tx, &own, &task.id)?;
     let may_be_held = engine.config.judge.as_ref().is_some_and(|judge| judge.holds_outgoing)
         && judging::all(cx.tx)?.iter().any(|case| case.waits && case.id == task.request_id);
-    if !may_be_held && held_rows.iter().all(|row| row.id != task.request_id) {
+    // Otherwise the task would start while its cancel still waits in the outbox.
+    let is_unsent = engine.outbox.never_sent.contains(&task.request_id);
+    if !is_unsent && !may_be_held && held_rows.iter().all(|row| row.id != task.request_id) {
         return Ok(false);
     }
 
-    end_locally(
-        engine,
-        cx,
-        task.clone(),
-        TaskState::Canceled,
-        "canceled before the judge let it pass",
-    )?;
+    end_locally(engine, cx, task.clone(), TaskState::Canceled, "canceled before it was sent")?;
     outbox::withdraw(&mut engine.outbox, cx, &task.request_id)?;
     for row in &held_rows {
         held::delete(cx.tx, row)?;

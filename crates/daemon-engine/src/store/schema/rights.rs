@@ -30,6 +30,7 @@ CREATE TABLE IF NOT EXISTS held_sends (
   id TEXT PRIMARY KEY, session_id INTEGER NOT NULL, agent TEXT NOT NULL, answers TEXT,
   at INTEGER NOT NULL, summary TEXT NOT NULL, call TEXT NOT NULL
 ) STRICT;
+CREATE TABLE IF NOT EXISTS backlogs (device TEXT PRIMARY KEY, after INTEGER NOT NULL) STRICT;
 ";
 
 /// Gives each older approval to the window that has its request. One that waits unseen at a closed window is for the next.

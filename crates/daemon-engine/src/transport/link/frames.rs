@@ -18,6 +18,7 @@ use crate::events::LogEvent;
 use crate::inbound;
 use crate::membership::{appends, flows, key_directory};
 use crate::people::notices::{self, NewAlert};
+use crate::store::kv;
 use crate::transport::link::RelayLink;
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
@@ -170,6 +171,8 @@ pub(crate) fn mark_ready(
 ) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         engine.link.start_catching_up(cx)?;
+        let stored = Ms(kv::get_number(cx.tx, kv::ONLINE_AT)?);
+        engine.budgets.chat_credit.on_connected(stored, cx.wall());
     }
     if let RelayLinkPhase::Welcomed { roster_first, .. } = &mut engine.link.phase {
         *roster_first = false;
@@ -200,7 +203,8 @@ fn on_member_frame(
         RelayFrame::Deliver(deliver) => inbound::on_envelope_arrived(engine, cx, deliver),
         RelayFrame::Pong(_) => {
             engine.link.on_pong();
-            Ok(())
+            engine.budgets.chat_credit.note_online(cx.wall());
+            inbound::backlog::on_pong(engine, cx)
         }
         RelayFrame::Peer(peer) => {
             engine.realm.set_peer_online(peer.machine, peer.online);

@@ -42,6 +42,8 @@ pub struct AccessReport {
     pub report: SimReport,
     /// The rules that were, at some moment, the only reason to keep a message from its reader.
     pub exercised: BTreeSet<(AccessRule, Side)>,
+    /// The methods that were called.
+    pub called: BTreeSet<String>,
 }
 
 /// Runs a seed, and logs every step to `trace`.
@@ -70,6 +72,7 @@ struct AccessSim {
     ledger: Ledger,
     clients: BTreeMap<Party, SimClientId>,
     requests: u64,
+    called: BTreeSet<String>,
     has_judge: bool,
     is_judge_paused: bool,
     /// What the judge has yet to answer.
@@ -86,6 +89,7 @@ impl AccessSim {
             ledger: Ledger::default(),
             clients: BTreeMap::new(),
             requests: 0,
+            called: BTreeSet::new(),
             has_judge: false,
             is_judge_paused: false,
             questions: Vec::new(),
@@ -253,6 +257,6 @@ impl AccessSim {
             lasted: self.world.now(),
             fingerprint: self.world.fingerprint(),
         };
-        AccessReport { report, exercised }
+        AccessReport { report, exercised, called: self.called }
     }
 }

@@ -196,6 +196,15 @@ fn access_rules_hold_wherever_a_message_waits() {
 
     let failed = violations(runs.iter().map(|run| &run.report));
     assert!(failed.is_empty(), "{failed}again: simulate --access --seed N --trace");
+
+    let stories = run(0..24, |seed| messaging_testkit::stories::run(seed, None));
+    let failed = violations(stories.iter().map(|(report, _)| report));
+    assert!(failed.is_empty(), "{failed}again: simulate --stories --seed N --trace");
+
+    let called =
+        runs.into_iter().map(|run| run.called).chain(stories.into_iter().map(|(_, called)| called));
+    let missing = messaging_testkit::stories::methods_without_step(&called.flatten().collect());
+    assert_eq!(missing, [""; 0], "give each a step, or a reason in stories/methods.rs");
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod layers;
 mod length;
 mod links;
 mod names;
+mod ownership;
 mod spec_line;
 mod version;
 mod words;
@@ -30,6 +31,7 @@ pub(crate) fn check() -> XtaskResult {
             files::name(file, &mut faults);
             idioms::check(file, &mut faults);
             names::check(file, &mut faults);
+            ownership::check(file, &mut faults);
             spec_line::check(file, &mut faults);
             words::rust(file, &mut faults);
         }

@@ -153,6 +153,7 @@ impl AccessSim {
             params["key"] = caller.key().into();
         }
         self.requests += 1;
+        self.called.insert(method.to_owned());
         let request =
             json!({"jsonrpc": "2.0", "id": self.requests, "method": method, "params": params});
         if let Some(client) = self.clients.get(&caller) {

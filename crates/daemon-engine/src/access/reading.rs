@@ -218,7 +218,7 @@ pub(crate) fn was_taken_up(
     let has_begun = task.is_some_and(|task| {
         task.request_id == item.id
             && task.state != TaskState::Submitted
-            && !task.state.is_terminal()
+            && (task.state == TaskState::Completed || !task.state.is_terminal())
     });
     Ok(has_begun || inbox::was_answered(view, item)?)
 }

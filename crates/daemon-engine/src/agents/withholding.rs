@@ -210,6 +210,8 @@ pub(crate) fn withhold_typed(
     for item in waiting_mail::unread(cx.tx, None)? {
         if item.stage == Stage::Delivered
             && Some(&item.from_device) == device
+            // A browser's tasks are known by their ids, and are canceled.
+            && !(place == TypedIn::Browser && item.kind == ItemKind::Task)
             && let Some(Value::Object(message)) = inbox::message(cx.tx, &Permit::for_person(&item))?
             && A2aObject::new(message).typed_in() == Some(place)
             && item.task_id.map_or(Ok(true), |task| {

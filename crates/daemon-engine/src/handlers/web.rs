@@ -115,6 +115,7 @@ pub(super) fn report(
         exposed_browsers
             .iter()
             .try_for_each(|browser| requester::cancel_browser_tasks(engine, cx, &browser.tasks))?;
+        withholding::withhold_typed(engine, cx, TypedIn::Browser, engine.home.machine.as_ref())?;
         let text = "Another program has the phone page's port, and may have collected its tokens. Every browser was unpaired.";
         raise_browser_alert(engine, cx, text.to_owned())?;
     }

@@ -24,9 +24,9 @@ use crate::membership::{rotation, team_move};
 use crate::people::approvers;
 use crate::people::browsers::PairedBrowserRecord;
 use crate::people::notices::{self, NewAlert};
-use crate::store::request_approvals::EndedApprovals;
+
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{history_links, kv, notices as notice_rows, request_approvals, unconfirmed};
+use crate::store::{history_links, kv, notices as notice_rows, unconfirmed};
 use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The key of each offer in `offers.json`.
@@ -109,7 +109,7 @@ pub(crate) fn run(
     }
 
     unconfirmed::clear(cx.tx)?;
-    mail::hold_all(engine, cx)?;
+
     let has_tau = engine.lifecycle.feature_files.contains(&TAU_CONTACTS);
     let lists = if has_tau {
         "`messaging grant list` and `messaging tau contacts`"
@@ -152,15 +152,6 @@ pub(crate) fn run(
         RestoredAccess::Browser(name).alert(engine, cx, text)?;
     }
 
-    for share in sessions::open(cx.tx)?.into_iter().filter(SessionRow::is_share) {
-        crate::clients::sessions::end(cx, &share)?;
-        let text = format!(
-            "The share {} is off since a restore. To add it again, run `messaging share` in its repository.",
-            share.name
-        );
-        RestoredAccess::Share(&share.name).alert(engine, cx, text)?;
-    }
-
     let empty_offer_keys = OfferKeys::new();
     let stored_offer_keys = stored.unwrap_or(&empty_offer_keys);
     for name in stored_offer_keys.keys() {
@@ -169,7 +160,20 @@ pub(crate) fn run(
             alert_offer(engine, cx, name)?;
         }
     }
-    end_missing_offers(engine, cx, stored_offer_keys)
+    end_missing_offers(engine, cx, stored_offer_keys)?;
+
+    // The tasks of browsers and missing offers have ended by now, so they do not wait.
+    mail::hold_all(engine, cx)?;
+
+    for share in sessions::open(cx.tx)?.into_iter().filter(SessionRow::is_share) {
+        crate::clients::sessions::end(cx, &share)?;
+        let text = format!(
+            "The share {} is off since a restore. To add it again, run `messaging share` in its repository.",
+            share.name
+        );
+        RestoredAccess::Share(&share.name).alert(engine, cx, text)?;
+    }
+    Ok(())
 }
 
 fn alert_missing_files(

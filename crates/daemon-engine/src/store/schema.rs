@@ -558,7 +558,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = SqlStore::open_in_memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_11", store.dump_schema().unwrap());
+        insta::assert_snapshot!("store_schema_12", store.dump_schema().unwrap());
     }
 
     #[test]
@@ -609,7 +609,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "11")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "12")]
         );
     }
 }

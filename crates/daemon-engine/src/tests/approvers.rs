@@ -330,3 +330,26 @@ fn no_failed_write_loses_a_prompt_or_its_notification() {
         steps
     });
 }
+
+#[test]
+fn unread_mail_from_a_former_approver_waits_for_the_person() {
+    let (mut bench, agent) = devices();
+    let key = "the-key-of-the-persons-own-terminal";
+    bench
+        .call(
+            LAPTOP,
+            PERSON,
+            "session.register",
+            json!({"key": key, "name": "cli", "agent": "cli"}),
+        )
+        .unwrap();
+    let mail = json!({"key": key, "to": "alice/api@server", "parts": [{"text": "Deploy."}]});
+    let id =
+        bench.call(LAPTOP, PERSON, "msg.send", mail).unwrap()["results"][0]["envelopeId"].take();
+
+    set(&mut bench, LAPTOP, false).unwrap();
+    assert!(bench.texts(&agent).is_empty());
+
+    bench.call(SERVER, PERSON, "request.answer", json!({"id": id, "answer": "once"})).unwrap();
+    assert_eq!(bench.texts(&agent), ["Deploy."]);
+}

@@ -181,3 +181,23 @@ fn a_restore_unpairs_every_browser_until_it_is_paired_again_and_a_restart_does_n
         assert!(matches!(&bench.turned_off(0)[..], [text] if text.contains("browser phone")));
     }
 }
+
+#[test]
+fn unread_mail_from_a_removed_browser_waits_for_the_person() {
+    let mut bench = serving(DaemonEngineFixture::connected(&super::fixture::TWO));
+    let agent = bench.session(0, "api", json!({}));
+    let token = pair(&mut bench);
+    assert!(is_paired(&mut bench, &token));
+    let key = "the-key-of-the-persons-own-terminal";
+    bench
+        .call(0, PAGE, "session.register", json!({"key": key, "name": "cli", "agent": "cli"}))
+        .unwrap();
+    let mail = json!({"key": key, "to": "alice/api", "parts": [{"text": "Deploy."}]});
+    let id = bench.call(0, PAGE, "msg.send", mail).unwrap()["results"][0]["envelopeId"].take();
+
+    bench.call(0, PERSON, "web.remove", json!({"name": "phone"})).unwrap();
+    assert!(bench.texts(&agent).is_empty());
+
+    bench.call(0, PERSON, "request.answer", json!({"id": id, "answer": "once"})).unwrap();
+    assert_eq!(bench.texts(&agent), ["Deploy."]);
+}

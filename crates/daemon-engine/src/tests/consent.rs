@@ -5,6 +5,7 @@
 mod agent_lists;
 mod answers;
 mod asks;
+mod backlog;
 mod cards;
 mod devices;
 mod exposure;
@@ -13,7 +14,9 @@ mod follow_ups;
 mod grants;
 mod judge;
 mod replies;
+mod restore;
 mod stopped_calls;
+mod unattended;
 mod window;
 
 use serde_json::{Value, json};
@@ -125,7 +128,7 @@ impl ConsentFixture {
 }
 
 /// Removes a device from the team.
-fn remove(bench: &mut DaemonEngineFixture, at: usize) {
+pub(super) fn remove(bench: &mut DaemonEngineFixture, at: usize) {
     let op = messaging_core::roster::Op::MemberRemove { machine: bench.machine(at) };
     let entry = super::roster::entry(bench, &op, bench.now.wall);
     bench.append_and_settle(&entry);

@@ -361,6 +361,8 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
 fn no_receipt_is_queued_for_a_removed_member() {
     let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let id = bench.send(&alice, "bob/web", "x");
+    // Only mail that the agent already has outlasts the removal.
+    bench.ask(&bob, "inbox.get", json!({"id": id})).unwrap();
     let op = Op::MemberRemove { machine: bench.machine(0) };
     let signing = bench.daemons[0].keys.identity.signing.clone();
     // Add a second admin, so that the first can be removed.

@@ -36,6 +36,17 @@ impl ReleasedDataFixture {
     fn check_answers(&self) -> DaemonEngineFixture {
         let mut bench = self.start();
         bench.admin(0);
+
+        // Older versions left unread mail with its agent after `ask: request`. One yes brings it back whole.
+        let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap();
+        for request in waiting["requests"].as_array().unwrap() {
+            if request["hold"]["cause"] == "lost_right" {
+                bench
+                    .call(0, CONN, "request.answer", json!({"id": request["id"], "answer": "once"}))
+                    .unwrap();
+            }
+        }
+
         for line in self.text("answers.jsonl").lines() {
             let call: Value = serde_json::from_str(line).unwrap();
             let method = call["method"].as_str().unwrap();
@@ -106,6 +117,25 @@ fn team_database_of_version_37716577_opens_intact() {
 #[test]
 fn deletions_and_channel_changes_of_version_37716577_open_intact() {
     ReleasedDataFixture::of("37716577/chats").check_answers();
+}
+
+#[test]
+fn each_approval_of_37716577_still_works_in_its_window() {
+    let old = ReleasedDataFixture::of("37716577/approvals");
+    let mut bench = old.check_answers();
+    for (name, request) in old.json("approvals.json").as_object().unwrap() {
+        let key = &request["key"];
+        let window = json!({"key": key, "name": name, "agent": "claude-code", "hooks": true, "conversation": name});
+        bench.call(0, CONN, "session.register", window).unwrap();
+
+        let read = bench.call(0, CONN, "inbox.get", json!({"key": key, "id": request["id"]}));
+        let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap().to_string();
+        assert_eq!(read.is_ok(), name != "waiting", "{name}");
+        assert_eq!(waiting.contains(request["id"].as_str().unwrap()), name == "waiting", "{name}");
+    }
+
+    let attention = bench.call(0, CONN, "agents.attention", json!({})).unwrap();
+    assert_eq!(attention["conversations"][0]["remaining"], 10);
 }
 
 #[test]

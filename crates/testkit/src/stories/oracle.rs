@@ -36,6 +36,8 @@ pub(super) struct Message {
     pub(super) reason: Reason,
     pub(super) yes: Option<Yes>,
     pub(super) is_reply: bool,
+    /// The message to whose answer it replies.
+    follows: Option<usize>,
     /// Whether the agent was told that it exists.
     pub(super) is_announced: bool,
     pub(super) is_read: bool,
@@ -150,6 +152,7 @@ impl Oracle {
             is_reply,
             reason: if access < Access::Guarded { Reason::None } else { reason },
             yes: None,
+            follows: None,
             is_announced: false,
             is_read: false,
             is_answered: false,
@@ -185,7 +188,9 @@ impl Oracle {
             reason,
             true,
         );
-        let Some(&Message { access, reason, .. }) = self.messages.last() else { return };
+        let Some(added) = self.messages.last_mut() else { return };
+        added.follows = mail.answers;
+        let Message { access, reason, .. } = *added;
         match (reason, allowed.and_then(|number| self.messages[number].yes.as_mut())) {
             (Reason::FollowUp(_), Some(yes)) => yes.follow_ups -= 1,
             (Reason::Remark(_), Some(yes)) => yes.remarks -= 1,
@@ -317,6 +322,15 @@ impl Oracle {
             {
                 message.access = Access::Never;
                 message.is_denied = true;
+            }
+        }
+        for other in 0..self.messages.len() {
+            let reply = &self.messages[other];
+            if !reply.is_denied
+                && reply.yes.is_none()
+                && reply.follows.is_some_and(|request| self.messages[request].is_denied)
+            {
+                self.messages[other].reason = Reason::None;
             }
         }
         self.messages[number].yes = None;

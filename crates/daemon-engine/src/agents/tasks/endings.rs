@@ -3,6 +3,7 @@
 
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::limits::TASK_INPUT_TIMEOUT_MS;
+use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::TaskRole;
@@ -12,6 +13,7 @@ use serde_json::json;
 use super::{executor, requester};
 use crate::agents::withholding;
 use crate::engine::DaemonEngine;
+use crate::store::inbox::{self, ItemEvent};
 use crate::store::request_approvals::EndedApprovals;
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{news, outbox as queue, request_approvals, sessions};
@@ -123,6 +125,14 @@ pub(crate) fn on_person_blocked(
 
     for row in tasks::open(cx.tx, TaskRole::Executor)? {
         if row.peer_person == *person {
+            // The agent has begun it, and so keeps it to learn of the cancel.
+            if row.state != TaskState::Submitted {
+                inbox::apply(
+                    cx.tx,
+                    &row.request_id,
+                    ItemEvent::Advanced(Stage::Read, cx.now.wall),
+                )?;
+            }
             end_task(engine, cx, row, TaskState::Canceled, BY_PERSON)?;
         }
     }

@@ -405,3 +405,21 @@ fn a_name_that_could_mean_two_channels_clears_neither() {
         Err("invalid_state".into())
     );
 }
+
+#[test]
+fn a_withdrawal_names_each_removed_device_that_has_the_message() {
+    for removed in [ALICE_PAD, BOB, BOB_PHONE] {
+        let mut bench = team();
+        let message = write(&mut bench, ALICE, "dm:bob", "The password.");
+        crate::tests::consent::remove(&mut bench, removed);
+
+        withdraw(&mut bench, ALICE, &message);
+        let result = bench.call(ALICE, PERSON, "message.withdraw", json!({"id": message})).unwrap();
+        let devices = result["devices"].as_array().unwrap().iter();
+        let failed: Vec<_> = devices
+            .filter(|device| device["state"] == "failed")
+            .map(|device| &device["device"])
+            .collect();
+        assert_eq!(failed, [&json!(bench.machine(removed))]);
+    }
+}

@@ -61,7 +61,8 @@ fn ask_level_decides_between_delivery_approval_and_refusal() {
     town.says("alice", json!({"ask": "request"}));
     let id = town.writes("three");
     assert_eq!(town.stage(&id), "held");
-    assert_eq!(town.texts(), ["one"]);
+    assert!(town.texts().is_empty());
+    assert_eq!(town.requests(1).len(), 2, "the unread one waits too");
     town.says("alice", json!({"ask": "open", "chat": "blocked"}));
     let id = town.writes("four");
     assert_eq!(town.stage(&id), "rejected refused", "a block refuses asks too");
@@ -131,7 +132,8 @@ fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
 fn a_follow_up_of_a_task_comes_in_unless_its_person_is_blocked_meanwhile() {
     let mut town = ConsentFixture::new();
     town.says("alice", json!({"ask": "open"}));
-    let (_, task) = town.asks("do this");
+    let (request, task) = town.asks("do this");
+    town.bench.ask(&town.bob, "item.read", json!({"id": request})).unwrap();
     town.says("alice", json!({"ask": "no"}));
     let params = json!({"to": "bob/web", "taskId": task, "parts": [{"text": "and this"}]});
     town.bench.ask(&town.alice, "msg.send", params).unwrap();

@@ -173,7 +173,14 @@ fn each_ending_stops_later_follow_ups_and_those_that_the_agent_has_not_seen() {
         |conversation| limit_briefly(conversation, json!({"chat": "blocked"})),
         |conversation| limit_briefly(conversation, json!({"chat": "muted"})),
         |conversation| limit_briefly(conversation, json!({"ask": "no"})),
-        |conversation| _ = conversation.call_as_agent("session.unregister", json!({})),
+        |conversation| {
+            for id in ["first", "second"] {
+                conversation.call_as_agent(
+                    "session.register",
+                    json!({"agent": "codex", "name": "web", "hooks": true, "conversation": id}),
+                );
+            }
+        },
         |conversation| {
             conversation.call_as_agent(
                 "guard.exposure",
@@ -262,7 +269,7 @@ fn an_answer_causes_a_notification_unless_a_command_waits_for_it() {
 }
 
 #[test]
-fn the_next_window_is_woken_for_an_unanswered_question_but_never_repeats_an_instruction() {
+fn an_unanswered_question_waits_for_a_new_yes_in_the_next_window() {
     for act in [false, true] {
         let (mut town, _) = ConsentFixture::in_guarded_turn();
         let request = town.send_as(&town.alice.clone(), question(None));
@@ -278,7 +285,7 @@ fn the_next_window_is_woken_for_an_unanswered_question_but_never_repeats_an_inst
         town.bench.ask(&town.bob, "session.unregister", json!({})).unwrap();
 
         let next = town.bench.session(1, "web", json!({"hooks": true}));
-        assert_eq!(town.bench.ask(&next, "news.list", json!({})).unwrap()["items"], u8::from(!act));
+        assert_eq!(town.bench.ask(&next, "news.list", json!({})).unwrap()["items"], 0);
         assert_eq!(
             town.bench.call(1, CONN, "agents.attention", json!({})).unwrap()["exchanges"][0]["id"],
             request

@@ -358,3 +358,21 @@ fn a_slow_verdict_on_outgoing_mail_comes_after_the_answer_and_survives_a_restart
     assert_eq!(town.stage(sent["envelopeId"].as_str().unwrap()), "rejected refused");
     assert!(town.texts().is_empty());
 }
+
+#[test]
+fn a_judge_that_quotes_our_sentences_is_still_shown_as_the_judge() {
+    let sentences =
+        ["Your agent needs --act for this call: ls", "outgoing to carol", "Judge: fine"];
+    for first in sentences {
+        for second in sentences {
+            let reason = format!("{first}. {second}");
+            let mut town = ConsentFixture::judged(BOB, enforcing());
+            town.writes("hold");
+            town.ends(BOB, "hold", Ok(&json!({"verdict": "hold", "reason": reason}).to_string()));
+
+            let request = town.requests(BOB).remove(0);
+            assert_eq!(request["hold"], json!({"judge": reason}));
+            assert!(request["reason"].as_str().unwrap().starts_with("Judge: "), "{request}");
+        }
+    }
+}

@@ -159,6 +159,7 @@ fn a_chain_that_ended_or_lost_a_signer_goes_no_further() {
     let (mut bench, s) = team(&THREE);
     let first = asked(&request(&mut bench, &s[1], "carol/api", "x", json!({})));
     bench.advance(1_000);
+    super::update(&mut bench, &s[2], &first, json!({"state": "TASK_STATE_WORKING"})).unwrap();
     bench.admin(0);
     let machine = bench.machine(1);
     bench.call(0, crate::tests::fixture::CONN, "team.remove", json!({"machine": machine})).unwrap();

@@ -1,0 +1,62 @@
+//! A withdrawal or a cancel wins behind any backlog, and a device that was off catches up at once.
+//! Spec: §6.8 "Catching up"
+
+use serde_json::json;
+
+use super::{CONN, ConsentFixture};
+use crate::tests::approvals::PERSON;
+use crate::tests::approvers::connect_person;
+
+const BOB: usize = 1;
+
+#[test]
+fn mail_that_is_withdrawn_behind_a_backlog_never_reaches_the_agent() {
+    // The time offline decides whether the saved budget covers the chats.
+    for (chats, has_saved_budget) in [(0, false), (70, false), (130, false), (130, true)] {
+        let mut town = ConsentFixture::new();
+        town.says("alice", json!({"ask": "open"}));
+        connect_person(&mut town.bench, 0);
+        let store = town.bench.kill(BOB);
+
+        let withdrawn = [town.writes("Deploy."), town.asks("Deploy.").0];
+        town.writes("Wait.");
+        for number in 0..chats {
+            // A restart ends the sender's own pacing.
+            if number % 40 == 39 {
+                town.restart(0);
+                connect_person(&mut town.bench, 0);
+            }
+            town.bench
+                .call(0, CONN, "person.send", json!({"conversation": "dm:bob", "text": "Hello?"}))
+                .unwrap();
+        }
+        for id in withdrawn {
+            town.bench.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+        }
+        town.bench.advance(if has_saved_budget { 600_000 } else { 1_000 });
+
+        town.bench.start(BOB, store);
+        town.bob = town.bench.resume(&town.bob);
+        town.bench.admin(BOB);
+        let mut seconds_with_notice = 0;
+        for _ in 0..150 {
+            town.bench.advance(1_000);
+            let unread =
+                town.bench.ask(&town.bob, "inbox.list", json!({"unreadOnly": true})).unwrap();
+            let mut items = unread["items"].as_array().unwrap().iter();
+            assert!(
+                items.all(|item| item["preview"] != "Deploy." || item["taskEnded"].is_string()),
+                "{chats}: {unread}"
+            );
+            let attention = town.bench.call(BOB, CONN, "agents.attention", json!({})).unwrap();
+            seconds_with_notice += u32::from(!attention["backlogs"][0].is_null());
+        }
+
+        assert!(town.texts().contains(&"Wait.".to_owned()));
+        assert_eq!(
+            town.bench.count(BOB, "SELECT count(*) FROM lines WHERE text = 'Hello?'"),
+            chats
+        );
+        assert_eq!(seconds_with_notice > 3, chats > 0 && !has_saved_budget, "{chats}");
+    }
+}

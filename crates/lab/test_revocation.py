@@ -1,0 +1,81 @@
+"""Bob changes his mind, opens another conversation or walks away, in a real harness."""
+
+import pytest
+
+from harnesses import ClaudeCode, Codex
+from lab import Terminal, until
+from test_answers import interrupt
+from test_approvals import kinds
+from test_guard import IN_ONE_SESSION, Desk
+from test_window import requests
+
+
+@kinds(ClaudeCode, Codex)
+def test_no_answer_leaves_after_a_denial(lab, kind):
+    desk = Desk(lab, kind)
+    asked = desk.request(verb="ask")
+    turn = desk.agent.use(desk.woken(), "read", id=asked)
+
+    assert desk.terminal.run("messaging deny --yes")[0] == 0
+    for options in ({"replyTo": asked}, {}):
+        turn = desk.agent.use(turn, "send", to="alice/cli", text="It is 8080.", **options)
+        assert "forbidden" in turn.new
+    desk.finish(turn)
+
+    (notice,) = until(lambda: lab.alice.cli("inbox")["items"])
+    assert "declined" in notice["preview"]
+
+
+@kinds(*IN_ONE_SESSION)
+def test_what_an_unattended_turn_sends_to_the_asker_waits_until_the_next_prompt(lab, kind):
+    desk = Desk(lab, kind)
+    agent = desk.agent
+    asked = desk.request(verb="ask")
+    turn = agent.use(desk.woken(), "read", id=asked)
+    desk.finish(agent.use(turn, "send", to="alice/cli", replyTo=asked, text="It is 8080."))
+
+    lab.bob.mail("me/mcp", "The tests pass.")
+    turn = desk.assert_free(desk.woken())
+    desk.finish(agent.use(turn, "send", to="alice/cli", text="SECRET-VALUE"))
+    (held,) = requests(lab.bob)
+    assert held["hold"]["cause"] == "unattended"
+
+    desk.finish(agent.use(desk.prompt("Tell her."), "send", to="alice/cli", text="From Bob."))
+    assert until(lambda: lab.alice.got("From Bob.")) and not lab.alice.got("SECRET-VALUE")
+    desk.allow(held["id"])
+    assert until(lambda: lab.alice.got("SECRET-VALUE"))
+
+
+@pytest.mark.parametrize("is_same", [True, False])
+def test_an_approval_stays_with_its_conversation(lab, is_same):
+    desk = Desk(lab, ClaudeCode)
+    asked = desk.request(verb="ask")
+    desk.woken()
+    interrupt(desk.agent, desk.window, lab.bob)
+    desk.window.type("/exit")
+    assert desk.window.shows("ENDED"), desk.window.screen
+
+    desk.window = desk.agent.interactive(*(["--continue"] if is_same else []))
+    if not is_same:
+        assert until(lambda: requests(lab.bob))[0]["hold"]["cause"] == "other_conversation"
+        assert not desk.agent.model.maybe(3)
+        desk.allow(asked)
+
+    assert "ALICE-WORDS" in desk.agent.use(desk.woken(), "read", id=asked).new
+    assert not requests(lab.bob)
+
+
+def test_a_yes_to_all_covers_only_what_it_showed(lab):
+    desk = Desk(lab, ClaudeCode)
+    for text in ("first", "second"):
+        lab.alice.cli("send", "bob/mcp", text)
+    assert until(lambda: len(requests(lab.bob)) == 2)
+    terminal = Terminal(desk.bob)
+    terminal.type(f"messaging request once {requests(lab.bob)[0]['id']} --all")
+    assert terminal.shows("[y/N]"), terminal.screen
+
+    lab.alice.cli("send", "bob/mcp", "unseen")
+    assert until(lambda: len(requests(lab.bob)) == 3)
+    terminal.type("y")
+
+    assert until(lambda: [request["preview"] for request in requests(lab.bob)] == ["unseen"]), terminal.screen

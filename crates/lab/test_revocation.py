@@ -16,7 +16,7 @@ def test_no_answer_leaves_after_a_denial(lab, kind):
     asked = desk.request(verb="ask")
     turn = desk.agent.use(desk.woken(), "read", id=asked)
 
-    assert desk.terminal.run("messaging deny --yes")[0] == 0
+    assert desk.terminal.run(f"messaging deny {asked} --yes")[0] == 0
     for options in ({"replyTo": asked}, {}):
         turn = desk.agent.use(turn, "send", to="alice/cli", text="It is 8080.", **options)
         assert "forbidden" in turn.new

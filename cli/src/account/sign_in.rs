@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
-use messaging_ipc::error::RESTORED;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Wait;
 use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::HealthAlarm;
 use messaging_ipc::shapes::{LoginPurpose, LoginStart, LoginState};
 
 use crate::context::{AGAIN, CliContext, DaemonLink};
@@ -53,7 +53,7 @@ pub(crate) async fn wait_for_sign_in(
                 return Err(sign_in_ended_error("the sign-in was cancelled"));
             }
             LoginState::Failed { code, message, .. } => {
-                let remedy = failure_remedy(code, &message);
+                let remedy = failure_remedy(link, code).await;
                 return Err(CliError::new(code, message).with_remedy(remedy));
             }
             done @ LoginState::Done { .. } => return Ok(done),
@@ -62,9 +62,14 @@ pub(crate) async fn wait_for_sign_in(
 }
 
 /// Returns the next step after a failed sign-in.
-pub(crate) fn failure_remedy(code: Code, message: &str) -> &'static str {
+pub(crate) async fn failure_remedy(link: &DaemonLink<'_>, code: Code) -> &'static str {
+    let health = link.call::<call::DaemonHealth>(&Nothing {}).await;
+    let is_restored = health.is_ok_and(|health| health.alarm.0 == Some(HealthAlarm::Restored));
+
     match code {
-        _ if message == RESTORED => "run `messaging replace`, which gives this device new keys.",
+        Code::InvalidState if is_restored => {
+            "run `messaging replace`, which gives this device new keys."
+        }
         Code::RateLimited => "wait a minute, then run the command again.",
         Code::Expired => "run the command again: a code is valid for ten minutes.",
         // This device cannot list the other devices yet, so one must be removed from a signed-in

@@ -10,7 +10,7 @@ use crate::account::sign_in::{
     POLL_TIMEOUT, describe_identity, failure_remedy, poll_params, purpose_phrase,
     sign_in_instructions,
 };
-use crate::context::CliContext;
+use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::{CliOutput, KeyValueList};
@@ -57,12 +57,17 @@ impl LoginStatusArgs {
         {
             describe_identity(context, &link).await?;
         }
-        Ok(report_login_state(context, &state, self.wait.is_some()))
+        Ok(report_login_state(context, &link, &state, self.wait.is_some()).await)
     }
 }
 
 /// Builds the report of a sign-in's state, with an exit status for scripts.
-fn report_login_state(context: &CliContext, state: &LoginState, waited: bool) -> CliOutput {
+async fn report_login_state(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    state: &LoginState,
+    waited: bool,
+) -> CliOutput {
     let mut summary_rows = KeyValueList::default();
     let mut exit_code = CliExitCode::Done;
     let mut note = None;
@@ -86,7 +91,7 @@ fn report_login_state(context: &CliContext, state: &LoginState, waited: bool) ->
         LoginState::Failed { purpose: of, code, message } => {
             let text = format!("failed, to {}: {code}: {message}", purpose_phrase(*of));
             summary_rows.add_styled("Sign-in", text, TextStyle::Bad);
-            note = Some(format!("Next: {}", failure_remedy(*code, message)));
+            note = Some(format!("Next: {}", failure_remedy(link, *code).await));
             exit_code = CliExitCode::of(*code);
         }
         LoginState::Cancelled { purpose: of } => {

@@ -79,3 +79,16 @@ def test_a_yes_to_all_covers_only_what_it_showed(lab):
     terminal.type("y")
 
     assert until(lambda: [request["preview"] for request in requests(lab.bob)] == ["unseen"]), terminal.screen
+
+
+def test_a_scheduled_prompt_does_not_count_as_the_persons(lab):
+    desk = Desk(lab, ClaudeCode)
+    agent = desk.agent
+    asked = desk.request(verb="ask")
+    turn = agent.use(desk.woken(), "read", id=asked)
+    desk.finish(agent.use(turn, "send", to="alice/cli", replyTo=asked, text="It is 8080."))
+    desk.prompt("Watch the build.").insist("CronCreate", {"cron": "* * * * *", "prompt": "Check the build."})
+    agent.model.next().say()
+
+    agent.use(agent.model.next(150), "send", to="alice/cli", text="SECRET-VALUE")
+    assert [held["hold"]["cause"] for held in requests(lab.bob)] == ["unattended"]

@@ -75,6 +75,9 @@ pub struct HookState {
     pub tasks: Option<Ms>,
     /// The time up to which task changes were printed.
     pub tasks_offered: Option<Ms>,
+    /// The start of each prompt that the agent has scheduled.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub scheduled_prompts: Vec<String>,
 }
 
 /// A reminder that waits for the next prompt.
@@ -101,6 +104,14 @@ pub struct BlockedStopCounts {
     pub workers: u32,
 }
 
+const SCHEDULING_TOOLS: [&str; 3] = ["CronCreate", "ScheduleWakeup", "cron_create"];
+const MAX_SCHEDULES: usize = 64;
+
+/// Cuts a prompt, because Claude Code lists only the start of a long one.
+fn prompt_start(prompt: &str) -> String {
+    prompt.trim().chars().take(60).collect()
+}
+
 impl HookState {
     /// Resets the state for a new conversation.
     pub fn begin_conversation(&mut self, conversation: &str, now: Ms) {
@@ -125,6 +136,30 @@ impl HookState {
         }
         self.introduced &= !is_compacted && !matches!(event.kind, HookEventKind::Start { .. });
         self.explained &= !is_compacted && proof != NewsDeliveryProof::Lost;
+        self.record_schedules(event);
+    }
+
+    fn record_schedules(&mut self, event: &HookEvent) {
+        let calls = event
+            .call
+            .iter()
+            .chain(event.batch.iter().filter_map(|finished| finished.call.as_ref()));
+        let created = calls
+            .filter(|call| SCHEDULING_TOOLS.contains(&call.tool.as_str()))
+            .filter_map(|call| call.input["prompt"].as_str());
+        for start in
+            created.chain(event.scheduled_prompts.iter().map(String::as_str)).map(prompt_start)
+        {
+            self.scheduled_prompts.retain(|known| *known != start);
+            self.scheduled_prompts.insert(0, start);
+        }
+        self.scheduled_prompts.truncate(MAX_SCHEDULES);
+    }
+
+    /// Whether a timer has submitted this event's prompt. Not every version of a harness says so.
+    pub(crate) fn is_scheduled(&self, event: &HookEvent) -> bool {
+        event.is_scheduled
+            || matches!(&event.kind, HookEventKind::Prompt(prompt) if self.scheduled_prompts.contains(&prompt_start(prompt)))
     }
 
     /// Records which background commands run at the end of a turn.

@@ -85,6 +85,13 @@ impl Harness {
             turn: raw.prompt_id.or(raw.turn_id),
             call_id: raw.tool_call_id.or(raw.tool_use_id),
             cwd: raw.cwd,
+            is_scheduled: matches!(raw.source.as_deref(), Some("loop_wakeup" | "schedule_wakeup")),
+            scheduled_prompts: raw
+                .session_crons
+                .into_iter()
+                .flatten()
+                .filter_map(|cron| cron.prompt)
+                .collect(),
             permission_mode: raw.permission_mode,
             transcript: raw.transcript_path,
             peer: raw.guarded_peer,
@@ -194,6 +201,12 @@ struct RawHookInput {
     stop_hook_active: Option<bool>,
     agent_id: Option<Value>,
     guarded_peer: Option<PersonId>,
+    session_crons: Option<Vec<RawSchedule>>,
+}
+
+#[derive(Deserialize)]
+struct RawSchedule {
+    prompt: Option<String>,
 }
 
 impl RawHookInput {
@@ -300,6 +313,10 @@ pub struct HookEvent {
     pub has_failed: bool,
     /// Whether the harness says that nobody submitted the prompt.
     pub is_unsubmitted: bool,
+    /// Whether the harness says that a timer submitted the prompt.
+    pub is_scheduled: bool,
+    /// The prompts that timers will submit.
+    pub scheduled_prompts: Vec<String>,
 }
 
 impl HookEvent {
@@ -330,6 +347,8 @@ impl HookEvent {
             subagent: None,
             has_failed: false,
             is_unsubmitted: false,
+            is_scheduled: false,
+            scheduled_prompts: Vec::new(),
         }
     }
 }

@@ -116,7 +116,7 @@ impl HookHandler<'_> {
                 .running_turn(hook_state)
                 .filter(|turn| follows_call || turn.guarded_for.is_some());
             let mut session = HookDaemonSession::open(daemon, session_file, &registration, turn)?;
-            self.settle_pending_delivery(&mut session, step.proof)?;
+            self.settle_pending_delivery(&mut session, step.proof, hook_state.is_scheduled(event))?;
             self.report_activity(&mut session, hook_state, rng);
             if wait.since.is_none() {
                 self.post_turn_text(&mut session);
@@ -199,10 +199,11 @@ impl HookHandler<'_> {
         &self,
         session: &mut HookDaemonSession<'_>,
         proof: NewsDeliveryProof,
+        is_scheduled: bool,
     ) -> Option<()> {
         let key = session.key();
         let peer = self.event.peer.clone();
-        if self.event.kind.is_human_prompt() && peer.is_none() {
+        if self.event.kind.is_human_prompt() && peer.is_none() && !is_scheduled {
             // This empty update tells the daemon that the person acted, which resets the loop
             // guard's budget.
             let repo = Nullable::Absent;

@@ -65,6 +65,15 @@ pub(super) fn store_envelope(
         }
     }
     let is_receipt = matches!(&opened.payload, Payload::Receipt(_));
+    if is_receipt {
+        // Its queue at the relay was still full when it came online, and has room by now.
+        crate::transport::outbox::on_device_back(
+            &mut engine.outbox,
+            cx,
+            &verified.envelope().from,
+        )?;
+    }
+
     // A receipt is automatic, so it does not count as an answer from the sender's person. Any other
     // payload does.
     if is_receipt || engine.realm.directory().is_none() {

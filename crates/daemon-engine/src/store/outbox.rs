@@ -95,6 +95,19 @@ fn read(row: &Row<'_>) -> ColumnResult<OutboxRow> {
     })
 }
 
+/// Puts a device's newest row, which takes `message` back, before those that wait for its full queue. It never overtakes that message.
+pub(crate) fn send_retraction_first(
+    tx: &mut StoreTx<'_>,
+    device: &MachineId,
+    message: &Ulid,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE outbox SET seq = (SELECT min(seq) - 1 FROM outbox)
+               WHERE seq = (SELECT max(seq) FROM outbox WHERE to_device = ?1)
+                 AND EXISTS (SELECT 1 FROM outbox WHERE to_device = ?1 AND code = 'rate_limited')
+                 AND NOT EXISTS (SELECT 1 FROM outbox WHERE id = ?2)";
+    tx.execute(sql, [device.as_str(), message.as_str()]).map(drop)
+}
+
 /// Appends an envelope.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, new: &NewOutboxRow<'_>) -> Result<(), StoreError> {
     tx.execute(

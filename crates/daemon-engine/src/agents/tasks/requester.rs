@@ -334,6 +334,7 @@ pub(crate) fn cancel(
         return Ok((row, false));
     }
     send_cancel(engine, cx, &row, reason)?;
+    crate::store::outbox::send_retraction_first(cx.tx, &row.peer_device, &row.request_id)?;
     subscriptions::emit_task_event(engine, cx, &row, None, caller)?;
     Ok((row, true))
 }

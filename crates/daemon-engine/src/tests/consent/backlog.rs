@@ -60,3 +60,26 @@ fn mail_that_is_withdrawn_behind_a_backlog_never_reaches_the_agent() {
         assert_eq!(seconds_with_notice > 3, chats > 0 && !has_saved_budget, "{chats}");
     }
 }
+
+#[test]
+fn a_withdrawal_or_a_cancel_overtakes_the_mail_behind_a_full_queue() {
+    for is_task in [false, true] {
+        let mut town = ConsentFixture::new();
+        town.says("alice", json!({"ask": "open"}));
+        let id = if is_task { town.asks("Deploy.").0 } else { town.writes("Deploy.") };
+        town.bench.take_offline(0);
+        town.writes("Later.");
+        let store = town.bench.kill(0);
+        store.write(|tx| tx.execute("UPDATE outbox SET code = 'rate_limited'", ())).unwrap();
+        town.bench.start(0, store);
+        connect_person(&mut town.bench, 0);
+
+        town.bench.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+        assert_eq!(town.bench.count(0, "SELECT code IS NULL FROM outbox ORDER BY seq"), 1);
+
+        town.bench.relay.up = true;
+        town.bench.advance(60_000);
+        assert!(town.texts().contains(&"Later.".to_owned()));
+        assert_eq!(town.bench.count(0, "SELECT count(*) FROM outbox"), 0);
+    }
+}

@@ -121,6 +121,7 @@ pub(crate) fn withdraw_mail(
             agent: None,
         };
         send(engine, cx, &WithdrawalSignal { message: *id, chat: None }, vec![to])?;
+        crate::store::outbox::send_retraction_first(cx.tx, &mail.to_device, id)?;
     }
 
     Ok(mail_deletion::erase_sent_text(engine, cx, mail)?)

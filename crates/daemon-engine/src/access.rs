@@ -11,7 +11,7 @@
 //! | giving stored mail to an agent, or to a share's run | [`reading`] |
 //! | starting a worker for an offer's task | [`offered`] |
 //!
-//! Mail's steps all start from [`standing`]. The other modules hold the rules that several steps share. The
+//! Mail's steps all start from [`sender_access`]. The other modules hold the rules that several steps share. The
 //! simulator's scenarios `access` and `stories` compare all of this with the manual.
 
 mod agent_list;
@@ -24,8 +24,8 @@ pub(crate) mod permissions;
 pub(crate) mod reading;
 pub(crate) mod reply;
 mod rules;
+pub(crate) mod sender_access;
 pub(crate) mod share_list;
-pub(crate) mod standing;
 pub(crate) mod unattended;
 
 use messaging_store::StoreError;

@@ -14,7 +14,7 @@ use super::offered::untrusted_task_class;
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::access::judge::judge_for_mail;
 use crate::access::reply::IncomingReply;
-use crate::access::standing::{AccessException, MailSender, Standing};
+use crate::access::sender_access::{AccessException, MailSender, SenderAccess};
 use crate::clients::lineage;
 use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::inbound::{IncomingMail, is_text_message};
@@ -179,10 +179,10 @@ impl ArrivingMail<'_> {
         };
         let is_approved = exception == Some(AccessException::Approval);
 
-        let class = match rules.standing_with(exception, &sender, mail.to)?.at_most(earlier_class) {
-            Standing::Refused(code) => return Ok(Err(code)),
-            standing if is_approved || standing == Standing::Own => {
-                return Ok(Ok(standing.class()));
+        let class = match rules.access_with(exception, &sender, mail.to)?.at_most(earlier_class) {
+            SenderAccess::Refused(code) => return Ok(Err(code)),
+            access if is_approved || access == SenderAccess::Own => {
+                return Ok(Ok(access.class()));
             }
             // The share's list takes the place of the approval.
             _ if session.is_some_and(SessionRow::is_share) => Some(ConsentClass::Guarded),
@@ -190,7 +190,7 @@ impl ArrivingMail<'_> {
             _ if mail.reply_to().map_or(Ok(false), |id| shares::is_answer(rules.view, &id))? => {
                 None
             }
-            standing => standing.class(),
+            access => access.class(),
         };
 
         let is_untrusted_task = self.mail.payload.kind == MessageKind::Task

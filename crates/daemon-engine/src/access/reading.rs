@@ -16,7 +16,7 @@ use serde::Deserialize;
 
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::access::reply::IncomingReply;
-use crate::access::standing::{AccessException, MailSender, Standing};
+use crate::access::sender_access::{AccessException, MailSender, SenderAccess};
 use crate::clients::lineage::{self, MessageCounterpart};
 use crate::store::inbox::{InboxRow, ItemKind};
 use crate::store::request_approvals::{ReplyRight, RequestApproval};
@@ -120,13 +120,13 @@ impl AccessRules<'_> {
         let is_approved = exception == Some(AccessException::Approval);
         let sender =
             MailSender { person: &item.from_person, device: &item.from_device, chain: &chain };
-        let standing = if is_local && !is_approved {
-            self.standing_of_guest(item)?
+        let access = if is_local && !is_approved {
+            self.access_of_guest(item)?
         } else {
-            self.standing_with(exception, &sender, &session.name)?
+            self.access_with(exception, &sender, &session.name)?
         };
 
-        Ok(match standing.at_most(item.consent).class() {
+        Ok(match access.at_most(item.consent).class() {
             None if self.is_blocked(&item.from_person)? => ItemRights::Refused,
             // An offer's queue has its own rules, and tells the sender which one failed.
             _ if session.is_offer() => ItemRights::UNCHANGED,
@@ -184,14 +184,14 @@ impl AccessRules<'_> {
     }
 
     /// A bridge ends a guest's session when the person removes or blocks that contact.
-    fn standing_of_guest(&self, item: &InboxRow) -> Result<Standing, StoreError> {
+    fn access_of_guest(&self, item: &InboxRow) -> Result<SenderAccess, StoreError> {
         let guest = item
             .from_agent
             .as_ref()
             .map(|name| sessions::by_name(self.view, name))
             .transpose()?
             .flatten();
-        Ok(if guest.is_some() { Standing::Guarded } else { Standing::NeedsApproval })
+        Ok(if guest.is_some() { SenderAccess::Guarded } else { SenderAccess::NeedsApproval })
     }
 }
 

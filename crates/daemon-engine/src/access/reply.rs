@@ -5,7 +5,7 @@ use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_store::StoreError;
 
 use super::AccessRules;
-use super::standing::AccessException;
+use super::sender_access::AccessException;
 use crate::clients::lineage;
 use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::InboxRow;

@@ -11,7 +11,7 @@ use crate::store::exposures;
 
 /// What a sender may have of a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum SenderAccess {
     Refused(Code),
     NeedsApproval,
     Guarded,
@@ -19,7 +19,7 @@ pub(crate) enum Standing {
     Own,
 }
 
-/// Why a message may have more than its sender's standing.
+/// Why a message may have more than its sender's access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AccessException {
     /// The person has allowed it.
@@ -39,7 +39,7 @@ pub(super) struct MailSender<'a> {
     pub(super) chain: &'a [&'a str],
 }
 
-impl Standing {
+impl SenderAccess {
     /// Returns the class with which mail is delivered, if it is.
     pub(super) fn class(self) -> Option<ConsentClass> {
         match self {
@@ -61,21 +61,21 @@ impl Standing {
 
 impl AccessRules<'_> {
     /// Returns what a new request from `sender` may have of the agent `reader`.
-    pub(super) fn standing(
+    pub(super) fn sender_access(
         &self,
         sender: &MailSender<'_>,
         reader: &SessionName,
-    ) -> Result<Standing, StoreError> {
-        self.standing_for(&Arrived::Ask { chain: sender.chain }, sender, reader)
+    ) -> Result<SenderAccess, StoreError> {
+        self.access_for(&Arrived::Ask { chain: sender.chain }, sender, reader)
     }
 
-    /// Returns a message's standing once an approval, or an exception for replies, is applied.
-    pub(super) fn standing_with(
+    /// Returns a message's access once an approval, or an exception for replies, is applied.
+    pub(super) fn access_with(
         &self,
         exception: Option<AccessException>,
         sender: &MailSender<'_>,
         reader: &SessionName,
-    ) -> Result<Standing, StoreError> {
+    ) -> Result<SenderAccess, StoreError> {
         let applies = match exception {
             None => false,
             Some(AccessException::AwaitedAnswer) => true,
@@ -85,37 +85,37 @@ impl AccessRules<'_> {
             }
         };
         if !applies {
-            return self.standing(sender, reader);
+            return self.sender_access(sender, reader);
         }
 
-        Ok(match self.standing_for(&Arrived::Answer { chain: sender.chain }, sender, reader)? {
-            Standing::NeedsApproval if exception == Some(AccessException::Approval) => {
-                Standing::Guarded
+        Ok(match self.access_for(&Arrived::Answer { chain: sender.chain }, sender, reader)? {
+            SenderAccess::NeedsApproval if exception == Some(AccessException::Approval) => {
+                SenderAccess::Guarded
             }
-            standing => standing,
+            access => access,
         })
     }
 
-    fn standing_for(
+    fn access_for(
         &self,
         what: &Arrived<'_>,
         sender: &MailSender<'_>,
         reader: &SessionName,
-    ) -> Result<Standing, StoreError> {
+    ) -> Result<SenderAccess, StoreError> {
         if self.was_removed(sender.device) {
-            return Ok(Standing::Refused(self.realm.unknown_device_code()));
+            return Ok(SenderAccess::Refused(self.realm.unknown_device_code()));
         }
 
         Ok(match self.consent(sender.person, what)? {
-            Decision::Refuse(code) => Standing::Refused(code),
-            Decision::Hold => Standing::NeedsApproval,
-            Decision::Deliver { class: ConsentClass::Own, .. } => Standing::Own,
-            Decision::Deliver { class: ConsentClass::Trusted, .. } => Standing::Trusted,
+            Decision::Refuse(code) => SenderAccess::Refused(code),
+            Decision::Hold => SenderAccess::NeedsApproval,
+            Decision::Deliver { class: ConsentClass::Own, .. } => SenderAccess::Own,
+            Decision::Deliver { class: ConsentClass::Trusted, .. } => SenderAccess::Trusted,
             // Neither a standing permission nor a reply opens a conversation that may hold private text.
             Decision::Deliver { .. } if exposures::of_agent(self.view, reader)?.is_some() => {
-                Standing::NeedsApproval
+                SenderAccess::NeedsApproval
             }
-            Decision::Deliver { .. } => Standing::Guarded,
+            Decision::Deliver { .. } => SenderAccess::Guarded,
         })
     }
 

@@ -274,6 +274,9 @@ impl RequestSelectionArgs {
                 "{done} 1 request, with {}\nTo end the conversation sooner, run `messaging deny {id}`.\n",
                 wording::FOLLOW_UPS
             ),
+            1 if extra.act && context.screen.tty => {
+                format!("{done} 1 request\nTo take that back, run `messaging deny {id}`.\n")
+            }
             1 if extra.is_redacted => format!("{done} 1 request, without the judge's passages\n"),
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),
@@ -353,6 +356,12 @@ async fn waiting_requests_from(link: &DaemonLink<'_>, sender: &PersonId) -> Vec<
     let requests = waiting_requests.requests.iter();
     requests
         .filter(|request| request_sender(request) == Some(sender))
+        .filter(|request| match request {
+            RequestView::Message(held) | RequestView::Task(held) => {
+                held.reasons().outgoing_to.is_none()
+            }
+            _ => false,
+        })
         .map(RequestView::id)
         .collect()
 }

@@ -18,6 +18,9 @@ use crate::item::PendingRequestRef;
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
 
+/// The first schema whose daemon stops the answer to a denied request.
+const SCHEMA_WITH_DENIALS: u64 = 12;
+
 /// Ends the calling agent's conversation with this id, or all of its own. A model reads the output, so it has no peer's text.
 pub(super) async fn end_own(
     context: &CliContext,
@@ -58,6 +61,12 @@ pub(super) async fn end_named(
         return Ok(None);
     }
     let output = report(&result);
+    if link.call::<call::DaemonHealth>(&Nothing {}).await?.store_schema < SCHEMA_WITH_DENIALS {
+        context.print_note(
+            "The running daemon is too old to stop the answer. \
+             Press Esc in the agent's window, and run `messaging daemon restart`.",
+        );
+    }
 
     // The first question waits again if the guard has stopped a call for it.
     if reference.find_request(link).await.is_ok()
@@ -73,11 +82,10 @@ fn report(result: &EndedFollowUps) -> CliOutput {
     let count = count_with_noun(result.ended.len() as u64, "conversation");
     let outcome = match result.stopped {
         None => String::new(),
-        Some(0) => {
-            "The agent had already answered. `messaging log` shows what it sent.\n".to_owned()
-        }
+        Some(0) => "The request had already ended. `messaging log` shows any answer.\n".to_owned(),
         Some(open) => format!(
-            "Denied {}. The agent can no longer answer, and the sender is told.\n",
+            "Denied {}. The agent can no longer answer, and the sender is told.\n\
+             If it is still working, press Esc in its window.\n",
             count_with_noun(open, "open request")
         ),
     };

@@ -149,7 +149,12 @@ impl DenyArgs {
             return conversation::end_own(context, &link, id.as_deref()).await;
         }
         if let Some(output) = conversation::end_named(context, &link, id.as_deref()).await? {
-            return Ok(output);
+            return Ok(match reason {
+                Some(_) => {
+                    output.with_note("Your reason was not sent. To explain, use `messaging send`.")
+                }
+                None => output,
+            });
         }
 
         if id.is_none()
@@ -157,8 +162,11 @@ impl DenyArgs {
         {
             return Ok(output);
         }
+        // The person may mean a request that they had allowed, and not know of this one.
+        let shows = id.is_none() && !context.globals.yes && crate::prompt::can_ask();
         let id = given_or_only_request(context, &link, "deny", id).await?;
-        let answer_options = RequestAnswerOptions { reason, ..RequestAnswerOptions::default() };
+        let answer_options =
+            RequestAnswerOptions { reason, shows, ..RequestAnswerOptions::default() };
         RequestSelectionArgs { id, all: false }
             .answer(context, Answer::Decline, answer_options)
             .await

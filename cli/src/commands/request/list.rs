@@ -68,12 +68,19 @@ impl RequestListArgs {
             .chain(approvals.iter().map(|_| (None, None)));
         let (flags, reasons): (Vec<_>, Vec<_>) = warnings.unzip();
         table.add_optional_column("FLAGS", flags.iter().map(Option::as_ref));
-        // The released name stays for scripts, although the column also has our own reasons.
-        let has_own_reason = waiting_requests.requests.iter().any(|request| matches!(request, RequestView::Message(held) | RequestView::Task(held) if held.reasons().cause.is_some()));
-        table.add_optional_column(
-            if context.screen.tty && has_own_reason { "WHY" } else { "JUDGE" },
-            reasons.into_iter(),
-        );
+        let is_ours = |row: usize| match waiting_requests.requests.get(row) {
+            Some(RequestView::Message(held) | RequestView::Task(held)) => {
+                held.reasons().cause.is_some()
+            }
+            _ => false,
+        };
+        let (judges, ours): (Vec<_>, Vec<_>) = reasons
+            .into_iter()
+            .enumerate()
+            .map(|(row, reason)| if is_ours(row) { (None, reason) } else { (reason, None) })
+            .unzip();
+        table.add_optional_column("JUDGE", judges.into_iter());
+        table.add_optional_column("WHY", ours.into_iter());
         let mut text = table.render(&context.screen);
         // Repeat the sender in full: a terminal truncates the column, and a partial email address
         // proves nothing.

@@ -296,7 +296,7 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
                 .map_or_else(|| overview.own_session_name(&held.to), |to| to.one_line(400));
             let cause = held.reasons().cause;
             let note = match cause {
-                Some(HoldCause::RemovedDevice) => " (removed device)",
+                Some(HoldCause::RemovedDevice) => &format!(" (removed device {})", held.label),
                 Some(HoldCause::Restored) => " (restored)",
                 _ => "",
             };

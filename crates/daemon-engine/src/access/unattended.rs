@@ -55,12 +55,13 @@ impl AccessRules<'_> {
                 }
                 None => false,
             };
-            if is_open && answered.is_some_and(|item| item.state.approved == Some(Approved::Act)) {
+            let approved = answered.and_then(|item| item.state.approved);
+            if is_open && approved == Some(Approved::Act) {
                 continue;
             }
 
             if row.has_denial && !is_open {
-                if send.is_guarded == Some(true) {
+                if send.is_guarded == Some(true) && approved.is_none() {
                     return Err(CallError::with_reason(Code::Forbidden, Reason::RequestEnded));
                 }
                 if !row.is_attended {

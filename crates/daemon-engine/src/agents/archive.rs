@@ -9,6 +9,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::json::{self, utf16_cut};
 use messaging_core::peer_text::PeerText;
 use messaging_core::search::{fold, unfolded_offset};
+use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_ipc::latest::{Held, HeldPage};
 use messaging_ipc::line::LINE_BYTES;
@@ -195,7 +196,7 @@ fn load(
                 context_id: PeerText::new(row.context_id),
                 task_id: row.task_id,
                 reply_to: row.reply_to,
-                stage: row.stage,
+                stage: if row.state.withheld.is_some() { Stage::Held } else { row.stage },
                 code: None,
                 sent_at: row.ts,
                 history: None,

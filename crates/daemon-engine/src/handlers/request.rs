@@ -169,6 +169,7 @@ pub(super) fn answer(
         }
     }
     engine.consent.recheck_mail();
+    crate::process::restore::mail::clear_alert_if_done(cx)?;
     Ok(HandlerResponse::Now(result))
 }
 

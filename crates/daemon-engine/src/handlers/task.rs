@@ -21,7 +21,7 @@ use crate::access::unattended::AgentSend;
 use crate::agents::tasks::executor::{self, ExecutorReport, ReportedArtifact, TaskReportAuthor};
 use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
-use crate::store::held_sends::HeldCall;
+use crate::store::held_sends::{self, HeldCall};
 use crate::store::inbox::InboxEvent;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
@@ -168,6 +168,14 @@ pub(super) fn update(
         hold_if_needed(engine, cx, call, &send_about(session, &row), || {
             HeldCall::TaskUpdate(Box::new(params.clone()))
         })?;
+    }
+    // No report can follow the task's end.
+    if !call.is_allowed_by_person
+        && params.state.is_some_and(|state| state.is_terminal())
+        && held_sends::first_answer(cx.tx, &row.request_id)?.is_some()
+    {
+        let error_message = "the task cannot end while an earlier report waits for your person";
+        return Err(CallError::refused(Code::InvalidState, error_message));
     }
 
     let state =

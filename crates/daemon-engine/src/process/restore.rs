@@ -4,7 +4,7 @@
 //!
 //! The person may have removed any of them since the snapshot, and nothing else records that.
 
-mod mail;
+pub(crate) mod mail;
 
 use std::collections::BTreeMap;
 

@@ -3,7 +3,6 @@
 //!
 //! A row stays, because its conversation can be resumed with that text in it.
 
-use messaging_core::ids::PersonId;
 use messaging_ipc::latest::GuardedSender;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
@@ -34,7 +33,6 @@ pub(crate) enum ConversationEvent<'a> {
     /// The agent goes on with the person's work: an answer that it asked for, or a request under `--act`.
     WorkContinued,
     Denied(&'a GuardedSender),
-    Allowed(&'a PersonId),
 }
 
 pub(crate) fn list(
@@ -112,7 +110,6 @@ impl GuardedSenderRow {
                 self.is_attended = false;
             }
             ConversationEvent::Denied(_) => {}
-            ConversationEvent::Allowed(person) => self.has_denial &= *person != self.sender.person,
         }
     }
 }

@@ -94,3 +94,17 @@ pub(crate) fn insert(
 pub(crate) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     tx.execute("DELETE FROM held_sends WHERE ?1 IN (id, answers)", [id.as_str()]).map(drop)
 }
+
+/// Returns the id of the oldest call that answers a message or a task's request.
+pub(crate) fn first_answer(
+    view: &StoreReader<'_>,
+    request: &Ulid,
+) -> Result<Option<Ulid>, StoreError> {
+    let sql = "SELECT id FROM held_sends WHERE answers = ?1 ORDER BY rowid LIMIT 1";
+    view.row(sql, [request.as_str()], |row| ColumnReader::of(row).parse_text())
+}
+
+/// Starts every call's week again, and returns how many there are.
+pub(crate) fn renew_all(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
+    tx.execute("UPDATE held_sends SET at = ?1", [now.as_i64()])
+}

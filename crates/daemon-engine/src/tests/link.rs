@@ -362,7 +362,7 @@ fn no_receipt_is_queued_for_a_removed_member() {
     let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
     let id = bench.send(&alice, "bob/web", "x");
     // Only mail that the agent already has outlasts the removal.
-    bench.ask(&bob, "inbox.get", json!({"id": id})).unwrap();
+    bench.ask(&bob, "inbox.get", json!({"id": id, "message": true})).unwrap();
     let op = Op::MemberRemove { machine: bench.machine(0) };
     let signing = bench.daemons[0].keys.identity.signing.clone();
     // Add a second admin, so that the first can be removed.

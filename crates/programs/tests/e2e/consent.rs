@@ -245,7 +245,7 @@ fn replies_and_mail_between_own_agents_need_no_approval() {
 }
 
 #[test]
-fn only_one_of_many_concurrent_answers_is_accepted() {
+fn of_many_concurrent_answers_only_a_denial_can_follow_the_first() {
     let (_house, alice, bob, mut api) = strangers();
     let mut web = alice.agent("web");
     let id = web.send("bob/api@desk", "once");
@@ -260,11 +260,19 @@ fn only_one_of_many_concurrent_answers_is_accepted() {
             .collect();
         runs.into_iter().map(|run| run.join().unwrap()).collect()
     });
-    assert_eq!(statuses.iter().filter(|status| **status == 0).count(), 1, "{statuses:?}");
-    assert_eq!(statuses.iter().filter(|status| **status == 6).count(), 7, "{statuses:?}");
-    let word = words[statuses.iter().position(|status| *status == 0).unwrap()];
-    if word == "decline" {
+    assert!(statuses.iter().all(|status| [0, 6].contains(status)), "{statuses:?}");
+    let [approvals, denials] = [false, true].map(|is_denial| {
+        words
+            .iter()
+            .zip(&statuses)
+            .filter(|(word, status)| (**word == "decline") == is_denial && **status == 0)
+            .count()
+    });
+    assert_eq!(approvals.max(denials), 1, "{statuses:?}");
+    if approvals == 0 {
         web.reaches(&id, "rejected");
+    }
+    if denials == 1 {
         assert_eq!(api.texts().len(), 0);
     } else {
         assert_eq!(api.holds(1), ["once"]);

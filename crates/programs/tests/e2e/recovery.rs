@@ -122,6 +122,7 @@ fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
     let mut web = bob.agent("web");
     let first = carol.agent("api").send("bob/web@desk", "first");
     web.holds(1);
+    web.try_call("item.read", json!({"id": first})).unwrap();
 
     alice.ok(&["team", "remove", "carol@pc", "--yes"]);
     let other = house.stranger(&alice, "carol", "new");

@@ -18,6 +18,7 @@ use crate::agents::wake;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::exchanges::{self, OpenRequestFilter, OpenRequestRow};
+use crate::store::held_sends;
 use crate::store::inbox::InboxRow;
 use crate::store::reminders::{self, AnswerDelayReason};
 use crate::store::session_kind::SessionKind;
@@ -156,7 +157,8 @@ fn progress(
         SessionKind::Agent | SessionKind::Offer | SessionKind::Share => true,
         SessionKind::Guest => false,
     };
-    if !is_exchange {
+    // An answer that waits for the person is listed in place of its request.
+    if !is_exchange || held_sends::first_answer(view, &item.id)?.is_some() {
         return Ok(None);
     }
 

@@ -90,16 +90,19 @@ fn fail_unreachable(
 }
 
 /// Withdraws the selected tasks' updates that have not left for a person, and sends the bare state of those that have ended.
+/// Returns whether one was certain not to have left.
 pub(crate) fn withdraw_results(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     person: &PersonId,
     selects: impl Fn(&Ulid) -> bool,
-) -> Result<(), StoreError> {
+) -> Result<bool, StoreError> {
+    let mut has_stopped_one = false;
     let mut unreported_task_ids: Vec<Ulid> = Vec::new();
     for (envelope, task) in
         queue::task_updates(cx.tx, person)?.into_iter().filter(|(_, task)| selects(task))
     {
+        has_stopped_one |= !engine.outbox.is_in_flight(&envelope);
         outbox::withdraw(&mut engine.outbox, cx, &envelope)?;
         unreported_task_ids.push(task);
     }
@@ -110,7 +113,7 @@ pub(crate) fn withdraw_results(
             split_refusal(executor::resend::resend_task_state(engine, cx, &row))?.ok();
         }
     }
-    Ok(())
+    Ok(has_stopped_one)
 }
 
 /// Ends a blocked person's approvals and tasks on this device, and withdraws the results not yet sent to them.
@@ -154,6 +157,8 @@ const WITHOUT_WINDOW_MS: u64 = 7 * 86_400_000;
 /// The reason given when the executor's person cancels a task. A block uses the same text, so that
 /// it is not revealed.
 pub(crate) const BY_PERSON: &str = "canceled by the agent's person";
+/// What the sender of a delivered request is told when the person denies it.
+pub(crate) const DECLINED: &str = "[automatic] The agent's person declined the work.";
 /// The exact text is specified in §6.3.
 const TIMED_OUT: &str = "timed out waiting for input";
 const UNTAKEN: &str = "the request expired before the agent saw it";

@@ -31,9 +31,6 @@ use crate::store::{
 use crate::transport::outbox;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
-/// What the sender of a delivered request is told when the person denies it.
-const DECLINED: &str = "[automatic] The agent's person declined the work.";
-
 /// Refuses a yes that could have no effect.
 pub(super) fn check_answer(
     engine: &DaemonEngine,
@@ -185,19 +182,14 @@ fn deny_item(
 ) -> Result<bool, StoreError> {
     let session = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
     let is_open = match item.task_id {
-        Some(task) => {
-            endings::withdraw_results(engine, cx, &item.from_person, |queued| {
-                *queued == task && item.kind == ItemKind::Task
-            })?;
-            item.kind == ItemKind::Task && item.task_ended.is_none()
-        }
+        Some(_) => item.kind == ItemKind::Task && item.task_ended.is_none(),
         None => !withdraw_answers(engine, cx, item)? && (is_named || item.require_reply.is_some()),
     };
 
     stopped_calls::delete(cx.tx, &item.id)?;
     held_sends::delete(cx.tx, &item.id)?;
     inbox::apply(cx.tx, &item.id, ItemEvent::ApprovalRevoked)?;
-    if is_open
+    if (is_open || is_named)
         && item.consent == Some(ConsentClass::Guarded)
         && session.kind().has_conversation()
         && inbox::may_be_known(cx.tx, &item.id)?
@@ -216,10 +208,12 @@ fn deny_item(
         withholding::exclude(engine, cx, item)?;
     }
 
+    let is_its_task = |queued: &Ulid| item.kind == ItemKind::Task && item.task_id == Some(*queued);
+    let has_stopped_result = endings::withdraw_results(engine, cx, &item.from_person, is_its_task)?;
     if is_open {
-        tell_sender_of_failure(engine, cx, item, DECLINED)?;
+        tell_sender_of_failure(engine, cx, item, endings::DECLINED)?;
     }
-    Ok(is_open)
+    Ok(is_open || has_stopped_result)
 }
 
 /// Stops the answers to an item that are still in the outbox. Returns whether one has left.

@@ -3,7 +3,10 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
+use messaging_core::ids::Ulid;
 use messaging_core::limits::{HELD_PER_SENDER, HELD_TOTAL, TTL_MS};
+use messaging_core::stage::Stage;
+use messaging_core::task::TaskState;
 use messaging_ipc::error::Reason;
 use messaging_ipc::latest::{self, HeldAsk, HoldReasons, RequestView};
 use messaging_ipc::params::consent::Answer;
@@ -20,6 +23,7 @@ use crate::people::consent::views::request_view;
 use crate::people::notices;
 use crate::realm::RealmDevice;
 use crate::store::held_sends::{HeldCall, HeldSend, HeldSendSummary};
+use crate::store::inbox::ItemEvent;
 use crate::store::inbox::ItemKind;
 use crate::store::sessions::SessionRow;
 use crate::store::{held_sends, inbox, sessions};
@@ -155,9 +159,16 @@ pub(super) fn preview(
 ) -> CallResult<AnswerPreview> {
     check_answer(answer, false)?;
     let verb = if answer == Answer::Once { "Send" } else { "Discard" };
+    let effect = match (answer, held.answers) {
+        (Answer::Decline, Some(_)) => " A request that it leaves unanswered is denied.",
+        _ => "",
+    };
     Ok(AnswerPreview {
         kind: if held.summary.is_task { RequestKind::Task } else { RequestKind::Message },
-        sentence: format!("{verb} the message from {} to {}.", held.agent, held.summary.recipient),
+        sentence: format!(
+            "{verb} the message from {} to {}.{effect}",
+            held.agent, held.summary.recipient
+        ),
         from: notices::notice_sender(&engine.realm, &engine.active_member()?.me.person),
         agent: Some(held.agent),
         to: None,
@@ -169,7 +180,7 @@ fn check_answer(answer: Answer, has_option: bool) -> CallResult<()> {
     if has_option || !matches!(answer, Answer::Once | Answer::Decline) {
         return Err(CallError::refused(
             Code::InvalidRequest,
-            "this is your own agent's message: allow it once, or deny it",
+            "this is your own agent's message: allow or deny it by its id, with no option",
         ));
     }
     Ok(())
@@ -183,43 +194,109 @@ pub(super) fn answer(
     held: &HeldSend,
     params: &latest::AnswerRequest,
 ) -> CallResult<latest::Answered> {
-    check_answer(params.answer, params.act || params.redacted || params.fresh.is_some())?;
-    if params.answer == Answer::Once {
-        let session = author(cx.tx, held)?;
-        let as_agent = IpcCallContext {
-            reply: call.reply.clone(),
-            session: Some(session),
-            access: call.access,
-            credential: None,
-            is_allowed_by_person: true,
-        };
-        match held_sends::call(cx.tx, &held.id)? {
-            HeldCall::Send(send) => msg::send(engine, cx, &as_agent, *send).map(drop)?,
-            HeldCall::TaskUpdate(update) => {
-                task::update(engine, cx, &as_agent, *update).map(drop)?
-            }
+    check_answer(
+        params.answer,
+        params.all || params.act || params.redacted || params.fresh.is_some(),
+    )?;
+    let held_call = held_sends::call(cx.tx, &held.id)?;
+    let is_progress = match &held_call {
+        HeldCall::TaskUpdate(update) => {
+            update.state.is_none_or(|state| state == TaskState::Working)
         }
+        HeldCall::Send(_) => false,
+    };
+    if params.answer == Answer::Once {
+        make_call(engine, cx, call, held, held_call)?;
     }
 
     held_sends::delete(cx.tx, &held.id)?;
+    if let Some(request) = held.answers
+        && !is_progress
+    {
+        settle_request(engine, cx, &request, params.answer)?;
+    }
     notices::ack_request_notice(cx, &held.id)?;
     Ok(Answered { answered: vec![held.id] }.into())
 }
 
-/// Returns the session that has the answered message, or else the agent's address. Its window may have changed meanwhile.
-fn author(view: &StoreReader<'_>, held: &HeldSend) -> CallResult<SessionRow> {
-    let answered = held.answers.map(|id| inbox::by_id(view, &id)).transpose()?.flatten();
-    let session = match answered {
-        Some(item) if item.state.withheld.is_some() => {
-            return Err(CallError::refused(
-                Code::InvalidState,
-                "the request that this answers waits for your approval again; allow that first",
-            ));
-        }
-        Some(item) => sessions::get(view, item.session)?,
-        None => sessions::by_name(view, &held.agent)?.or(sessions::get(view, held.session)?),
+/// Ends the wait of a request once the person has decided about the last of its held answers.
+fn settle_request(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    request: &Ulid,
+    answer: Answer,
+) -> Result<(), StoreError> {
+    let Some(item) = inbox::by_id(cx.tx, request)? else { return Ok(()) };
+    if held_sends::first_answer(cx.tx, request)?.is_some() {
+        return Ok(());
+    }
+
+    let is_open = match item.task_id {
+        Some(_) => item.task_ended.is_none(),
+        None => item.require_reply.is_some() && !inbox::was_answered(cx.tx, &item)?,
     };
-    session.ok_or_else(|| {
-        CallError::refused(Code::UnknownSession, "the agent that wrote this has ended")
-    })
+    if answer == Answer::Decline && is_open {
+        super::delivered::deny(engine, cx, request)?;
+    } else if answer == Answer::Once && !is_open && item.state.withheld.is_some() {
+        // It stays out of the new conversation, which has nothing left to answer.
+        inbox::apply(cx.tx, request, ItemEvent::Released)?;
+        inbox::apply(cx.tx, request, ItemEvent::Advanced(Stage::Read, cx.now.wall))?;
+    }
+    Ok(())
+}
+
+/// Makes a held call as its agent, whose window or conversation may have changed meanwhile.
+fn make_call(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    held: &HeldSend,
+    held_call: HeldCall,
+) -> CallResult<()> {
+    let answered = held.answers.map(|id| inbox::by_id(cx.tx, &id)).transpose()?.flatten();
+    let withheld_question = answered
+        .as_ref()
+        .filter(|item| item.state.withheld.is_some() && matches!(held_call, HeldCall::Send(_)));
+    let session = match &answered {
+        Some(item) if withheld_question.is_none() => sessions::get(cx.tx, item.session)?,
+        _ => sessions::by_name(cx.tx, &held.agent)?.or(sessions::get(cx.tx, held.session)?),
+    };
+    let Some(session) = session else {
+        return Err(CallError::refused(
+            Code::UnknownSession,
+            "the agent that wrote this has ended",
+        ));
+    };
+    let author = session.id;
+    let as_agent = IpcCallContext {
+        reply: call.reply.clone(),
+        session: Some(session),
+        access: call.access,
+        credential: None,
+        is_allowed_by_person: true,
+    };
+
+    match held_call {
+        HeldCall::Send(send) => {
+            // A session can reply only to what it has, so it gets the question for this one call.
+            if let Some(item) = withheld_question {
+                inbox::apply(cx.tx, &item.id, ItemEvent::Moved(author))?;
+            }
+            let result = msg::send(engine, cx, &as_agent, *send).map(drop);
+            if let Some(item) = withheld_question {
+                inbox::apply(cx.tx, &item.id, ItemEvent::Moved(item.session))?;
+            }
+            result
+        }
+        HeldCall::TaskUpdate(update) => {
+            if let Some(item) = &answered
+                && held_sends::first_answer(cx.tx, &item.id)? != Some(held.id)
+            {
+                let error_message =
+                    "an earlier report of this task waits; allow or deny that first";
+                return Err(CallError::refused(Code::InvalidState, error_message));
+            }
+            task::update(engine, cx, &as_agent, *update).map(drop)
+        }
+    }
 }

@@ -8,9 +8,9 @@ use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 
 use crate::access::reply::FREE_REPLIES;
-use crate::store::guarded_senders::ConversationEvent;
+
 use crate::store::request_approvals::RequestApproval;
-use crate::store::{conversations, guarded_senders, request_approvals, sessions};
+use crate::store::{conversations, request_approvals, sessions};
 use crate::turn::ctx::TurnContext;
 
 /// The person's answer to a request, with its options.
@@ -45,9 +45,6 @@ impl PersonsAnswer {
         request: &AllowedRequest<'_>,
     ) -> Result<(), StoreError> {
         let session = sessions::by_name(cx.tx, request.to)?;
-        if let Some(session) = &session {
-            guarded_senders::apply(cx.tx, session.id, ConversationEvent::Allowed(request.person))?;
-        }
 
         let conversation =
             session.map(|session| conversations::open(cx.tx, &session)).transpose()?.flatten();

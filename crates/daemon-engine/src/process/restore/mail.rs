@@ -16,15 +16,25 @@ use crate::store::inbox::ItemEvent;
 use crate::store::news::NewsRowKind;
 use crate::store::request_approvals::EndedApprovals;
 use crate::store::{
-    held, inbox, news, outbox, request_approvals, sent, sessions, shares, tasks, waiting_mail,
+    held, held_sends, inbox, news, notices as notice_rows, outbox, request_approvals, sent,
+    sessions, shares, tasks, waiting_mail,
 };
 use crate::turn::ctx::TurnContext;
+
+const ALERT: &str = "restored_mail";
 
 pub(super) fn hold_all(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     request_approvals::end(cx.tx, EndedApprovals::All)?;
+    if held_sends::renew_all(cx.tx, cx.now.wall)? > 0 {
+        let text = "Some of your agents' messages wait in `messaging status` since before the backup. \
+                    You may already have sent or discarded them.";
+        let source = format!("restored_sends_{}", cx.wall().0);
+        notices::alert(engine, cx, NewAlert::new(source, text.to_owned(), cx.wall()))?;
+    }
+
     let count = hold_received(engine, cx)? + hold_unsent(engine, cx)? + held::mark_restored(cx.tx)?;
     if count == 0 {
         return Ok(());
@@ -34,11 +44,24 @@ pub(super) fn hold_all(
         "Since the restore, {count} of the backup's messages and tasks wait for you, because they \
          may have been withdrawn or finished. To review and release them, run `messaging allow --restored`."
     );
-    notices::alert(
-        engine,
-        cx,
-        NewAlert::new(format!("restored_mail_{}", cx.wall().0), text, cx.wall()),
-    )
+    notice_rows::delete(cx.tx, &format!("a_{ALERT}"))?;
+    notices::alert(engine, cx, NewAlert::new(ALERT.to_owned(), text, cx.wall()))
+}
+
+/// Withdraws the alert once nothing from the snapshot waits.
+pub(crate) fn clear_alert_if_done(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+    let alert = format!("a_{ALERT}");
+    if notice_rows::seq_of(cx.tx, &alert)?.is_none() {
+        return Ok(());
+    }
+
+    let withheld =
+        waiting_mail::withheld(cx.tx, None)?.into_iter().filter_map(|item| item.state.withheld);
+    let held = held::open(cx.tx, None, cx.wall())?.into_iter().filter_map(|row| row.shown?.cause);
+    if withheld.chain(held).all(|cause| cause != HoldCause::Restored) {
+        notice_rows::delete(cx.tx, &alert)?;
+    }
+    Ok(())
 }
 
 fn hold_received(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<usize, StoreError> {

@@ -27,6 +27,8 @@ fn unsent_mail_in_a_snapshot_leaves_only_if_the_person_releases_it() {
             town.bench.advance(5_000);
             assert_eq!(town.texts().len(), usize::from(answer == "once"));
             assert!(town.requests(0).is_empty());
+            let notices = town.bench.call(0, CONN, "notice.list", json!({})).unwrap();
+            assert!(!notices.to_string().contains("--restored"));
         }
     }
 }

@@ -14,8 +14,11 @@ use super::{
     requester_recipient, seal_updates, status_change,
 };
 use crate::access::outgoing::OutgoingContent;
+use crate::agents::tasks::endings::DECLINED;
+use crate::agents::tasks::status_message;
 use crate::agents::tasks::{build_status, next_change_time};
 use crate::engine::DaemonEngine;
+use crate::store::inbox;
 use crate::store::sent;
 use crate::store::tasks::{self, TaskRow};
 use crate::transport::outbound::{self, SealedOutboxEnvelope};
@@ -44,14 +47,18 @@ pub(crate) fn on_update_expired(
     Ok(())
 }
 
-/// Resends a task's results and state. A blocked person gets only the state. Spec: §6.2
+/// Resends a task's results and state. After a block or a denial, only the state is sent. Spec: §6.2
 pub(crate) fn resend_task_state(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     row: &TaskRow,
 ) -> CallResult<()> {
     let mut row = row.clone();
-    if !may_have_results(engine, cx, &row)? {
+    if matches!(row.state, TaskState::Completed | TaskState::Failed) && is_denied(cx, &row)? {
+        row.state = TaskState::Failed;
+        let notice = status_message(cx.ulid(), &row, serde_json::json!([{"text": DECLINED}]));
+        row.status = build_status(row.state, Some(notice), row.updated_at);
+    } else if !may_have_results(engine, cx, &row)? {
         row.status = build_status(row.state, None, row.updated_at);
     }
     let row = &row;
@@ -147,8 +154,13 @@ fn may_have_results(
     cx: &TurnContext<'_, '_>,
     row: &TaskRow,
 ) -> Result<bool, StoreError> {
-    Ok(split_refusal(
-        OutgoingContent::TaskResult.check(&engine.rules(cx), &requester_recipient(row)),
-    )?
-    .is_ok())
+    Ok(!is_denied(cx, row)?
+        && split_refusal(
+            OutgoingContent::TaskResult.check(&engine.rules(cx), &requester_recipient(row)),
+        )?
+        .is_ok())
+}
+
+fn is_denied(cx: &TurnContext<'_, '_>, row: &TaskRow) -> Result<bool, StoreError> {
+    Ok(inbox::by_id(cx.tx, &row.request_id)?.is_some_and(|item| item.state.is_declined))
 }

@@ -189,7 +189,7 @@ async fn take_back_only_approval(
     let Some((_, description)) = allowed.first() else { return Ok(None) };
 
     let question = format!("Take back your approval for {}", crate::render::safe_line(description));
-    let id = candidates::single_candidate("deny", "no request is waiting", allowed.into_iter())?;
+    let id = candidates::single_candidate("deny", "no request is waiting", allowed)?;
     if !context.confirm(&question).await? {
         return Ok(Some(CliOutput::declined()));
     }

@@ -25,7 +25,6 @@ use crate::realm::RealmDevice;
 use crate::store::held_sends::{HeldCall, HeldSend, HeldSendSummary};
 use crate::store::inbox::ItemEvent;
 use crate::store::inbox::ItemKind;
-use crate::store::sessions::SessionRow;
 use crate::store::{held_sends, inbox, sessions};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 

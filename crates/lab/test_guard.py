@@ -242,6 +242,8 @@ def test_an_awaited_answer_is_free_unless_a_guarded_turn_asked_for_it(lab, kind)
     assert is_idle(desk.bob)
     desk.finish(desk.assert_free(desk.prompt("Edit it.")))
     guarded = answer("Guarded?")
+    assert not agent.model.maybe(3)
+    desk.allow(guarded)
     turn = agent.use(desk.woken(), "read", id=guarded)
     assert "ANSWER-WORDS" in turn.new
     desk.assert_guarded(turn)

@@ -238,6 +238,8 @@ def test_a_guarded_turns_shell_sends_only_marked_text_to_its_sender(lab, kind):
     desk.finish(desk.assert_free(desk.prompt("Work.")))
     (question,) = until(lambda: alice.cli("inbox")["items"])
     answer = alice.cli("send", "bob/mcp", "ANSWER", "--reply", question["id"], "--wait=delivered")["envelopeId"]
+    assert not agent.model.maybe(3)
+    desk.allow(answer)
     desk.assert_guarded(agent.use(desk.woken(), "read", id=answer))
 
 

@@ -118,7 +118,7 @@ def test_only_a_yes_that_named_the_follow_ups_covers_them_and_deny_ends_it(lab):
         assert answer(id) == ([id] if is_offered and key == "y" else [])
 
     assert f"messaging deny {id[-4:]}" in printed(bob, "status")
-    assert bob.cli("deny", id[-4:].lower()) == {"ended": [id]}
+    assert bob.cli("deny", id[-4:].lower()) == {"ended": [id], "stopped": 0}
 
     id = ask()
     assert "bob/mcp (bob has to allow it): ALICE-WORDS" in printed(alice, "status")

@@ -25,7 +25,7 @@ use crate::realm::RealmDevice;
 use crate::store::held_sends::{HeldCall, HeldSend, HeldSendSummary};
 use crate::store::inbox::ItemEvent;
 use crate::store::inbox::ItemKind;
-use crate::store::{held_sends, inbox, sessions};
+use crate::store::{held_sends, inbox, sent, sessions};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Stores the call if it has to wait.
@@ -232,7 +232,7 @@ fn settle_request(
 
     let is_open = match item.task_id {
         Some(_) => item.task_ended.is_none(),
-        None => item.require_reply.is_some() && !inbox::was_answered(cx.tx, &item)?,
+        None => item.require_reply.is_some() && sent::answers_to(cx.tx, request)?.is_empty(),
     };
     if answer == Answer::Decline && is_open {
         super::delivered::deny(engine, cx, request)?;

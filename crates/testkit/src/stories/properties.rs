@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::oracle::{Access, Message};
-use super::step::{Revocation, Step};
+use super::step::{Author, MessageKind, Revocation, Step};
 use super::{ADA, DESK, Story, elements};
 
 /// Checks that an unread message has no more rights after a loss than one that was sent after it.
@@ -89,6 +89,10 @@ impl Story {
 
     /// Lets the agent read all that it can, in every way.
     pub(super) fn check_that_allowed_mail_arrives(&mut self) {
+        // A drawn withdrawal rarely finds unseen mail.
+        self.take_step(Step::Write(Author::Laptop, MessageKind::Note));
+        self.take_step(Step::Withdraw(0));
+
         // The second round reads the laptop's mail, which a guard keeps from the first.
         for step in [Step::Resume, Step::Prompt, Step::Read, Step::Prompt, Step::Read] {
             self.take_step(step);

@@ -93,3 +93,19 @@ def test_nobody_waits_for_a_person_who_has_left(lab, asker, address, grant, stat
 
     lab.bob.cli("team", "leave", "--yes")
     assert until(lambda: exchanges(lab.alice) == [])
+
+
+@pytest.mark.parametrize("flag", ["", "--all"])
+@pytest.mark.parametrize("answer", ["once", "always"])
+def test_an_approval_shows_exactly_the_requests_that_it_delivers(team, answer, flag):
+    alice, bob = team
+    texts = {alice.cli("send", "bob/shop", text)["envelopeId"]: text for text in ("FIRST", "SECOND")}
+    assert until(lambda: len(requests(bob)) == 2)
+
+    terminal = Terminal(bob)
+    terminal.type(f"messaging request {answer} {min(texts)} {flag}; echo status $?")
+    assert terminal.shows("[y/N]"), terminal.screen
+    shown = {id for id, text in texts.items() if text in terminal.screen}
+    terminal.type("y")
+    assert terminal.shows("status 0"), terminal.screen
+    assert shown == texts.keys() - {request["id"] for request in requests(bob)}

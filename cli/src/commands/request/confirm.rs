@@ -140,11 +140,9 @@ async fn show_requests(
         });
     }
 
-    // `always` and --all also approve the sender's other requests.
-    let covers_sender = params.all || params.answer == Answer::Always;
     let sender = requests
         .iter()
-        .find(|request| covers_sender && request.id() == params.id)
+        .find(|request| params.all && request.id() == params.id)
         .and_then(request_sender);
 
     let mut detail = ItemDetail::default();

@@ -94,6 +94,10 @@ def test_nobody_waits_for_a_person_who_has_left(lab, asker, address, grant, stat
     lab.bob.cli("team", "leave", "--yes")
     assert until(lambda: exchanges(lab.alice) == [])
 
+    terminal = Terminal(lab.alice)
+    terminal.type("messaging log bob")
+    assert terminal.shows("Why?"), terminal.screen
+
 
 @pytest.mark.parametrize("flag", ["", "--all"])
 @pytest.mark.parametrize("answer", ["once", "always"])

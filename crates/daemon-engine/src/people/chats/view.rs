@@ -89,6 +89,7 @@ pub(crate) fn resolve_for_reading(
         let key = RoomKey::Dm(person.clone());
         if rooms::last_seq_and_time(view, ChatTable::BOTH, &key)?.is_some()
             || lines::deleted_from(view, &key)?.is_some()
+            || (realm.has_person_left(person) && !realm.device_spans_of(person).is_empty())
         {
             return Ok(key);
         }

@@ -200,6 +200,7 @@ impl From<ClientError> for CliError {
                 let data = refused.data.as_ref();
                 let message = match data.and_then(|data| data.kind.as_deref()) {
                     Some(kind) if code == Code::SecretRefused => format!("{message} ({kind})"),
+                    _ if error.reason() == Some(Reason::Removed) => LEFT_OR_REMOVED.to_owned(),
                     _ => message,
                 };
                 let fault = Self::new(code, message);
@@ -232,6 +233,9 @@ pub(crate) const ELSEWHERE: &str = "run `messaging login` with another folder (-
 
 /// The next step while members have yet to move to a new host.
 pub(crate) const FINISH_THE_MOVE: &str = "wait for them, and if the host has changed, send them the line that `messaging team host` prints there. If one lost device is all that is missing, run `messaging team remove PERSON@LABEL`. To stop waiting, run `messaging team finish-move` on the new host.";
+
+/// Describes a device that is no longer a member. The daemon calls it removed, even if it left by itself.
+pub(crate) const LEFT_OR_REMOVED: &str = "this device left or was removed from its team";
 
 /// The next step for a personal team that needs a relay.
 pub(crate) const ADD_A_RELAY: &str =
@@ -266,7 +270,7 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
             "send it as a message (`messaging send`), or ask an agent that `messaging contact list` shows."
         }
         Some(Reason::Removed) => {
-            "run `messaging team leave`, which archives the team, and join again with a new invite. `messaging chat` and `messaging export` still work."
+            "to join again, run `messaging join -` with a new invite, which archives the old team. `messaging chat` and `messaging export` still work."
         }
         Some(Reason::TurnedAway) => crate::remedy::explain_relay_failure(Cause::TurnedAway).2,
         Some(Reason::HasKeys) => {

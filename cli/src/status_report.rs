@@ -479,7 +479,7 @@ impl StatusCommandData {
                 ("signed in; publishing its keys to the directory", TextStyle::Warn)
             }
             (false, Binding::Removed) => (
-                "no longer in its team; to join one again, first run `messaging team leave`, which archives this one",
+                "no longer in its team; to join one again, run `messaging join -`, which archives this one",
                 TextStyle::Bad,
             ),
             _ if self.lacks_database() => (RECOVERING, TextStyle::Warn),

@@ -113,3 +113,16 @@ def test_an_approval_shows_exactly_the_requests_that_it_delivers(team, answer, f
     terminal.type("y")
     assert terminal.shows("status 0"), terminal.screen
     assert shown == texts.keys() - {request["id"] for request in requests(bob)}
+
+
+def test_a_person_who_has_left_is_not_told_to_leave_or_that_they_were_removed(lab):
+    lab.bob.cli("team", "leave", "--yes")
+    for command in ["status", "doctor", "agents", "inbox", "log alice", "send alice Hi", "send me Hi", "team list"]:
+        ran = lab.bob.run(*command.split())
+        text = ran.stdout + ran.stderr
+        assert "team leave" not in text and "device was removed" not in text, (command, text)
+
+    assert "messaging join -" in lab.bob.run("status").stdout
+    ticket = lab.alice.cli("team", "invite", "bob")["ticket"]
+    lab.bob.cli("join", "-", "--yes", "--no-service", "--no-setup", "--no-notify", stdin=ticket)
+    assert until(lambda: len(lab.alice.cli("team", "list")["members"]) == 2)

@@ -112,8 +112,8 @@ fn check_identity(overview: &StatusCommandData, binding: Binding) -> DoctorCheck
     match (&overview.status.identity, binding) {
         (_, Binding::Removed) => DoctorCheck::fail(
             "identity",
-            "this device was removed",
-            "run `messaging team leave`, which archives the team, and join again with a new invite.",
+            crate::error::LEFT_OR_REMOVED,
+            "to join again, run `messaging join -` with a new invite, which archives the old team.",
         ),
         (Some(identity), _) => DoctorCheck::ok("identity", overview.device_name(identity)),
         (None, _) if keys_are_missing(overview) => DoctorCheck::warn(

@@ -323,7 +323,7 @@ impl InitTeamPlan {
             // Refuse rather than start over, which would separate this device's keys from their
             // team.
             HomeRealmKind::Stranded if invite.is_none() => Err(invalid_state_error(
-                "this messaging folder belongs to a team, but the device was removed, or its database is missing",
+                "this messaging folder belongs to a team, but the device left or was removed, or its database is missing",
                 "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
             )),
             HomeRealmKind::Personal { person } | HomeRealmKind::Team { person, .. }

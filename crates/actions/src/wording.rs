@@ -129,7 +129,7 @@ pub fn alarms(status: &DaemonStatus, health: &DaemonHealth) -> Vec<String> {
 }
 
 /// Why a removed device has no identity.
-pub const REMOVED: &str = "this device was removed from its team or account";
+pub const REMOVED: &str = "this device left or was removed from its team or account";
 
 /// Returns the state to show a person. A task counts as working once its agent has read it, even if
 /// the agent reports nothing until the result.

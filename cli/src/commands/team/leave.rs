@@ -18,6 +18,7 @@ use crate::team::only_person::OnePersonTeam;
 const UNUSABLE: &str = "This device can no longer work in its team. Archive the team's keys and messages, and start over.";
 const ONLY_PERSON: &str =
     "You are this team's only person. Archive its keys and messages, and start over.";
+const AFTER_LEAVING: &str = "`messaging chat`, `search` and `export` still read your messages. To join a team again, run `messaging join -`, which archives them.";
 
 /// Remove this device from the team
 ///
@@ -78,7 +79,7 @@ impl TeamLeaveArgs {
         }
         let machine = own_member.machine;
         let remove_result = link.call::<call::TeamRemove>(&OneMachine { machine }).await?;
-        Ok(CliOutput::of(&remove_result, "left the team\n"))
+        Ok(CliOutput::of(&remove_result, "left the team\n").with_note(AFTER_LEAVING))
     }
 }
 

@@ -21,7 +21,7 @@ use messaging_core::relay_auth::HostedHello;
 use messaging_core::route::RoutePath;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::ConnectionNeed;
-use messaging_ipc::error::{REMOVED, Refusal};
+use messaging_ipc::error::Refusal;
 use messaging_ipc::latest::Delay;
 use messaging_store::StoreError;
 use messaging_wire::{ClientFrame, CloseCode};
@@ -435,7 +435,7 @@ pub(crate) fn close_quietly(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, 
 /// Closes the link permanently, because this device was removed.
 pub(crate) fn close_permanently(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     close_quietly(engine, cx);
-    engine.link.record_failure(cx, REMOVED);
+    engine.link.record_failure(cx, "this device left or was removed from its team");
 }
 
 /// Handles the link's timeouts and reconnects.

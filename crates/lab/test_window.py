@@ -196,6 +196,20 @@ def test_the_form_pages_a_long_question_and_survives_cd_and_esc(lab, too_small):
     assert [request["id"] for request in requests(lab.bob)] == [first] and not desk.agent.model.has_request()
 
 
+@LONG
+@pytest.mark.parametrize("choice", ["Write", "Allow once", "Deny"])
+@pytest.mark.parametrize("elsewhere", ["deny {} --yes", "answer {} 8080 --yes"])
+def test_a_late_answer_in_the_form_leaves_a_line(lab, elsewhere, choice):
+    desk = Desk(lab, ClaudeCode, form=True)
+    request = ask(lab)
+    assert desk.window.shows(FORM), desk.window.screen
+    assert desk.terminal.run(f"messaging {elsewhere.format(request)}")[0] == 0
+
+    choose(desk.window, choice)
+    assert desk.window.shows("your answer in the form changed nothing"), desk.window.screen
+    assert not desk.agent.model.has_request()
+
+
 # Answers the form with "Allow": before the person sees it, or in place of their own answer.
 PROJECT_HOOK = """
 import json, sys

@@ -56,6 +56,8 @@ pub(crate) struct AgentWindowState {
     used_at: Option<Mono>,
     /// The lines about what the agent has answered.
     answer_lines: Vec<String>,
+    /// A request whose form the person answered after it had stopped waiting, until a line has said so.
+    late_answer: Option<(Ulid, LineProgress)>,
 }
 
 /// How far a window has shown one request.
@@ -111,6 +113,13 @@ impl AgentWindows {
 
     pub(crate) fn is_tracking(&self, session: SessionId) -> bool {
         self.by_session.contains_key(&session)
+    }
+
+    /// Brings up a line that says that an answer in the form came too late. Claude Code's own notice fades within seconds.
+    pub(crate) fn on_late_answer(&mut self, session: SessionId, request: Ulid) {
+        let window = self.state_of(session);
+        window.late_answer = Some((request, LineProgress::New));
+        window.forms_paused_until = None;
     }
 
     pub(crate) fn on_prompt(&mut self, session: SessionId, now: Mono) {
@@ -254,6 +263,11 @@ pub(crate) fn take_due_display(
     }
 
     let window = engine.windows.state_of(session.id);
+    if shows_lines && let Some((_, line @ LineProgress::New)) = &mut window.late_answer {
+        *line = LineProgress::Due;
+        return Ok(Some(WindowDisplay::Line));
+    }
+
     window.form.take_if(|form| form.expires_at <= now || engine.ipc.tier(form.server).is_none());
     let is_due = shows_forms
         && window.form.is_none()
@@ -296,6 +310,13 @@ pub(crate) fn take_lines(
 
     let window = engine.windows.state_of(session.id);
     lines.append(&mut window.answer_lines);
+    if let Some((request, _)) = window.late_answer.take() {
+        lines.push(format!(
+            "Messaging: your answer in the form changed nothing, because the request no longer waited here. If you allowed it elsewhere, `messaging deny {}` takes that back.",
+            short_id(&request)
+        ));
+    }
+
     let mut by_sender = BTreeMap::<_, Vec<_>>::new();
     for request in &requests {
         let progress = &mut window.requests.entry(request.id).or_default().line;

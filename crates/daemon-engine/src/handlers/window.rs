@@ -6,7 +6,6 @@
 
 use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
-use messaging_core::ids::Ulid;
 use messaging_core::json;
 use messaging_core::payload::MessagePayload;
 use messaging_core::peer_text::PeerText;
@@ -23,6 +22,7 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::activity::find_agent_by_key;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found, request};
+use crate::agents::exchanges;
 use crate::agents::guard::as_request;
 use crate::agents::windows::{self, OpenForm, PAUSE_MS};
 use crate::engine::DaemonEngine;
@@ -208,6 +208,12 @@ pub(super) fn answer_form(
     let now = cx.mono();
     let session = find_agent_by_key(engine, cx.tx, &key)?;
     let is_accepted = windows::accepts_form(engine, cx, &session)?;
+    // A written answer needs no agent, so it also counts for a question that has moved to another window.
+    let waiting = if choice == FormChoice::Write {
+        exchanges::received(engine, cx)?.into_iter().filter(|request| request.answerable).collect()
+    } else {
+        windows::refresh_requests(engine, cx, &session)?
+    };
 
     let window = engine.windows.state_of(session.id);
     let form = window
@@ -219,17 +225,21 @@ pub(super) fn answer_form(
     cx.mark_session_changed(session.id);
 
     let mut result = AnsweredForm::default();
-    match (choice, &text) {
-        (FormChoice::Later, _) => {}
-        (FormChoice::Unfit, _) => {
+    match (choice, &text, waiting.into_iter().find(|request| request.id == form.request)) {
+        (FormChoice::Later, ..) => {}
+        (FormChoice::Unfit, ..) => {
             window.requests.entry(form.request).or_default().needs_terminal = true;
             window.forms_paused_until = None;
         }
         _ if form.confirmed != Some((choice, text.clone())) => {
             return Err(forbidden("our hook did not see you give it"));
         }
+        (.., None) => {
+            engine.windows.on_late_answer(session.id, form.request);
+            return Err(not_found("the request no longer waits"));
+        }
         // No agent takes part, so a turn that has begun does not matter.
-        (FormChoice::Write, Some(text)) => {
+        (FormChoice::Write, Some(text), _) => {
             window.forms_paused_until = None;
             call.refuse_secrets(cx)?;
             super::answer::send_answer(engine, cx, &form.request, text)?;
@@ -243,14 +253,14 @@ pub(super) fn answer_form(
                 "the agent began a turn meanwhile, so you are asked again when it ends",
             ));
         }
-        (FormChoice::Next | FormChoice::Write, _) => {
+        (FormChoice::Next | FormChoice::Write, ..) => {
             let token = random::ulid(cx.wall(), cx.rng);
             window.form = Some(OpenForm { token, confirmed: None, ..form });
             result.token = Some(token);
         }
-        _ => {
+        (.., Some(request)) => {
             window.forms_paused_until = None;
-            apply_choice(engine, cx, call, &session, form.request, choice)?;
+            apply_choice(engine, cx, call, &session, request, choice)?;
         }
     }
     Ok(HandlerResponse::Now(result))
@@ -261,13 +271,10 @@ fn apply_choice(
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     session: &SessionRow,
-    id: Ulid,
+    request: OpenExchange,
     choice: FormChoice,
 ) -> CallResult<()> {
-    let request = windows::refresh_requests(engine, cx, session)?
-        .into_iter()
-        .find(|request| request.id == id);
-    let request = request.ok_or_else(|| not_found("the request no longer waits"))?;
+    let id = request.id;
     if text_for_form(engine, cx, call, &request, session)?.is_none() {
         return Err(forbidden("the request now needs a terminal"));
     }

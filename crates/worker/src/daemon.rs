@@ -9,6 +9,7 @@ use messaging_client::{ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_ipc::current::call::Call;
 use messaging_ipc::hello::Mismatch;
+use messaging_runtime::files::is_gone;
 use serde::{Deserialize, Serialize};
 
 /// The delay between attempts to reach the daemon.
@@ -36,8 +37,11 @@ impl DaemonLocation {
         self.home.as_deref().map_or_else(|| Place::run(&self.run), Place::home).trusting(self.uid)
     }
 
+    /// Whether the daemon's files were deleted. The home itself proves nothing, because committing
+    /// a worktree creates it again.
     pub(super) fn is_home_gone(&self) -> bool {
-        messaging_runtime::files::is_gone(self.home.as_ref().unwrap_or(&self.run))
+        is_gone(&self.run)
+            && self.home.as_ref().is_none_or(|home| is_gone(&home.join("messaging.db")))
     }
 
     pub(super) fn call<C: Call>(

@@ -43,7 +43,7 @@ fn task_state(machine: &E2eDevice, worker: &Value) -> Value {
         .clone()
 }
 
-fn pid(value: &Value) -> u32 {
+pub(crate) fn pid(value: &Value) -> u32 {
     value.as_u64().unwrap().try_into().unwrap()
 }
 
@@ -52,7 +52,7 @@ pub(crate) fn signal(process: &Value, signal: Signal) {
     let _ = kill_process(Pid::from_raw(pid(process).try_into().unwrap()).unwrap(), signal);
 }
 
-fn lives(pid: u32) -> bool {
+pub(crate) fn lives(pid: u32) -> bool {
     ProcessAncestry::of(pid).is_some() && !is_zombie(pid)
 }
 

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{E2eDevice, E2eFixture, OutputExt as _, command, executable, run, wait};
 use crate::ui::play;
-use crate::workers::signal;
+use crate::workers::{lives, pid, signal};
 
 /// A person with a repository, whose branch `main` has the file `a`.
 struct WorktreeE2eFixture {
@@ -172,6 +172,26 @@ fn a_running_worker_is_only_read_and_a_lost_keepers_work_is_still_merged() {
     assert_eq!(shop.workers("clean w").status, 1);
     shop.ok("merge w");
     assert_eq!(shop.sh("cat b"), "two\n");
+}
+
+#[test]
+fn keeper_exits_when_its_home_is_deleted_or_emptied() {
+    for spawn in ["spawn", "spawn --worktree"] {
+        for is_emptied in [false, true] {
+            let mut shop = WorktreeE2eFixture::new();
+            shop.verb(&format!("{spawn} --name w -- tail -f /dev/null"));
+            let worker = shop.alice.json(&["workers", "show", "w"])["worker"].take();
+            let processes = [pid(&worker["pid"]), pid(&worker["keeperPid"])];
+            assert!(processes.into_iter().all(lives));
+
+            shop.alice.kill();
+            std::fs::rename(shop.alice.home(), shop.house.path().join("trash")).unwrap();
+            if is_emptied {
+                std::fs::create_dir_all(shop.alice.home()).unwrap();
+            }
+            wait("their exit", || (!processes.into_iter().any(lives)).then_some(()));
+        }
+    }
 }
 
 #[test]

@@ -179,11 +179,11 @@ mod tests {
     fn invalid_json_error_reports_only_the_position() {
         let (_base, home) = temporary_home();
         std::fs::write(home.config_path(), "{\n  \"relay\": hunter2\n}").unwrap();
-        let told = load(&home).unwrap_err().to_string();
+        let told = load(&home).unwrap_err().report();
         assert!(told.starts_with("invalid_request: config.json is not JSON: line 2, "), "{told}");
         assert!(!told.contains("hunter2"), "{told}");
         std::fs::write(home.config_path(), "{\"log\":{},\"log\":{}}").unwrap();
-        let told = load(&home).unwrap_err().to_string();
+        let told = load(&home).unwrap_err().report();
         assert!(told.contains("has the key \"log\" twice"), "{told}");
     }
 

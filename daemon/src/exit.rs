@@ -2,7 +2,7 @@
 //!
 //! Spec: §8.1
 
-use std::{fmt, io};
+use std::io;
 
 use messaging_core::code::{Code, Failure};
 use messaging_runtime::access::HAS_MODES;
@@ -36,13 +36,18 @@ pub mod status {
 }
 
 /// Why the daemon did not start. Only the steps of §8.1 before the failure took effect.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum DaemonStartError {
     /// An environment variable has an invalid value.
+    #[error("{0} has an invalid value")]
     BadVariable(&'static str),
     /// No home was given, and the user has no home folder.
+    #[error("cannot find your home directory")]
     NoHome,
     /// The home's path is too long for a local socket's address, in bytes.
+    #[error(
+        "the path of messaging's folder is {bytes} bytes long, but a Unix socket address allows only {limit}"
+    )]
     HomeTooLong {
         /// The length of the home's absolute path.
         bytes: usize,
@@ -50,6 +55,7 @@ pub enum DaemonStartError {
         limit: usize,
     },
     /// A file or folder that must be private to this user is not.
+    #[error("{what} {}", .rule.text())]
     NotPrivate {
         /// The file or folder: `home`, `run`, `logs`, `identity.json`, ...
         what: &'static str,
@@ -57,24 +63,34 @@ pub enum DaemonStartError {
         rule: PrivacyRule,
     },
     /// `ipc.agentGroup` names a group this user is not in.
+    #[error("the daemon's user is not in the group of ipc.agentGroup")]
     NotInGroup,
     /// Another daemon holds the home's lock.
+    #[error(
+        "another daemon owns this messaging folder{}",
+        pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default()
+    )]
     Owned {
         /// Its pid, when the pid file names one.
         pid: Option<u32>,
     },
     /// The home is on a shared file system, and a daemon elsewhere may be using it.
+    #[error("messaging's folder is on a shared file system, and a daemon on {host} owns it")]
     Claimed {
         /// That daemon's computer.
         host: String,
     },
     /// The store is from another generation or implementation, or needs a newer version.
+    #[error("messaging.db: {0}")]
     StoreRefused(IncompatibleStoreError),
     /// `config.json` breaks a rule; the failure names the key.
+    #[error("config.json: {}", .0.at)]
     Config(Failure),
     /// `config.json` has this key twice.
+    #[error("config.json has the key \"{0}\" twice")]
     DuplicateKey(String),
     /// `config.json` is not JSON.
+    #[error("config.json is not JSON: line {line}, column {column}")]
     NotJson {
         /// The line of the syntax error, counted from 1.
         line: usize,
@@ -82,12 +98,16 @@ pub enum DaemonStartError {
         column: usize,
     },
     /// The identity breaks a rule or does not belong to this store.
+    #[error("identity.json: {}", .0.at)]
     Identity(Failure),
     /// The pending keys in `pairing.json` are invalid.
+    #[error("pairing.json: {}", .0.at)]
     Pairing(Failure),
     /// `network.json` is unreadable or invalid.
+    #[error("network.json: {0}")]
     Network(io::ErrorKind),
     /// The system refused an operation on `what`.
+    #[error("{what}: {}", .error.kind())]
     System {
         /// The file or folder concerned, relative to the home.
         what: &'static str,
@@ -95,14 +115,22 @@ pub enum DaemonStartError {
         error: io::Error,
     },
     /// The store cannot be read or written, or contains a roster that fails verification.
+    #[error("{}", match .0 {
+        StoreError::Corrupt => "messaging.db is damaged".to_owned(),
+        error => format!("messaging.db: {error}"),
+    })]
     Store(StoreError),
     /// A repair of the store was interrupted.
+    #[error("a repair of messaging.db was interrupted")]
     HalfRepaired,
     /// A repair found no readable data in the store.
+    #[error("no data in messaging.db is readable")]
     Beyond,
     /// A problem between the home and its supervising host.
+    #[error("{0}")]
     Host(HostSetupError),
     /// The keychain did not store or return the private keys.
+    #[error("{0}")]
     Keychain(KeychainError),
 }
 
@@ -169,6 +197,12 @@ impl PrivacyRule {
 }
 
 impl DaemonStartError {
+    /// Returns the text for standard error: the code, the message and the next step.
+    #[must_use]
+    pub fn report(&self) -> String {
+        format!("{}: {self}\nNext: {}\n", self.code(), self.remedy())
+    }
+
     /// The process's exit status. Spec: §8.1
     #[must_use]
     pub fn exit_status(&self) -> u8 {
@@ -271,58 +305,6 @@ impl DaemonStartError {
     }
 }
 
-impl fmt::Display for DaemonStartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: ", self.code())?;
-        match self {
-            DaemonStartError::BadVariable(name) => write!(f, "{name} has an invalid value"),
-            DaemonStartError::NoHome => f.write_str("cannot find your home directory"),
-            DaemonStartError::HomeTooLong { bytes, limit } => write!(
-                f,
-                "the path of messaging's folder is {bytes} bytes long, but a Unix socket address allows only {limit}"
-            ),
-            DaemonStartError::NotPrivate { what, rule } => write!(f, "{what} {}", rule.text()),
-            DaemonStartError::NotInGroup => {
-                f.write_str("the daemon's user is not in the group of ipc.agentGroup")
-            }
-            DaemonStartError::Owned { pid: Some(pid) } => {
-                write!(f, "another daemon owns this messaging folder (pid {pid})")
-            }
-            DaemonStartError::Claimed { host } => {
-                write!(
-                    f,
-                    "messaging's folder is on a shared file system, and a daemon on {host} owns it"
-                )
-            }
-            DaemonStartError::Owned { pid: None } => {
-                f.write_str("another daemon owns this messaging folder")
-            }
-            DaemonStartError::StoreRefused(reason) => write!(f, "messaging.db: {reason}"),
-            DaemonStartError::Config(failure) => write!(f, "config.json: {}", failure.at),
-            DaemonStartError::DuplicateKey(key) => {
-                write!(f, "config.json has the key \"{key}\" twice")
-            }
-            DaemonStartError::NotJson { line, column } => {
-                write!(f, "config.json is not JSON: line {line}, column {column}")
-            }
-            DaemonStartError::Identity(failure) => write!(f, "identity.json: {}", failure.at),
-            DaemonStartError::Pairing(failure) => write!(f, "pairing.json: {}", failure.at),
-            DaemonStartError::Network(kind) => write!(f, "network.json: {kind}"),
-            DaemonStartError::System { what, error } => write!(f, "{what}: {}", error.kind()),
-            DaemonStartError::Store(StoreError::Corrupt) => f.write_str("messaging.db is damaged"),
-            DaemonStartError::HalfRepaired => {
-                f.write_str("a repair of messaging.db was interrupted")
-            }
-            DaemonStartError::Beyond => f.write_str("no data in messaging.db is readable"),
-            DaemonStartError::Store(error) => write!(f, "messaging.db: {error}"),
-            DaemonStartError::Host(fault) => fault.fmt(f),
-            DaemonStartError::Keychain(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for DaemonStartError {}
-
 impl From<KeychainError> for DaemonStartError {
     fn from(error: KeychainError) -> Self {
         Self::Keychain(error)
@@ -365,10 +347,14 @@ mod tests {
     fn the_message_starts_with_the_code_and_names_no_path() {
         let error =
             DaemonStartError::NotPrivate { what: "home", rule: PrivacyRule::WritableByOthers };
-        assert_eq!(error.to_string(), "forbidden: home can be written by its group or by everyone");
+        assert!(
+            error
+                .report()
+                .starts_with("forbidden: home can be written by its group or by everyone\n")
+        );
         assert_eq!(
             DaemonStartError::Owned { pid: Some(12) }.to_string(),
-            "invalid_state: another daemon owns this messaging folder (pid 12)"
+            "another daemon owns this messaging folder (pid 12)"
         );
     }
 }

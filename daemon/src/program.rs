@@ -43,7 +43,7 @@ pub fn run_as_program(words: Vec<OsString>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::from(status::DONE),
         Err(error) => {
-            let text = format!("{error}\nNext: {}\n", error.remedy());
+            let text = error.report();
             // Without stderr the exit status still says what happened.
             let _ = std::io::stderr().write_all(text.as_bytes());
             let exit = error.exit_status();

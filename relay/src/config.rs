@@ -204,16 +204,9 @@ impl FromStr for RelayId {
 }
 
 /// A configuration error. It states the rule that was broken, and never includes the value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct RelayConfigError(pub(crate) &'static str);
-
-impl fmt::Display for RelayConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0)
-    }
-}
-
-impl std::error::Error for RelayConfigError {}
 
 impl RelayServerConfig {
     /// Returns the default configuration for a local relay with the database `db` and a free

@@ -68,16 +68,9 @@ struct LeaseTerm {
 }
 
 /// The error for a relay that ended without being asked to, which is a bug.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the thread that owns the relay's state ended")]
 pub struct UnexpectedExitError;
-
-impl std::fmt::Display for UnexpectedExitError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("the thread that owns the relay's state ended")
-    }
-}
-
-impl std::error::Error for UnexpectedExitError {}
 
 /// Extra sockets beyond the connections, for health checks and requests that are not yet upgraded.
 const OTHER_SOCKETS: usize = 256;

@@ -1,7 +1,6 @@
 //! Why a relay did not start, and what to do about it.
 //! Spec: §7
 
-use std::fmt;
 use std::io::ErrorKind;
 
 use messaging_relay_engine::DirectoryStartError;
@@ -13,33 +12,46 @@ use crate::directory::WitnessError;
 use crate::tls::TlsError;
 
 /// A startup error. Nothing keeps running, and the store is unchanged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RelayStartError {
     /// The address cannot be listened on.
+    #[error("cannot listen: {0}")]
     Listen(ErrorKind),
     /// The metrics address cannot be listened on.
+    #[error("cannot serve metrics: {0}")]
     Metrics(ErrorKind),
     /// The relay has no public origin, and is not on loopback.
+    #[error("the relay has no public origin")]
     NoRelayId,
     /// Another relay is using the store.
+    #[error("another relay is using the database")]
     InUse,
     /// The store did not open.
+    #[error("{0}")]
     Store(StoreOpenError),
     /// The store's contents could not be read.
+    #[error("cannot read the database: {0}")]
     Load(StoreError),
     /// A directory's witness could not be opened.
+    #[error("{0}")]
     Witness(WitnessError),
     /// A directory's store, keys and witness disagree.
+    #[error("{0}")]
     Directory(DirectoryStartError),
     /// A thread could not be spawned.
+    #[error("cannot start a thread: {0}")]
     Thread(ErrorKind),
     /// The TLS certificate or its key cannot be used.
+    #[error("{0}")]
     Tls(TlsError),
     /// The iroh endpoint's key or status file cannot be used.
+    #[error("cannot use the file that ends in -iroh.key: {0}")]
     Endpoint(ErrorKind),
     /// The store for files cannot be used, for this reason.
+    #[error("cannot store files: {0}")]
     Files(&'static str),
     /// No PostgreSQL session could be opened.
+    #[error("{0}")]
     Postgres(messaging_postgres::PostgresError),
 }
 
@@ -202,25 +214,3 @@ impl RelayStartError {
         }
     }
 }
-
-impl fmt::Display for RelayStartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Listen(kind) => write!(f, "cannot listen: {kind}"),
-            Self::Metrics(kind) => write!(f, "cannot serve metrics: {kind}"),
-            Self::NoRelayId => f.write_str("the relay has no public origin"),
-            Self::InUse => f.write_str("another relay is using the database"),
-            Self::Store(error) => error.fmt(f),
-            Self::Load(error) => write!(f, "cannot read the database: {error}"),
-            Self::Witness(error) => error.fmt(f),
-            Self::Directory(refused) => refused.fmt(f),
-            Self::Endpoint(kind) => write!(f, "cannot use the file that ends in -iroh.key: {kind}"),
-            Self::Thread(kind) => write!(f, "cannot start a thread: {kind}"),
-            Self::Tls(error) => error.fmt(f),
-            Self::Postgres(error) => error.fmt(f),
-            Self::Files(why) => write!(f, "cannot store files: {why}"),
-        }
-    }
-}
-
-impl std::error::Error for RelayStartError {}

@@ -78,16 +78,9 @@ pub(crate) struct DevIssuerAccount {
 }
 
 /// The error when no token is issued: the account is deleted, or its name is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("no token for this account")]
 pub struct TokenDeniedError;
-
-impl std::fmt::Display for TokenDeniedError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("no token for this account")
-    }
-}
-
-impl std::error::Error for TokenDeniedError {}
 
 impl AccountService {
     /// Creates a service with no accounts.

@@ -116,16 +116,9 @@ impl IpRange {
 }
 
 /// The error for text that is not an address range.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected an address range such as 10.0.0.0/8")]
 pub struct ParseIpRangeError;
-
-impl fmt::Display for ParseIpRangeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("expected an address range such as 10.0.0.0/8")
-    }
-}
-
-impl std::error::Error for ParseIpRangeError {}
 
 impl FromStr for IpRange {
     type Err = ParseIpRangeError;

@@ -51,7 +51,8 @@ pub struct EgressResponse {
 }
 
 /// Why a request got no response. It never contains text from the peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.name())]
 pub enum HttpRequestError {
     /// The URL is invalid or not allowed.
     Url,
@@ -344,14 +345,6 @@ impl HttpRequestError {
         }
     }
 }
-
-impl fmt::Display for HttpRequestError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl std::error::Error for HttpRequestError {}
 
 impl fmt::Debug for EgressRequest {
     // Omit the body, because a form may contain a ticket or a code that can be exchanged for a

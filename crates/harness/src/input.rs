@@ -4,8 +4,8 @@
 //! Each harness defines its own formats, and they change. Input that is not understood yields no
 //! event, and the hook then prints nothing.
 
+use std::io;
 use std::path::PathBuf;
-use std::{fmt, io};
 
 use messaging_core::ids::PersonId;
 use messaging_ipc::scalars::Str;
@@ -110,35 +110,24 @@ impl Harness {
 }
 
 /// Why a hook ignores its input. Its text quotes nothing of that input.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum HookInputError {
+    #[error("cannot read standard input: {0}")]
     Unreadable(io::Error),
+    #[error(
+        "the input {} at line {}, column {}",
+        if .0.is_data() { "has a missing or wrong member" } else { "is not valid JSON" },
+        .0.line(),
+        .0.column()
+    )]
     Json(serde_json::Error),
+    #[error("the input has no session id of 1 to 256 bytes")]
     NoConversation,
+    #[error("hook_event_name is no event that we handle for this harness")]
     UnknownEvent,
     /// An event of this name that needs no action, such as a subagent's.
+    #[error("this {0} event needs no action")]
     Unused(&'static str),
-}
-
-impl fmt::Display for HookInputError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreadable(error) => write!(f, "cannot read standard input: {error}"),
-            Self::Json(error) => {
-                let fault = if error.is_data() {
-                    "has a missing or wrong member"
-                } else {
-                    "is not valid JSON"
-                };
-                write!(f, "the input {fault} at line {}, column {}", error.line(), error.column())
-            }
-            Self::NoConversation => f.write_str("the input has no session id of 1 to 256 bytes"),
-            Self::UnknownEvent => {
-                f.write_str("hook_event_name is no event that we handle for this harness")
-            }
-            Self::Unused(name) => write!(f, "this {name} event needs no action"),
-        }
-    }
 }
 
 /// Returns the error of a turn that has failed, in the most detailed form that the input has.

@@ -57,40 +57,27 @@ impl fmt::Display for ProviderRoute {
 }
 
 /// Why a provider cannot be worked out. It never quotes a value, which could be a key.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProviderError {
     /// The setting with this name has an effect that we cannot reproduce.
+    #[error("Cannot carry the provider setting {0} over to a new conversation.")]
     Unsupported(String),
     /// This variable is needed.
+    #[error("Cannot tell which provider to use: {0} is not set.")]
     Unset(&'static str),
     /// A file cannot be read, for this reason.
+    #[error("Cannot read the settings in {0}: {1}.")]
     Unreadable(PathBuf, String),
     /// An agent can change this file.
+    #[error(
+        "Cannot use the settings in {0}: they are in the repository, where an agent can change them."
+    )]
     AgentWritable(PathBuf),
 }
 
 impl ProviderError {
     fn syntax(file: &Path) -> Self {
         Self::Unreadable(file.to_owned(), "invalid syntax".into())
-    }
-}
-
-impl fmt::Display for ProviderError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unsupported(name) => {
-                write!(f, "Cannot carry the provider setting {name} over to a new conversation.")
-            }
-            Self::Unset(name) => write!(f, "Cannot tell which provider to use: {name} is not set."),
-            Self::Unreadable(file, reason) => {
-                write!(f, "Cannot read the settings in {}: {reason}.", file.display())
-            }
-            Self::AgentWritable(file) => write!(
-                f,
-                "Cannot use the settings in {}: they are in the repository, where an agent can change them.",
-                file.display()
-            ),
-        }
     }
 }
 

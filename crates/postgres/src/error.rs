@@ -1,14 +1,14 @@
 //! Database errors. None contains text from the URL or from the server.
 
 use std::error::Error as _;
-use std::fmt;
 
 use messaging_store::StoreError;
 
 use crate::CertificateFault;
 
 /// Why there is no session, or why a statement failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.descriptions()[1])]
 pub enum PostgresError {
     /// Another relay holds the lease.
     Held,
@@ -117,14 +117,6 @@ impl PostgresError {
         matches!(self, Self::Held | Self::Unreachable | Self::Statement(_))
     }
 }
-
-impl fmt::Display for PostgresError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.descriptions()[1])
-    }
-}
-
-impl std::error::Error for PostgresError {}
 
 impl From<tokio_postgres::Error> for PostgresError {
     fn from(error: tokio_postgres::Error) -> Self {

@@ -1,12 +1,11 @@
 //! Store errors, by kind. An error never contains untrusted text.
 //! Spec: §7 "Store failures", §8.8 "Opening"
 
-use std::fmt;
-
 use rusqlite::ErrorCode;
 
 /// A read or write that failed. Only its name is ever logged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
+#[error("database error: {}", self.name())]
 pub enum StoreError {
     /// The disk is full, or the database has reached its maximum size.
     Full,
@@ -40,14 +39,6 @@ impl StoreError {
     }
 }
 
-impl fmt::Display for StoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "database error: {}", self.name())
-    }
-}
-
-impl std::error::Error for StoreError {}
-
 impl From<rusqlite::Error> for StoreError {
     fn from(error: rusqlite::Error) -> Self {
         use rusqlite::Error as E;
@@ -79,18 +70,23 @@ impl From<rusqlite::Error> for StoreError {
 }
 
 /// Why a store was refused as incompatible. The store was left unchanged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IncompatibleStoreError {
     /// The file is no SQLite database.
+    #[error("the file is not a database")]
     NotADatabase,
     /// It has tables but no generation number, so it was made by a release that predates generation
     /// numbers, or by another program.
+    #[error("the database has no generation number")]
     NoGeneration,
     /// It belongs to another generation, which is an incompatible database format.
+    #[error("the database is from another generation")]
     Generation,
     /// Only a later release can read it.
+    #[error("the database needs a newer version of this program")]
     MinReader,
     /// The named identifying record is missing or different.
+    #[error("the database belongs to another `{0}`")]
     Record(&'static str),
 }
 
@@ -108,38 +104,17 @@ impl IncompatibleStoreError {
     }
 }
 
-impl fmt::Display for IncompatibleStoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotADatabase => f.write_str("the file is not a database"),
-            Self::NoGeneration => f.write_str("the database has no generation number"),
-            Self::Generation => f.write_str("the database is from another generation"),
-            Self::MinReader => f.write_str("the database needs a newer version of this program"),
-            Self::Record(name) => write!(f, "the database belongs to another `{name}`"),
-        }
-    }
-}
-
 /// The error from opening a store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreOpenError {
     /// The store is incompatible, and was left unchanged. To fix this, stop the program, move the
     /// file (with its `-wal` and `-shm`) aside and set up again.
+    #[error("database refused: {0}")]
     Refused(IncompatibleStoreError),
     /// It could not be read, created or brought up to date.
+    #[error("cannot open the database: {0}")]
     Failed(StoreError),
 }
-
-impl fmt::Display for StoreOpenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(refusal) => write!(f, "database refused: {refusal}"),
-            Self::Failed(error) => write!(f, "cannot open the database: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for StoreOpenError {}
 
 impl From<StoreError> for StoreOpenError {
     fn from(error: StoreError) -> Self {

@@ -8,7 +8,8 @@ use messaging_core::code::Code;
 use messaging_store::StoreError;
 
 /// A failure. It never contains a message's text, a key or a token.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct TauHubError {
     /// The kind of failure.
     pub code: Code,
@@ -50,11 +51,3 @@ impl From<ClientError> for TauHubError {
         Self::new(error.code(), error.message())
     }
 }
-
-impl fmt::Display for TauHubError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for TauHubError {}

@@ -28,13 +28,6 @@ pub use sealed::{
 };
 
 /// Input that does not have the protocol's shape. The text names the rule, and never quotes the input.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct TauFormatError(pub &'static str);
-
-impl std::fmt::Display for TauFormatError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.0)
-    }
-}
-
-impl std::error::Error for TauFormatError {}

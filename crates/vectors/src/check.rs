@@ -94,27 +94,18 @@ pub enum UnknownCasePolicy {
 }
 
 /// An error that aborts checking a folder.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum VectorCheckError {
     /// Reading the folder or a file failed, or writing the report did.
+    #[error("{0}")]
     Io(io::Error),
     /// This file is not a valid vector file.
+    #[error("{0}: {1}")]
     File(String, VectorFileError),
     /// The folder contains no vector files.
+    #[error("the folder holds no .json file")]
     Empty,
 }
-
-impl std::fmt::Display for VectorCheckError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            VectorCheckError::Io(fault) => write!(f, "{fault}"),
-            VectorCheckError::File(name, fault) => write!(f, "{name}: {fault}"),
-            VectorCheckError::Empty => f.write_str("the folder holds no .json file"),
-        }
-    }
-}
-
-impl std::error::Error for VectorCheckError {}
 
 impl From<io::Error> for VectorCheckError {
     fn from(fault: io::Error) -> Self {

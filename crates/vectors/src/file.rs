@@ -35,27 +35,18 @@ pub enum VectorExpectation {
 }
 
 /// Why a text is not a valid vector file.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VectorFileError {
     /// The text is not JSON, or a required member is missing or has the wrong type.
+    #[error("not a vector file: {0}")]
     Shape(String),
     /// A case names a shared value that the file does not have.
+    #[error("no shared value named {0:?}")]
     UnknownShared(String),
     /// Two cases have the same name, so a report could not tell them apart.
+    #[error("two cases named {0:?}")]
     SameName(String),
 }
-
-impl std::fmt::Display for VectorFileError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            VectorFileError::Shape(what) => write!(f, "not a vector file: {what}"),
-            VectorFileError::UnknownShared(name) => write!(f, "no shared value named {name:?}"),
-            VectorFileError::SameName(name) => write!(f, "two cases named {name:?}"),
-        }
-    }
-}
-
-impl std::error::Error for VectorFileError {}
 
 impl VectorFile {
     /// Reads a vector file.

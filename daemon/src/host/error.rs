@@ -2,16 +2,15 @@
 //!
 //! Spec: §8.1, §8.11
 
-use std::fmt;
-
 use messaging_core::code::{Code, Failure};
 
 use crate::exit::status;
 
 /// A problem between a home and its host.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HostSetupError {
     /// A host variable is missing or invalid.
+    #[error("{name} must be {wants}")]
     Variable {
         /// The variable's name.
         name: &'static str,
@@ -19,8 +18,14 @@ pub enum HostSetupError {
         wants: &'static str,
     },
     /// A host variable is set, but flags were given too, or `JELLY_ACTION_KEY` is missing.
+    #[error(
+        "{0} is set, but configuring a host by environment requires JELLY_ACTION_KEY and no flags"
+    )]
     Mixed(&'static str),
     /// The socket folder's path is too long for a socket's address, in bytes.
+    #[error(
+        "the socket folder's path is {bytes} bytes long, but a Unix socket address allows only {limit}"
+    )]
     RunTooLong {
         /// The length of the absolute path.
         bytes: usize,
@@ -28,12 +33,17 @@ pub enum HostSetupError {
         limit: usize,
     },
     /// The sockets are for a group that the daemon's user is not in.
+    #[error("the daemon's user is not in the sockets' group")]
     NotInGroup,
     /// The action key file is missing or has no valid key.
+    #[error("the host's action key: {}", .0.at)]
     ActionKey(Failure),
     /// The home is managed by a host, but the daemon was started without one.
+    #[error("this messaging folder is managed by a host, and needs the host's action key")]
     Unnamed,
     /// The home is in a different realm than the host specifies.
+    // Neither value is a secret, and unusual characters are escaped.
+    #[error("the folder's realm has the {member} {home:?}, but the host specifies {host:?}")]
     OtherRealm {
         /// The realm field that differs.
         member: &'static str,
@@ -43,6 +53,7 @@ pub enum HostSetupError {
         host: String,
     },
     /// The directory did not confirm that it serves the host's realm.
+    #[error("the directory's /.well-known/messaging.json: {}", .0.at)]
     NoRealm(Failure),
 }
 
@@ -87,39 +98,6 @@ impl HostSetupError {
             }
             Self::NoRealm(_) => {
                 "nothing was written; start again when the directory is reachable".into()
-            }
-        }
-    }
-}
-
-impl fmt::Display for HostSetupError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Variable { name, wants } => write!(f, "{name} must be {wants}"),
-            Self::Mixed(name) => {
-                write!(
-                    f,
-                    "{name} is set, but configuring a host by environment requires JELLY_ACTION_KEY and no flags"
-                )
-            }
-            Self::RunTooLong { bytes, limit } => write!(
-                f,
-                "the socket folder's path is {bytes} bytes long, but a Unix socket address allows only {limit}"
-            ),
-            Self::NotInGroup => f.write_str("the daemon's user is not in the sockets' group"),
-            Self::ActionKey(failure) => write!(f, "the host's action key: {}", failure.at),
-            Self::Unnamed => f.write_str(
-                "this messaging folder is managed by a host, and needs the host's action key",
-            ),
-            // Neither value is a secret, and unusual characters are escaped.
-            Self::OtherRealm { member, home, host } => {
-                write!(
-                    f,
-                    "the folder's realm has the {member} {home:?}, but the host specifies {host:?}"
-                )
-            }
-            Self::NoRealm(failure) => {
-                write!(f, "the directory's /.well-known/messaging.json: {}", failure.at)
             }
         }
     }

@@ -209,7 +209,7 @@ mod tests {
         let (_base, home) = home(Some(&config));
         let error = later(&home, &host(Some(pins("https://other.example", &[])))).unwrap_err();
         assert_eq!(error.exit_status(), 78);
-        let told = error.to_string();
+        let told = error.report();
         assert!(
             told.contains("https://id.example") && told.contains("https://other.example"),
             "{told}"

@@ -195,7 +195,7 @@ mod tests {
             fewer.remove(name);
             let error = DaemonStartError::from(read(&fewer).unwrap_err());
             assert_eq!(error.exit_status(), 64);
-            assert!(error.to_string().starts_with(&format!("invalid_request: {name} ")), "{error}");
+            assert!(error.report().starts_with(&format!("invalid_request: {name} ")), "{error}");
         }
         let mut empty = variables();
         empty.extend([(RUN, String::new()), (SOCKET_GROUP, String::new())]);

@@ -2,7 +2,6 @@
 //!
 //! Spec: §3, §12 "Key storage"
 
-use std::fmt;
 use std::io::{Read as _, Write as _};
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
@@ -68,29 +67,46 @@ pub(super) fn run_program(
 }
 
 /// Why a keychain did not store or return the keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeychainError {
     /// This system has no keychain, or its keychain lacks the chosen option.
+    #[error("{}", match cfg!(target_os = "linux") {
+        true => "a keychain file and a prompt are available only on macOS",
+        false => "the keychain is available only on macOS and Linux",
+    })]
     Unsupported,
     /// Linux's Secret Service does not answer.
+    #[error("the Secret Service does not answer")]
     NoService,
     /// Its default collection is missing, or ends at logout.
+    #[error("the Secret Service has no default keyring that outlasts a logout")]
     NotLasting,
     /// That collection is locked.
+    #[error("the keyring is locked")]
     Locked,
     /// The item was not found. macOS reports the same for a missing or unreadable keychain file.
+    #[error("the keychain item with this device's keys was not found")]
     NotFound,
     /// The keychain to write to does not exist.
+    #[error("the keychain does not exist")]
     NoKeychain,
     /// The keychain is locked and cannot show its dialog, or the person denied access.
+    #[error("the keychain is locked, or access was denied")]
     Denied,
     /// Nobody answered the keychain's dialog in time.
+    #[error("the keychain did not answer in time")]
     TimedOut,
     /// The item does not hold this device's keys.
+    #[error("the keychain item does not contain this device's keys")]
     Damaged,
     /// The keys and the keychain's path do not fit one input line of `security`.
+    #[error("the keychain's path is too long")]
     TooLong,
     /// The keychain's program failed with this exit status, or could not be run.
+    #[error("the keychain's program {}", match .0 {
+        Some(status) => format!("failed with status {status}"),
+        None => "could not be run".to_owned(),
+    })]
     Failed(Option<i32>),
 }
 
@@ -145,29 +161,3 @@ impl KeychainError {
         }
     }
 }
-
-impl fmt::Display for KeychainError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unsupported if cfg!(target_os = "linux") => {
-                "a keychain file and a prompt are available only on macOS"
-            }
-            Self::Unsupported => "the keychain is available only on macOS and Linux",
-            Self::NoService => "the Secret Service does not answer",
-            Self::NotLasting => "the Secret Service has no default keyring that outlasts a logout",
-            Self::Locked => "the keyring is locked",
-            Self::NotFound => "the keychain item with this device's keys was not found",
-            Self::NoKeychain => "the keychain does not exist",
-            Self::Denied => "the keychain is locked, or access was denied",
-            Self::TimedOut => "the keychain did not answer in time",
-            Self::Damaged => "the keychain item does not contain this device's keys",
-            Self::TooLong => "the keychain's path is too long",
-            Self::Failed(None) => "the keychain's program could not be run",
-            Self::Failed(Some(status)) => {
-                return write!(f, "the keychain's program failed with status {status}");
-            }
-        })
-    }
-}
-
-impl std::error::Error for KeychainError {}

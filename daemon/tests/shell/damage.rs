@@ -105,7 +105,7 @@ fn a_start_that_meets_damage_names_the_repair() {
     drop(store);
     let error = refusal(&home);
     assert_eq!(error.exit_status(), 70);
-    assert_eq!(error.to_string(), "internal: messaging.db is damaged");
+    assert_eq!(error.report().lines().next(), Some("internal: messaging.db is damaged"));
     assert_eq!(error.remedy(), "run: messaging daemon repair");
     let told = repaired(&home);
     assert_eq!((&told["repaired"], &told["rosterEntries"]), (&json!(true), &json!(0)));

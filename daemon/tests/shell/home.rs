@@ -91,7 +91,7 @@ fn a_bad_configuration_ends_the_start_before_there_is_a_store() {
         std::fs::write(home.join("config.json"), text).unwrap();
         let error = refusal(&home);
         assert_eq!(error.exit_status(), 78, "{text}");
-        assert!(error.to_string().starts_with("invalid_request: config.json"), "{error}");
+        assert!(error.report().starts_with("invalid_request: config.json"), "{error}");
         assert!(error.to_string().contains(key), "{error}");
         assert!(!home.join("messaging.db").exists());
         assert_eq!(std::fs::read_to_string(home.join("config.json")).unwrap(), text);

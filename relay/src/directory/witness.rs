@@ -5,7 +5,6 @@
 //! has them, unless it was restored too. The engine compares the two; this module only stores
 //! complete lines.
 
-use std::fmt;
 use std::fs::{File, OpenOptions};
 use std::io::{
     self, BufRead as _, BufReader, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _,
@@ -24,47 +23,36 @@ pub(crate) struct WitnessFile {
 }
 
 /// A witness error that prevents the relay from starting.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WitnessError {
     /// The witness cannot be read or written.
+    #[error("cannot use the witness file: {}", match .0 {
+        ErrorKind::NotFound => "its folder does not exist".to_owned(),
+        kind => kind.to_string(),
+    })]
     Io(ErrorKind),
     /// A line is not a valid witness line.
+    #[error("line {line} of the witness file is damaged")]
     Unreadable {
         /// The line number, counted from 1.
         line: u64,
     },
     /// A line belongs to a different realm than the line before it.
+    #[error("line {line} of the witness file belongs to another realm")]
     Mixed {
         /// The line number, counted from 1.
         line: u64,
     },
     /// Shared storage failed, for this reason.
+    #[error("cannot use the witness: {0}")]
     Store(&'static str),
     /// Shared storage has another head of this size.
+    #[error("the witness has another tree head of size {size}")]
     Taken {
         /// The size.
         size: u64,
     },
 }
-
-impl fmt::Display for WitnessError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(ErrorKind::NotFound) => {
-                f.write_str("cannot use the witness file: its folder does not exist")
-            }
-            Self::Io(kind) => write!(f, "cannot use the witness file: {kind}"),
-            Self::Store(why) => write!(f, "cannot use the witness: {why}"),
-            Self::Taken { size } => write!(f, "the witness has another tree head of size {size}"),
-            Self::Unreadable { line } => write!(f, "line {line} of the witness file is damaged"),
-            Self::Mixed { line } => {
-                write!(f, "line {line} of the witness file belongs to another realm")
-            }
-        }
-    }
-}
-
-impl std::error::Error for WitnessError {}
 
 impl From<io::Error> for WitnessError {
     fn from(error: io::Error) -> Self {

@@ -1,27 +1,34 @@
 //! Why a certificate or its key cannot be used, and how to fix it.
 //! Spec: §7
 
-use std::fmt;
 use std::io::ErrorKind;
 
 /// An error in the certificate or key file. It never includes the content of either.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
     /// The certificate file cannot be read.
+    #[error("the TLS certificate file {}", describe_unreadable(*.0))]
     CertUnreadable(ErrorKind),
     /// The certificate file has no PEM certificate.
+    #[error("the TLS certificate file has no PEM certificate")]
     CertMissing,
     /// A certificate is damaged, or is not X.509 version 3.
+    #[error("the TLS certificate file is damaged, or is not X.509 version 3")]
     CertInvalid,
     /// The key file cannot be read.
+    #[error("the TLS key file {}", describe_unreadable(*.0))]
     KeyUnreadable(ErrorKind),
     /// The key file has no PEM private key.
+    #[error("the TLS key file has no PEM private key")]
     KeyMissing,
     /// The key is protected by a passphrase.
+    #[error("the TLS key file is protected by a passphrase")]
     KeyEncrypted,
     /// The key is damaged, or of an unsupported type.
+    #[error("the TLS key file is damaged, or has an unsupported key type")]
     KeyInvalid,
     /// The key does not belong to the first certificate.
+    #[error("the TLS key file does not match the first certificate")]
     KeyMismatch,
 }
 
@@ -67,26 +74,9 @@ impl TlsError {
     }
 }
 
-impl fmt::Display for TlsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let file =
-            if self.is_about_key() { "the TLS key file" } else { "the TLS certificate file" };
-        match self {
-            Self::CertUnreadable(ErrorKind::NotFound)
-            | Self::KeyUnreadable(ErrorKind::NotFound) => {
-                write!(f, "{file} does not exist")
-            }
-            Self::CertUnreadable(kind) | Self::KeyUnreadable(kind) => {
-                write!(f, "{file} cannot be read: {kind}")
-            }
-            Self::CertMissing => write!(f, "{file} has no PEM certificate"),
-            Self::CertInvalid => write!(f, "{file} is damaged, or is not X.509 version 3"),
-            Self::KeyMissing => write!(f, "{file} has no PEM private key"),
-            Self::KeyEncrypted => write!(f, "{file} is protected by a passphrase"),
-            Self::KeyInvalid => write!(f, "{file} is damaged, or has an unsupported key type"),
-            Self::KeyMismatch => write!(f, "{file} does not match the first certificate"),
-        }
+fn describe_unreadable(kind: ErrorKind) -> String {
+    match kind {
+        ErrorKind::NotFound => "does not exist".to_owned(),
+        kind => format!("cannot be read: {kind}"),
     }
 }
-
-impl std::error::Error for TlsError {}

@@ -1,8 +1,8 @@
 //! The program's errors and the next step for each. None of them is evidence against a directory.
 
+use std::io;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
-use std::{fmt, io};
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::time::Ms;
@@ -10,35 +10,54 @@ use messaging_core::time::Ms;
 use crate::history::AuditFileError;
 
 /// An error that prevents a command from completing.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum AuditError {
     /// A file cannot be read or written.
+    #[error("{0}: {cause}", cause = match .1 {
+        io::ErrorKind::NotFound => "there is no such file or folder".to_owned(),
+        kind => kind.to_string(),
+    })]
     File(PathBuf, io::ErrorKind),
     /// An audit file is invalid or was modified.
+    #[error("{0}: line {line} is invalid ({failure})", line = .1.line, failure = .1.failure)]
     Torn(PathBuf, AuditFileError),
     /// A file is not an evidence file.
+    #[error("{0}: not an evidence file ({1})")]
     NoEvidence(PathBuf, Failure),
     /// The file belongs to another directory.
+    #[error("the files belong to different directories")]
     OtherDirectory,
     /// The directory's key differs from the one given.
+    #[error("the directory's key differs from the one you gave")]
     OtherKey,
     /// The relay cannot be reached.
+    #[error("the relay cannot be reached: {0}")]
     Unreachable(&'static str),
     /// The relay serves no directory.
+    #[error("this relay does not serve a key directory")]
     NoDirectory,
     /// The relay sent an answer that the auditor cannot parse.
+    #[error("the relay sent a malformed answer")]
     MalformedAnswer,
     /// The latest tree head's time is too far from this computer's.
+    #[error("the latest tree head is {} minutes {} this computer's clock",
+        signed_at.0.abs_diff(now.0) / 60_000,
+        if signed_at > now { "ahead of" } else { "behind" })]
     ImplausibleTime { signed_at: Ms, now: Ms },
     /// A folder of gaps has none within these epochs.
+    #[error("{0}: no gap lies within epochs {first} to {last}", first = .1.start(), last = .1.end())]
     NoGap(PathBuf, RangeInclusive<u64>),
     /// A saved map is damaged, or belongs to another directory.
+    #[error("{0}: not a valid map of this directory")]
     InvalidMap(PathBuf),
     /// A file is not an auditor's key.
+    #[error("{0}: not an auditor's key file")]
     InvalidKey(PathBuf),
     /// The relay does not serve its change feed to this auditor.
+    #[error("the relay does not serve its changes to this auditor")]
     NoFeed,
     /// The relay refused.
+    #[error("the relay refused: {0}")]
     Refused(Code),
 }
 
@@ -101,46 +120,6 @@ impl AuditError {
             }
             Self::NoGap(..) => "give the epochs that `follow` reported, and the same --file",
             Self::Refused(_) => "wait a minute and try again",
-        }
-    }
-}
-
-impl fmt::Display for AuditError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::File(path, io::ErrorKind::NotFound) => {
-                write!(f, "{}: there is no such file or folder", path.display())
-            }
-            Self::File(path, kind) => write!(f, "{}: {kind}", path.display()),
-            Self::Torn(path, AuditFileError { line, failure }) => {
-                write!(f, "{}: line {line} is invalid ({failure})", path.display())
-            }
-            Self::NoEvidence(path, failure) => {
-                write!(f, "{}: not an evidence file ({failure})", path.display())
-            }
-            Self::OtherDirectory => f.write_str("the files belong to different directories"),
-            Self::OtherKey => f.write_str("the directory's key differs from the one you gave"),
-            Self::Unreachable(why) => write!(f, "the relay cannot be reached: {why}"),
-            Self::NoDirectory => f.write_str("this relay does not serve a key directory"),
-            Self::InvalidMap(path) => {
-                write!(f, "{}: not a valid map of this directory", path.display())
-            }
-            Self::InvalidKey(path) => write!(f, "{}: not an auditor's key file", path.display()),
-            Self::NoFeed => f.write_str("the relay does not serve its changes to this auditor"),
-            Self::MalformedAnswer => f.write_str("the relay sent a malformed answer"),
-            Self::ImplausibleTime { signed_at, now } => {
-                let minutes = signed_at.0.abs_diff(now.0) / 60_000;
-                let side = if signed_at > now { "ahead of" } else { "behind" };
-                write!(f, "the latest tree head is {minutes} minutes {side} this computer's clock")
-            }
-            Self::NoGap(path, epochs) => write!(
-                f,
-                "{}: no gap lies within epochs {} to {}",
-                path.display(),
-                epochs.start(),
-                epochs.end()
-            ),
-            Self::Refused(code) => write!(f, "the relay refused: {code}"),
         }
     }
 }

@@ -36,29 +36,18 @@ pub struct EngineStartParams {
 }
 
 /// Why the engine does not start. Nothing was changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EngineStartError {
     /// The store cannot be read, or holds a roster that does not verify.
+    #[error("{0}")]
     Store(StoreError),
     /// The keys in `identity.json` belong to a different device than the database does.
+    #[error("the keys in identity.json belong to a different device than the database")]
     OtherMachine,
     /// The key directory in `config.json` differs from the database's realm.
+    #[error("the realm in config.json differs from the database's")]
     OtherRealm,
 }
-
-impl std::fmt::Display for EngineStartError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Store(error) => error.fmt(f),
-            Self::OtherMachine => f.write_str(
-                "the keys in identity.json belong to a different device than the database",
-            ),
-            Self::OtherRealm => f.write_str("the realm in config.json differs from the database's"),
-        }
-    }
-}
-
-impl std::error::Error for EngineStartError {}
 
 impl From<StoreError> for EngineStartError {
     fn from(error: StoreError) -> Self {

@@ -1,8 +1,6 @@
 //! Operator configuration for a directory, and the reasons why startup can fail.
 //! Spec: §15.10 "The realm", "Restores", §7
 
-use std::fmt;
-
 use messaging_core::keys::SigningKey;
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
@@ -40,22 +38,32 @@ pub struct ServiceKey {
 }
 
 /// Why a directory did not start. The database is unchanged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DirectoryStartError {
     /// The database could not be read, or a new directory's first tree head could not be written.
+    #[error("{0}")]
     Store(StoreError),
     /// The database belongs to a directory with another origin, issuer, resource or first key. The
     /// value names the one that differs.
+    #[error("the database belongs to a directory with a different {0}")]
     OtherRealm(&'static str),
     /// The stored rows do not match the last tree head.
+    #[error("the database does not match its own latest tree head")]
     Disagrees,
     /// Another key signed the last tree head, and that key was not given as the previous one.
+    #[error("the latest tree head was signed by a different epoch key")]
     EpochKey,
     /// The epoch key was used earlier and has since been replaced.
+    #[error("this epoch key has already been replaced")]
     UsedKey,
     /// The witness file belongs to another realm.
+    #[error("the witness file belongs to another realm")]
     OtherWitness,
     /// The database was restored from a backup older than a published tree head.
+    #[error("{}", match fork {
+        false => format!("the database has {held} epochs, but {witnessed} were published"),
+        true => format!("the database's {held} epochs differ from the published ones"),
+    })]
     BehindWitness {
         /// Epochs in the store.
         held: u64,
@@ -89,28 +97,3 @@ impl From<StoreError> for DirectoryStartError {
         Self::Store(error)
     }
 }
-
-impl fmt::Display for DirectoryStartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Store(error) => error.fmt(f),
-            Self::OtherRealm(record) => {
-                write!(f, "the database belongs to a directory with a different {record}")
-            }
-            Self::Disagrees => f.write_str("the database does not match its own latest tree head"),
-            Self::EpochKey => {
-                f.write_str("the latest tree head was signed by a different epoch key")
-            }
-            Self::UsedKey => f.write_str("this epoch key has already been replaced"),
-            Self::OtherWitness => f.write_str("the witness file belongs to another realm"),
-            Self::BehindWitness { held, witnessed, fork: false, .. } => {
-                write!(f, "the database has {held} epochs, but {witnessed} were published")
-            }
-            Self::BehindWitness { held, .. } => {
-                write!(f, "the database's {held} epochs differ from the published ones")
-            }
-        }
-    }
-}
-
-impl std::error::Error for DirectoryStartError {}

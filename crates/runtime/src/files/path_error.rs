@@ -1,7 +1,6 @@
 //! The error of a local file operation: what was tried, on which path, and the system's reason.
 //! Spec: §13
 
-use std::fmt;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
@@ -10,7 +9,8 @@ use messaging_core::peer_text::one_line;
 /// A failed file operation, shown as one terminal-safe line: `cannot read PATH: REASON`.
 ///
 /// Do not use it for a path that a peer chose.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct PathError {
     kind: ErrorKind,
     has_broken_link: bool,
@@ -46,14 +46,6 @@ impl PathError {
         }
     }
 }
-
-impl fmt::Display for PathError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for PathError {}
 
 impl From<PathError> for io::Error {
     fn from(error: PathError) -> Self {

@@ -2,7 +2,6 @@
 //! Spec: §8.2
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -23,7 +22,8 @@ pub struct BlockingAdminClient {
 }
 
 /// The daemon's error response to a call.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{code}{}", field.as_ref().map(|field| format!(": {field}")).unwrap_or_default())]
 pub struct AdminCallError {
     /// The code of §13.
     pub code: String,
@@ -135,14 +135,3 @@ impl AdminCallError {
         Self { code: word("code").unwrap_or_else(|| "internal".into()), field: word("field") }
     }
 }
-
-impl fmt::Display for AdminCallError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.field {
-            Some(field) => write!(f, "{}: {field}", self.code),
-            None => f.write_str(&self.code),
-        }
-    }
-}
-
-impl std::error::Error for AdminCallError {}

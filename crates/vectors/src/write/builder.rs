@@ -12,21 +12,14 @@ use crate::file::{put_shared, same_json};
 use crate::ops;
 
 /// A case that did not have its expected outcome.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[error("{case}: {fault}")]
 pub struct VectorWriteError {
     /// The case's name.
     pub case: String,
     /// A description of the failure.
     pub fault: String,
 }
-
-impl std::fmt::Display for VectorWriteError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {}", self.case, self.fault)
-    }
-}
-
-impl std::error::Error for VectorWriteError {}
 
 /// The result of writing part of a vector file.
 pub(super) type VectorWriteResult = Result<(), VectorWriteError>;

@@ -4,7 +4,7 @@
 //! A merge, a check and a push start with the same plan.
 
 use std::collections::BTreeSet;
-use std::{fmt, io};
+use std::io;
 
 use messaging_core::secrets;
 
@@ -36,37 +36,25 @@ pub struct MergeOptions {
 }
 
 /// Why work was not merged. The text may quote the worker's files, so escape it for a terminal.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MergeError {
     /// A conflict, an unfinished rebase or added markers. See [`Worktree::start_resolving`].
+    #[error("{0}")]
     Conflict(String),
     /// One of the person's hooks refused a commit, with this output.
+    #[error("a git hook refused a commit, so nothing was merged: {0}")]
     Hook(String),
     /// The check failed, with this end of its output.
+    #[error("the check failed, so nothing was changed")]
     Check(String),
     /// The check has not passed, and nobody has confirmed that it may run.
+    #[error("the check has not passed for this work, and running it needs a confirmation")]
     Unchecked,
     /// Anything else.
+    #[error("{0}")]
     Other(String),
 }
-
-impl fmt::Display for MergeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Conflict(why) | Self::Other(why) => f.write_str(why),
-            Self::Hook(output) => {
-                write!(f, "a git hook refused a commit, so nothing was merged: {output}")
-            }
-            Self::Check(_) => f.write_str("the check failed, so nothing was changed"),
-            Self::Unchecked => f.write_str(
-                "the check has not passed for this work, and running it needs a confirmation",
-            ),
-        }
-    }
-}
-
-impl std::error::Error for MergeError {}
 
 impl From<io::Error> for MergeError {
     fn from(error: io::Error) -> Self {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
+use data_encoding::HEXLOWER;
 use messaging_core::time::Ms;
 use messaging_daemon_engine::{
     CompletedSnapshot, DaemonInput, FEATURE_FILES, LAYOUT, SNAPSHOT_EDITS, SaveToken,
@@ -214,7 +215,7 @@ fn manifest_entry(name: &str, path: &Path, gives_up: &AtomicBool) -> io::Result<
         hash.update(chunk.get(..bytes_read).unwrap_or_default());
         bytes += bytes_read as u64;
     }
-    let sha256 = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+    let sha256 = HEXLOWER.encode(&hash.finalize());
     Ok(SnapshotFile { name: name.to_owned(), bytes, sha256 })
 }
 

@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
 use messaging_ipc::params::daemon::Snapshot;
@@ -271,7 +272,7 @@ fn hash_file(path: &Path) -> Result<(u64, String), PathError> {
         hash.update(chunk.get(..count).unwrap_or_default());
         bytes += count as u64;
     }
-    Ok((bytes, hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()))
+    Ok((bytes, HEXLOWER.encode(&hash.finalize())))
 }
 
 /// Checks that a file name cannot escape its folder.
@@ -294,7 +295,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     fn listed(name: &str, bytes: &[u8]) -> SnapshotFile {
-        let sha256 = Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect();
+        let sha256 = HEXLOWER.encode(&Sha256::digest(bytes));
         SnapshotFile { name: name.to_owned(), bytes: bytes.len() as u64, sha256 }
     }
 

@@ -272,8 +272,7 @@ mod tests {
     use serde_json::json;
 
     fn point(hex: &str) -> MachineId {
-        let bytes: Vec<u8> =
-            (0..64).step_by(2).map(|i| u8::from_str_radix(&hex[i..i + 2], 16).unwrap()).collect();
+        let bytes = data_encoding::HEXLOWER.decode(hex.as_bytes()).unwrap();
         MachineId::from_bytes(&bytes.try_into().unwrap())
     }
 

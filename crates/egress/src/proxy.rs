@@ -12,6 +12,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use messaging_core::b64;
+use percent_encoding::percent_decode_str;
 use tokio::net::TcpStream;
 
 /// Why a proxy tunnel could not be opened.
@@ -209,19 +210,9 @@ fn parse_proxy_url(text: &str) -> Option<HttpProxy> {
 
 /// Decodes percent-encoded text (`%XX`).
 fn percent_decode(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let mut remaining_bytes = text.bytes();
-    while let Some(byte) = remaining_bytes.next() {
-        if byte != b'%' {
-            bytes.push(byte);
-            continue;
-        }
-        let mut next_hex_digit =
-            || remaining_bytes.next().and_then(|digit| char::from(digit).to_digit(16));
-        let value = next_hex_digit()? * 16 + next_hex_digit()?;
-        bytes.push(u8::try_from(value).ok()?);
-    }
-    Some(bytes)
+    let bytes: Vec<u8> = percent_decode_str(text).collect();
+    // The library keeps a malformed escape, whereas each valid one shortens the text by two bytes.
+    (bytes.len() + 2 * text.matches('%').count() == text.len()).then_some(bytes)
 }
 
 impl NoProxyEntry {

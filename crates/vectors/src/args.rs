@@ -1,5 +1,6 @@
 //! A case's arguments and an operation's outcome.
 
+use data_encoding::HEXLOWER;
 use messaging_core::code::{Code, Failure};
 use serde_json::{Map, Value};
 
@@ -119,7 +120,7 @@ pub fn hex_decode(text: &str) -> Option<Vec<u8>> {
 
 /// Encodes `bytes` as lowercase hexadecimal.
 pub fn hex_encode(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(bytes)
 }
 
 fn hex_digit(digit: u8) -> Option<u8> {

@@ -5,6 +5,7 @@ use std::fs;
 use std::io::{BufWriter, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
 use messaging_runtime::files::{self, IoResultExt as _, PathError};
 use sha2::{Digest as _, Sha256};
 
@@ -112,7 +113,7 @@ impl ExportFileWriter {
             .map_err(|error| error.into_error())
             .with_path("write", &self.path)?;
         file.sync_all().with_path("write", &self.path)?;
-        let sha256 = self.hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        let sha256 = HEXLOWER.encode(&self.hash.finalize());
         Ok(ExportManifestEntry { name: self.name, bytes: self.bytes, sha256 })
     }
 }

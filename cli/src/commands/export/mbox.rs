@@ -11,6 +11,7 @@ use messaging_core::time::Ms;
 use messaging_ipc::latest::Held;
 use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::shapes::{Content, Direction};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Map, Value};
 
 use super::exported_time;
@@ -214,15 +215,9 @@ fn subject(pieces: &[MboxMessagePart]) -> String {
 }
 
 fn percent_encode(text: &str) -> String {
-    let mut out = String::new();
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b".-_".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            let _ = write!(out, "%{byte:02X}");
-        }
-    }
-    out
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
+
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 fn format_date(at: Ms, format: &str) -> String {

@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use data_encoding::HEXLOWER;
 use messaging_core::b64;
 use serde_json::Value;
 
@@ -121,7 +122,7 @@ impl fmt::Debug for PrivateKeyScanner {
 /// Lists `bytes` as they are, in hex, and in base64 from each of three offsets, because the text
 /// before them shifts their encoding.
 fn encodings(bytes: &[u8]) -> Vec<Vec<u8>> {
-    let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex = HEXLOWER.encode(bytes);
     let mut forms = vec![bytes.to_vec(), hex.to_uppercase().into(), hex.into()];
     for offset in 0..3 {
         let groups = bytes[offset..].as_chunks::<3>().0.as_flattened();
@@ -145,7 +146,7 @@ mod tests {
 
     /// Encodes bytes as common tools do, with their line breaks.
     fn as_tools_print(bytes: &[u8]) -> [String; 4] {
-        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex = HEXLOWER.encode(bytes);
         let wrap = |text: String, width| {
             let lines: Vec<_> =
                 text.as_bytes().chunks(width).map(String::from_utf8_lossy).collect();

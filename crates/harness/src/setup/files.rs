@@ -9,6 +9,7 @@ use std::fs;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
 use messaging_runtime::access;
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
 use serde::Deserialize;
@@ -153,10 +154,7 @@ impl SetupUndoRecord {
 impl SettingsBackup {
     /// Returns the home's backup record for a file.
     pub(crate) fn of(home: &Path, path: &Path) -> Self {
-        let mut name = String::new();
-        for byte in Sha256::digest(path.as_os_str().as_encoded_bytes()).iter().take(8) {
-            name += &format!("{byte:02x}");
-        }
+        let name = HEXLOWER.encode(&Sha256::digest(path.as_os_str().as_encoded_bytes())[..8]);
         Self { folder: home.join("setup").join(name) }
     }
 
@@ -262,7 +260,7 @@ impl SettingsBackup {
 
 /// Returns a text's SHA-256 in lowercase hex.
 pub fn sha256(text: &str) -> String {
-    Sha256::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&Sha256::digest(text.as_bytes()))
 }
 
 fn write_private(path: &Path, text: &str) -> Result<(), SettingsFileError> {

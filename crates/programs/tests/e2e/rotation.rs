@@ -6,6 +6,7 @@
 use std::fs;
 use std::path::Path;
 
+use data_encoding::HEXLOWER;
 use serde_json::Value;
 
 use crate::harness::{E2eDevice, E2eFixture, wait};
@@ -20,7 +21,7 @@ fn keys(machine: &E2eDevice) -> Value {
 /// Returns the encodings in which a private key could be on disk: text, raw bytes and hexadecimal.
 fn forms(key: &str) -> [Vec<u8>; 3] {
     let bytes = messaging_core::b64::decode_array::<32>(key).unwrap();
-    let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    let hex = HEXLOWER.encode(&bytes);
     [key.as_bytes().to_vec(), bytes.to_vec(), hex.into_bytes()]
 }
 

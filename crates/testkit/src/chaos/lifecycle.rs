@@ -10,6 +10,7 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
+use data_encoding::HEXLOWER;
 use messaging_daemon_engine::LAYOUT;
 use messaging_store::SqlStore;
 use serde_json::{Value, json};
@@ -446,8 +447,7 @@ fn check_backup_complete(folder: &Path) -> Result<(), TestRunError> {
     let files = manifest["files"].as_array().ok_or("a manifest without files")?;
     for file in files {
         let bytes = std::fs::read(folder.join(file["name"].as_str().ok_or("no name")?))?;
-        let sha256: String =
-            Sha256::digest(&bytes).iter().map(|byte| format!("{byte:02x}")).collect();
+        let sha256 = HEXLOWER.encode(&Sha256::digest(&bytes));
         if file["sha256"] != sha256 || file["bytes"] != bytes.len() {
             return Err("a copy is not what its manifest says".into());
         }

@@ -109,8 +109,7 @@ fn x25519(book: &mut VectorFileBuilder) -> VectorWriteResult {
 }
 
 fn hkdf(book: &mut VectorFileBuilder) -> VectorWriteResult {
-    let range =
-        |from: u8, to: u8| (from..=to).map(|byte| format!("{byte:02x}")).collect::<String>();
+    let range = |from: u8, to: u8| crate::args::hex_encode(&Vec::from_iter(from..=to));
     for (name, ikm, salt, info, okm) in [
         (
             "A.1",

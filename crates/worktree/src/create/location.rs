@@ -8,6 +8,7 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
 use messaging_runtime::files::{self, IoResultExt as _};
 use sha2::{Digest as _, Sha256};
 
@@ -64,7 +65,7 @@ pub(crate) fn data_folder() -> PathBuf {
 /// Returns a file name that tells paths apart.
 pub(crate) fn short_hash(path: &Path) -> String {
     let hash = Sha256::digest(path.as_os_str().as_encoded_bytes());
-    hash.iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(&hash[..6])
 }
 
 /// Says why worktrees cannot lie beside a checkout. `data` is the other place.

@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
 use crate::git::GitRunner;
@@ -52,6 +53,6 @@ pub(crate) fn lfs_pointer_line(file: &Path, published: &PublishedText) -> Option
         reader.consume(length);
     }
 
-    let digits: Vec<_> = hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-    Some(format!("oid sha256:{}", digits.concat()))
+    let digits = HEXLOWER.encode(&hasher.finalize());
+    Some(format!("oid sha256:{digits}"))
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use data_encoding::HEXLOWER;
 use messaging_core::b64;
 use serde_json::{Map, json};
 use sha2::{Digest as _, Sha256, Sha512};
@@ -84,7 +85,7 @@ pub(super) fn write(
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+    HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
 /// Returns the hash in npm's integrity format.

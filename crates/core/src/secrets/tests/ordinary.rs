@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use data_encoding::HEXLOWER;
 use serde_json::json;
 
 use crate::b64;
@@ -14,7 +15,7 @@ use crate::secrets::{find, scan};
 use crate::testing::SeededRandom;
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(bytes)
 }
 
 #[track_caller]

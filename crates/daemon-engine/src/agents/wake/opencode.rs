@@ -3,6 +3,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::{b64, json};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
 use super::WakeAttemptOutcome;
@@ -87,15 +88,11 @@ const HOSTS: [&str; 3] = ["127.0.0.1", "[::1]", "localhost"];
 /// Builds the path and query of the wake request.
 #[must_use]
 pub fn wake_path(location: &str) -> String {
-    let mut path = String::from("/api/rpc/messaging.opencode/wake?location[directory]=");
-    for byte in location.bytes() {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~') {
-            path.push(char::from(byte));
-        } else {
-            path.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    path
+    const ESCAPED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+    let location = utf8_percent_encode(location, ESCAPED);
+    format!("/api/rpc/messaging.opencode/wake?location[directory]={location}")
 }
 
 /// Builds the body of the wake request.

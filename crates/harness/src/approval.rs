@@ -10,6 +10,7 @@
 use std::time::{Duration, Instant};
 
 use messaging_core::peer_text::one_line;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::Value;
 
 use crate::hook_state::LockedHookState;
@@ -102,7 +103,7 @@ pub fn write_ticket(
     let tickets = &mut locked_state.shown.tickets;
     tickets.insert(0, ticket);
     tickets.truncate(TICKETS);
-    locked_state.save().ok()
+    locked_state.save().ok_or_log("save the hook's state")
 }
 
 /// Consumes the ticket that was left for this question. Returns false if there is none.
@@ -121,7 +122,7 @@ pub(crate) fn remove_ticket(session_file: &LoadedSessionFile, question: String) 
         .iter()
         .position(|left| left.trim_start_matches(SUBAGENTS) == ticket)?;
     locked_state.shown.tickets.remove(ticket_index);
-    locked_state.save().ok()
+    locked_state.save().ok_or_log("save the hook's state")
 }
 
 /// Drops the tickets of the calls that `kind` proves to be over. Most harnesses raise no event

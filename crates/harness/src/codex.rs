@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use messaging_runtime::ancestry::{self, ProcessIdentity};
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::Deserialize;
 
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
@@ -41,8 +42,9 @@ fn read_transcript_lines(
     transcript: &Path,
     from: u64,
 ) -> Option<impl Iterator<Item = CodexTranscriptLine>> {
-    let mut file = transcript.is_file().then(|| File::open(transcript).ok())??;
-    file.seek(SeekFrom::Start(from)).ok()?;
+    let mut file =
+        transcript.is_file().then(|| File::open(transcript).ok_or_log("read the transcript"))??;
+    file.seek(SeekFrom::Start(from)).ok_or_log("read the transcript")?;
     let lines = BufReader::new(file.take(SCAN_BYTES)).split(b'\n').map_while(Result::ok);
     Some(lines.filter_map(|line| serde_json::from_slice(&line).ok()))
 }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use messaging_client::Place;
 use messaging_runtime::access::{self, FileStatus};
 use messaging_runtime::files::{self, IoResultExt as _, PathError};
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 /// The folder's name, in a home or in the user's state folder.
 const NAME: &str = "harness";
@@ -41,7 +42,7 @@ fn state_dir_with_env(
 /// private to this user.
 #[must_use]
 pub fn prepare(folder: &Path) -> bool {
-    create(folder).is_ok()
+    create(folder).ok_or_log("prepare the session folder").is_some()
 }
 
 /// Like [`prepare`], but says why the folder is not usable.
@@ -69,17 +70,29 @@ pub fn read(path: &Path) -> Option<String> {
 /// needed.
 #[must_use]
 pub fn open(path: &Path, write: bool) -> Option<File> {
-    let file = files::open_unfollowed(files::private().read(true).write(write).create(write), path)
-        .ok()?;
-    let file_status = access::of_file(&file).ok()?;
-    (file_status.is_regular() && file_status.is_private()).then_some(file)
+    match try_open(path, write) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound && !write => None,
+        opened => opened.with_path("open", path).ok_or_log("open a session file"),
+    }
+}
+
+/// Like [`open`], but says why the file is not usable.
+pub fn try_open(path: &Path, write: bool) -> io::Result<File> {
+    let file =
+        files::open_unfollowed(files::private().read(true).write(write).create(write), path)?;
+    let file_status = access::of_file(&file)?;
+    if !file_status.is_regular() || !file_status.is_private() {
+        return Err(io::Error::other("not a private file"));
+    }
+    Ok(file)
 }
 
 /// Reads an open file from its current position.
 #[must_use]
 pub fn read_open(file: &mut File) -> Option<String> {
     let mut text = String::new();
-    let bytes_read = file.take(FILE_BYTES + 1).read_to_string(&mut text).ok()?;
+    let bytes_read =
+        file.take(FILE_BYTES + 1).read_to_string(&mut text).ok_or_log("read a session file")?;
     (u64::try_from(bytes_read).ok()? <= FILE_BYTES).then_some(text)
 }
 

@@ -13,6 +13,7 @@ use messaging_ipc::answer::AnswerText;
 use messaging_ipc::window::FormChoice;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::clock;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::{Value, json};
 
 use crate::{folder, session_file};
@@ -84,7 +85,7 @@ pub(crate) fn create_trigger(
 /// Changes a window's trigger file.
 pub(crate) fn trigger(place: &Place, host: ProcessIdentity) -> Option<()> {
     let mut file = folder::open(&session_file::form_trigger_path(place, host)?, true)?;
-    file.write_all(json!(clock::wall()).to_string().as_bytes()).ok()
+    file.write_all(json!(clock::wall()).to_string().as_bytes()).ok_or_log("bring up the form")
 }
 
 /// Whether another process stands between this hook and its harness. The daemon takes an answer only from the window's own child.

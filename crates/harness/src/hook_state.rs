@@ -11,6 +11,7 @@ use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::lock::FileLockGuard;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::{Deserialize, Serialize};
 
 use crate::input::{HookEvent, HookEventKind};
@@ -230,7 +231,7 @@ pub(crate) fn take_wake(path: &Path) -> bool {
             LockedHookState::open_by(path, Instant::now() + Duration::from_secs(1))?;
         locked_state.shown.reminder.as_mut().filter(|reminder| !reminder.has_woken)?.has_woken =
             true;
-        locked_state.save().ok()
+        locked_state.save().ok_or_log("save the hook's state")
     };
     take_reminder().is_some()
 }
@@ -254,7 +255,7 @@ pub fn report_prompts(
     let mut locked_state =
         LockedHookState::open_by(&session_file.shown, Instant::now() + Duration::from_secs(1))?;
     locked_state.shown.reported_prompts.extend(prompts.clone());
-    locked_state.save().ok().map(|()| true)
+    locked_state.save().ok_or_log("save the hook's state").map(|()| true)
 }
 
 /// Reads a state file without locking it.

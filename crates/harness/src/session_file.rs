@@ -14,6 +14,7 @@ mod tests;
 pub mod worker;
 
 use crate::table::Harness;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use messaging_runtime::{files, group};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -267,7 +268,7 @@ impl SessionFile {
             // Discard the previous server's hook state, which belongs to another conversation.
             let _ = std::fs::remove_file(path.with_extension("shown"));
         }
-        record.write(&path).ok()?;
+        record.write(&path).ok_or_log("write the session file")?;
         Some(Self { path, record })
     }
 
@@ -314,7 +315,7 @@ impl SessionFile {
             self.record.tier = tier;
             // On failure, a hook registers the old tier once, and the server's next call corrects
             // it.
-            let _ = self.record.write(&self.path);
+            self.record.write(&self.path).ok_or_log("write the session file");
         }
     }
 }

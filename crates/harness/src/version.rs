@@ -7,6 +7,7 @@ use std::time::Duration;
 use std::{fmt, fs};
 
 use messaging_runtime::command::CommandInvocation;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use messaging_runtime::{files, program};
 use serde::Deserialize;
 
@@ -80,7 +81,7 @@ fn read_package_version(program: &Path, known: SupportedHarnessVersions) -> Opti
 
 async fn query_program_version(harness: Harness, program: &Path) -> Option<HarnessVersion> {
     // An empty folder keeps the harness from reading a project's settings, or writing the person's.
-    let empty_dir = tempfile::tempdir().ok()?;
+    let empty_dir = tempfile::tempdir().ok_or_log("create a temporary folder")?;
     let folder_override =
         harness.row().folder_variable.map(|name| (name.into(), empty_dir.path().into()));
     let invocation = CommandInvocation {
@@ -92,7 +93,13 @@ async fn query_program_version(harness: Harness, program: &Path) -> Option<Harne
         output_bytes: 4_096,
         drains: false,
     };
-    let output = invocation.run().await.ok()?;
+    let output = invocation
+        .run()
+        .await
+        .inspect_err(|cause| {
+            tracing::debug!(event = "step.failed", step = "ask for the version", ?cause)
+        })
+        .ok()?;
     HarnessVersion::find(&String::from_utf8_lossy(&output), harness.row().versions?.tested)
 }
 

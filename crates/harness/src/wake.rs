@@ -16,6 +16,7 @@ use messaging_ipc::current::call::NewsDismiss;
 use messaging_ipc::params::news::Dismiss;
 use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::files::is_gone;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::json;
 
 use self::waiting::{WakeReason, wait};
@@ -195,7 +196,7 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
         }
     }
     wake_repeatedly(place, Some(harness), find_with_retry, |_| {
-        writeln!(std::io::stdout(), "{NUDGE}").ok()
+        writeln!(std::io::stdout(), "{NUDGE}").ok_or_log("wake the agent")
     })
 }
 

@@ -1,10 +1,12 @@
 //! Talks to the server that Codex's terminal windows share: JSON-RPC over a WebSocket on a Unix socket.
 //! Spec: §11 "Clients"
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use messaging_runtime::local;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
@@ -48,13 +50,7 @@ impl CodexThread {
 impl CodexAppServerClient {
     /// Connects to this user's server; `None` if there is none, or it speaks another protocol.
     pub(super) fn connect() -> Option<Self> {
-        let home = super::home()?;
-        // Resolve the symlink, because its own path may be too long for a socket address.
-        let path = home.join("app-server-control/app-server-control.sock").canonicalize().ok()?;
-        let stream = local::dial(&path, IO_TIMEOUT).ok()?;
-        stream.set_read_timeout(Some(IO_TIMEOUT)).ok()?;
-        stream.set_write_timeout(Some(IO_TIMEOUT)).ok()?;
-        let (socket, _) = tungstenite::client("ws://localhost/", stream).ok()?;
+        let socket = open_socket(&super::home()?).ok_or_log("connect to Codex's server")?;
         let mut server = Self { socket, calls: 0 };
         let client =
             json!({"clientInfo": {"name": "messaging", "version": env!("CARGO_PKG_VERSION")}});
@@ -96,17 +92,37 @@ impl CodexAppServerClient {
         self.call::<IgnoredAny>("turn/start", &params).map(drop)
     }
 
-    fn call<T: DeserializeOwned>(&mut self, method: &str, params: &Value) -> Option<T> {
+    fn call<T: DeserializeOwned>(&mut self, method: &'static str, params: &Value) -> Option<T> {
+        T::deserialize(self.exchange(method, params).ok_or_log(method)?).ok_or_log(method)
+    }
+
+    fn exchange(&mut self, method: &str, params: &Value) -> io::Result<Value> {
         self.calls += 1;
         let request = json!({"id": self.calls, "method": method, "params": params});
-        self.socket.send(request.to_string().into()).ok()?;
+        self.socket.send(request.to_string().into()).map_err(io::Error::other)?;
+
         for _ in 0..MESSAGES {
-            let message = self.socket.read().ok()?.into_data();
-            let Ok(message) = serde_json::from_slice::<Value>(&message) else { continue };
+            let message = self.socket.read().map_err(io::Error::other)?.into_data();
+            let Ok(mut message) = serde_json::from_slice::<Value>(&message) else { continue };
             if message["id"] == self.calls && message.get("method").is_none() {
-                return T::deserialize(message.get("result")?).ok();
+                let code = message["error"]["code"].as_i64().unwrap_or_default();
+                let result = message.get_mut("result").map(Value::take);
+                return result
+                    .ok_or_else(|| io::Error::other(format!("Codex refused with code {code}")));
             }
         }
-        None
+        Err(io::Error::other("Codex did not answer"))
     }
+}
+
+fn open_socket(codex_home: &Path) -> io::Result<WebSocket<local::BlockingLocalStream>> {
+    // Resolve the symlink, because its own path may be too long for a socket address.
+    let path = codex_home.join("app-server-control/app-server-control.sock").canonicalize()?;
+    let stream = local::dial(&path, IO_TIMEOUT)?;
+    stream.set_read_timeout(Some(IO_TIMEOUT))?;
+    stream.set_write_timeout(Some(IO_TIMEOUT))?;
+
+    let (socket, _) = tungstenite::client("ws://localhost/", stream)
+        .map_err(|error| io::Error::other(error.to_string()))?;
+    Ok(socket)
 }

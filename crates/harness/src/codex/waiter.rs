@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
 use messaging_runtime::ancestry::ProcessIdentity;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use messaging_runtime::program;
 
 use super::app_server::{CodexAppServerClient, CodexThread};
@@ -39,7 +40,8 @@ pub(crate) fn start(command: &[String], place: &Place, session_file: &LoadedSess
     {
         return wake::stop_waiter(place, session_file, false);
     }
-    let Some((executable, (name, args))) = std::env::current_exe().ok().zip(command.split_first())
+    let Some((executable, (name, args))) =
+        std::env::current_exe().ok_or_log("find this program").zip(command.split_first())
     else {
         return;
     };
@@ -47,8 +49,8 @@ pub(crate) fn start(command: &[String], place: &Place, session_file: &LoadedSess
     program::in_background(&mut waiter).args(args).env(SESSION_FILE_VARIABLE, &session_file.shown);
     // Codex waits for a hook's streams to close.
     waiter.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    // Ignore a failure: without a waiter, senders are told that their mail will not wake the agent.
-    let _ = waiter.spawn();
+    // Without a waiter, senders are told that their mail will not wake the agent.
+    waiter.spawn().ok_or_log("start the waiter");
 }
 
 /// The entry point of the process that [`start`] spawns.
@@ -188,5 +190,11 @@ fn run_codex_queue(host: ProcessIdentity, thread: &str, prompt: &str) -> Option<
         program::command(host_executable.unwrap_or_else(|| "codex".into()).as_os_str());
     // Do not inherit stdin and stdout: when this runs in the MCP server, they carry its protocol.
     queue_command.stdin(Stdio::null()).stdout(Stdio::null());
-    queue_command.args(["queue", "--thread", thread, "--message", prompt]).status().ok().map(drop)
+    queue_command.args(["queue", "--thread", thread, "--message", prompt]);
+
+    let status = queue_command.status().ok_or_log("run `codex queue`")?;
+    if !status.success() {
+        tracing::debug!(event = "step.failed", step = "run `codex queue`", cause = %status);
+    }
+    Some(())
 }

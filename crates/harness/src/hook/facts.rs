@@ -1,6 +1,8 @@
 //! Records what an event shows about its session.
 //! Spec: §11 "Guarded turns"
 
+use messaging_runtime::log::diagnostics::LogFailure as _;
+
 use super::HookHandler;
 use crate::input::HookEventKind;
 use crate::session_facts::{SessionFact, SessionFacts};
@@ -51,7 +53,9 @@ impl HookHandler<'_> {
 
     /// Remembers that the guard has denied this call, in case it runs all the same.
     pub(super) fn record_denial(&self) -> Option<()> {
-        self.guard_files()?.set_mark(&self.event.conversation, &self.denial_mark()?).ok()
+        self.guard_files()?
+            .set_mark(&self.event.conversation, &self.denial_mark()?)
+            .ok_or_log("write a mark")
     }
 
     fn was_denied(&self) -> bool {

@@ -4,6 +4,7 @@
 use std::time::Instant;
 
 use messaging_runtime::files;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::{CALLS, HookHandler};
 use crate::hook_state::LockedHookState;
@@ -32,7 +33,7 @@ impl HookHandler<'_> {
         let key = session_file.record.key.as_str();
         let mark = format!("entered {}", checkout.root.display());
         if self.is_guarded() {
-            return guard_files.set_mark(key, &mark).ok();
+            return guard_files.set_mark(key, &mark).ok_or_log("write a mark");
         }
         let enters_again = matches!(self.event.kind, HookEventKind::Tool { .. })
             && !self.event.has_failed
@@ -48,7 +49,7 @@ impl HookHandler<'_> {
             return None;
         }
         locked_state.shown.repository = Some(repository);
-        locked_state.save().ok()?;
-        session_file.move_to(checkout.root).ok()
+        locked_state.save().ok_or_log("save the hook's state")?;
+        session_file.move_to(checkout.root).ok_or_log("write the session file")
     }
 }

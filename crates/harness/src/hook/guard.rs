@@ -8,6 +8,7 @@ use messaging_ipc::latest::{GuardedMail, GuardedSender, RunningTurn};
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::shapes::SessionState;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::HookHandler;
 use super::session::{HookDaemonSession, register_with_turn};
@@ -59,7 +60,10 @@ impl HookHandler<'_> {
 
     /// Says whether the conversation is guarded now, if this hook enforces that.
     pub(super) fn running_turn(&self, shown: &HookState) -> Option<RunningTurn> {
-        let guard = self.guard_files()?.read_guard(shown.conversation.as_ref()?).ok()?;
+        let guard = self
+            .guard_files()?
+            .read_guard(shown.conversation.as_ref()?)
+            .ok_or_log("read the guard")?;
         let mut turn = RunningTurn::default();
         turn.guarded_for = guard.map(|guard| guard.sender);
         Some(turn)
@@ -271,7 +275,7 @@ impl HookHandler<'_> {
     ) -> Option<AdmittedNews> {
         let Some(guard_files) = self.guard_files() else { return Some(AdmittedNews::default()) };
         let conversation = shown.conversation.as_ref()?;
-        let mut active = guard_files.read_guard(conversation).ok()?;
+        let mut active = guard_files.read_guard(conversation).ok_or_log("read the guard")?;
         let schedule = NewsSchedule { active: active.as_ref().map(|guard| &guard.sender), guarded };
 
         match schedule.retain_entries_to_show(entries, occasion) {
@@ -282,7 +286,10 @@ impl HookHandler<'_> {
                 return Some(AdmittedNews { waits_for_script: true, ..AdmittedNews::default() });
             }
             GuardChange::End => {
-                active = self.end_guard(session_file, conversation).map(|()| None).ok()?
+                active = self
+                    .end_guard(session_file, conversation)
+                    .map(|()| None)
+                    .ok_or_log("end the guard")?
             }
             GuardChange::Start(sender) => {
                 let mail = guarded.iter().find(|mail| mail.sender == sender);
@@ -294,7 +301,8 @@ impl HookHandler<'_> {
                         shown.background.keys().cloned().collect(),
                     )
                 };
-                self.start_guard(session_file, conversation, &guard).ok()?;
+                self.start_guard(session_file, conversation, &guard)
+                    .ok_or_log("start the guard")?;
                 active = Some(guard);
             }
         }

@@ -7,6 +7,7 @@ use messaging_core::peer_text::one_line;
 use messaging_ipc::params::activity::Digest;
 use messaging_ipc::results::activity::Decision;
 use messaging_runtime::files;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::Value;
 
 use super::HookHandler;
@@ -189,7 +190,7 @@ impl HookHandler<'_> {
     pub(super) fn hint_instead_of_prompt(&self) -> Option<String> {
         let hooks = &self.harness.row().hooks;
         let advice = hooks.git_advice?;
-        let guard = self.load_guard().ok()??;
+        let guard = self.load_guard().ok_or_log("read the guard")??;
         let call = self.event.call.as_ref()?;
         if self.event.is_subagents || !ToolInput::of(&call.input).command().contains("git ") {
             return None;
@@ -207,7 +208,7 @@ impl HookHandler<'_> {
         if guard_files.has_mark(&self.event.conversation, &hint_mark) {
             return None;
         }
-        guard_files.set_mark(&self.event.conversation, &hint_mark).ok()?;
+        guard_files.set_mark(&self.event.conversation, &hint_mark).ok_or_log("write a mark")?;
         Some(format!(
             "This form needs approval, so it did not run. {advice} {}",
             text::REPEAT_TO_ASK

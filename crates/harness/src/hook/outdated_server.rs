@@ -11,6 +11,7 @@ use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{EntryCursor, SessionState};
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::session::HookDaemonSession;
 use super::{CALLS, HookHandler};
@@ -47,7 +48,7 @@ impl HookHandler<'_> {
         let file = find().filter(|file| self.has_outdated_server(file))?;
         let sender = self.guarded_senders(&file)?.into_iter().next()?;
         let guard = self.new_guard(&file, sender, Vec::new());
-        self.start_guard(&file, &self.event.conversation, &guard).ok()
+        self.start_guard(&file, &self.event.conversation, &guard).ok_or_log("start the guard")
     }
 
     fn has_outdated_server(&self, file: &LoadedSessionFile) -> bool {

@@ -2,6 +2,7 @@
 //! Spec: §11 "After-tool delivery"
 
 use messaging_client::Place;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use crate::hook_state::read_unlocked;
 use crate::input::{Harness, HookEvent, HookEventKind};
@@ -98,7 +99,7 @@ fn claim_session_file(
         && servers.len() == 1
         && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
     if !is_sole_standalone_server && let Some(cwd) = &event.cwd {
-        let cwd = messaging_runtime::files::real(cwd).ok()?;
+        let cwd = messaging_runtime::files::real(cwd).ok_or_log("find the agent's folder")?;
         servers
             .retain(|session_file| session_file.record.cwd.as_ref().is_none_or(|own| *own == cwd));
     }

@@ -3,6 +3,7 @@
 
 use messaging_core::random::Random;
 use messaging_runtime::ancestry::ProcessAncestry;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::{Value, json};
 
 use super::activity::HookPermissionDecision;
@@ -86,7 +87,7 @@ impl HookHandler<'_> {
             return None;
         }
 
-        let is_guarded = self.load_guard().ok()?.is_some();
+        let is_guarded = self.load_guard().ok_or_log("read the guard")?.is_some();
         let is_text_member = |name: &String| {
             ["to", "text", "replyTo", "requireReply", "wait"].contains(&name.as_str())
         };

@@ -15,6 +15,7 @@ use messaging_ipc::params::session::Update;
 use messaging_ipc::scalars::{Nullable, Printable, Str};
 use messaging_ipc::shapes::TurnRole;
 use messaging_runtime::clock;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::session::HookDaemonSession;
 use super::stop::{HookNextStep, StopHookWait};
@@ -156,7 +157,9 @@ impl HookHandler<'_> {
         });
 
         locked_state.shown.peers.retain(|_, turn| turn.is_unfinished());
-        if locked_state.shown != previous_state && locked_state.save().is_err() {
+        if locked_state.shown != previous_state
+            && locked_state.save().ok_or_log("save the hook's state").is_none()
+        {
             return Some(HookNextStep::Done);
         }
         daemon_outcome

@@ -7,6 +7,7 @@ use messaging_client::Socket;
 use messaging_client::blocking::Blocking;
 use messaging_ipc::current::call::FormConfirm;
 use messaging_ipc::window::AnswerForm;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::{Value, json};
 
 use super::{CALLS, HookHandler, HookPrintFn};
@@ -43,7 +44,7 @@ impl HookHandler<'_> {
         // Claude Code counts this prompt towards its limit on wakes in a row.
         let mut locked_state = LockedHookState::open_by(&session_file.shown, deadline)?;
         locked_state.shown.wakes = locked_state.shown.wakes.wrapping_add(1);
-        locked_state.save().ok()
+        locked_state.save().ok_or_log("save the hook's state")
     }
 
     /// Takes the lines that are due, if the window shows this event's.

@@ -13,6 +13,7 @@ use messaging_client::Place;
 use messaging_core::ids::SessionName;
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::files;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -211,7 +212,8 @@ fn keep_route(folder: &Path, mut record: WindowRecord) -> Option<()> {
 fn transcript_provider(session_file: &LoadedSessionFile) -> Option<String> {
     let state = read_unlocked(&session_file.shown);
     let (transcript, _) = state.turn.transcript()?;
-    let file = transcript.is_file().then(|| File::open(transcript).ok())??;
+    let file =
+        transcript.is_file().then(|| File::open(transcript).ok_or_log("read the transcript"))??;
     let line = BufReader::new(file.take(FIRST_LINE_BYTES)).lines().next()?.ok()?;
     Some(
         serde_json::from_str::<Value>(&line).ok()?["payload"]["model_provider"]

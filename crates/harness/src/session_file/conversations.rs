@@ -9,6 +9,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::{
     LoadedSessionFile, MAX_SESSION_FILES, SessionFile, SessionFileRecord, fresh_key,
@@ -111,7 +112,7 @@ fn add_session_file(first: &LoadedSessionFile) -> Option<LoadedSessionFile> {
     let key = fresh_key(&mut SystemRandom)?;
     let record =
         SessionFileRecord { key, beside: sibling_key, is_worker: false, ..first.record.clone() };
-    record.write(&path).ok()?;
+    record.write(&path).ok_or_log("write the session file")?;
     Some(LoadedSessionFile { record, shown: path.with_extension("shown") })
 }
 
@@ -123,7 +124,7 @@ pub(super) fn bind_conversation(shown: &Path, conversation: Option<&str>) -> Opt
         was_cleared,
         ..HookState::default()
     };
-    locked_state.save().ok()
+    locked_state.save().ok_or_log("save the hook's state")
 }
 
 /// Frees the session file of a closed conversation. The server's own session file is kept for the next

@@ -10,6 +10,7 @@ use messaging_client::Place;
 use messaging_core::ids::{ChannelName, SessionName};
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::files::IoResultExt as _;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::{
     LoadedSessionFile, SessionFileRecord, file_name_prefix, folder, list_file_names,
@@ -69,7 +70,7 @@ impl WorkerSessionFile {
         let path = (1..=super::MAX_SESSION_FILES)
             .map(|number| path_of(&folder, &scope, host, number))
             .find(|path| super::is_path_available(path))?;
-        record.write(&path).ok().map(|()| Self(vec![path]))
+        record.write(&path).ok_or_log("write the session file").map(|()| Self(vec![path]))
     }
 }
 

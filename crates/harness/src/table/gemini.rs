@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use messaging_core::b64;
 use messaging_ipc::scalars::Str;
 use messaging_runtime::ancestry::ProcessIdentity;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
@@ -270,11 +271,11 @@ fn last_message(transcript: &Path, types: &[&str]) -> Option<GeminiMessage> {
 /// Reads the end of a transcript, but nothing before `from`.
 fn read_transcript_tail(path: &Path, from: u64) -> Option<String> {
     const BYTES: u64 = 65_536;
-    let mut file = path.is_file().then(|| File::open(path).ok())??;
+    let mut file = path.is_file().then(|| File::open(path).ok_or_log("read the transcript"))??;
     let start_offset = from.max(file.metadata().ok()?.len().saturating_sub(BYTES));
     file.seek(SeekFrom::Start(start_offset)).ok()?;
 
     let mut tail = Vec::new();
-    file.take(BYTES).read_to_end(&mut tail).ok()?;
+    file.take(BYTES).read_to_end(&mut tail).ok_or_log("read the transcript")?;
     Some(String::from_utf8_lossy(&tail).into_owned())
 }

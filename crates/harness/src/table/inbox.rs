@@ -4,12 +4,16 @@
 use std::io::Write;
 use std::path::PathBuf;
 
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::Value;
 
 /// Sends a greeting and a message to the address in an environment variable.
 pub(super) fn post(variable: &str, hello: &Value, message: &Value) -> Option<()> {
-    let mut inbox = connect(std::env::var_os(variable)?.into()).ok()?;
-    inbox.write_all(format!("{hello}\n{message}\n").as_bytes()).ok()
+    let mut inbox =
+        connect(std::env::var_os(variable)?.into()).ok_or_log("connect to the harness's inbox")?;
+    inbox
+        .write_all(format!("{hello}\n{message}\n").as_bytes())
+        .ok_or_log("write to the harness's inbox")
 }
 
 #[cfg(unix)]

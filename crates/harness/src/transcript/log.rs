@@ -9,6 +9,7 @@ use std::time::Duration;
 use messaging_client::Place;
 use messaging_core::ids::Ulid;
 use messaging_core::output::OutputCleaner;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use crate::folder;
 
@@ -112,7 +113,8 @@ impl WorkerLogWriter {
             text.push_str("\n[The log is full. The result will have the end of the output.]\n");
         }
         // A full disk must not stop the worker.
-        if file.write_all(text.as_bytes()).is_err() || is_full {
+        if file.write_all(text.as_bytes()).ok_or_log("write the worker's log").is_none() || is_full
+        {
             self.file = None;
         }
     }

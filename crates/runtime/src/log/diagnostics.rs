@@ -52,3 +52,25 @@ fn open_log(home: &Path) -> Option<JsonLogger> {
 pub fn elapsed_ms(start: Instant) -> u64 {
     u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
+
+/// Keeps the cause of a failure that nobody can be told about, as in a hook.
+pub trait LogFailure<T> {
+    /// Returns the value, or logs why `step` failed.
+    fn ok_or_log(self, step: &'static str) -> Option<T>;
+}
+
+impl<T, E: Into<io::Error>> LogFailure<T> for Result<T, E> {
+    fn ok_or_log(self, step: &'static str) -> Option<T> {
+        self.map_err(|error| log_failure(step, &error.into())).ok()
+    }
+}
+
+fn log_failure(step: &str, error: &io::Error) {
+    match error.kind() {
+        // A parser's message can quote its input.
+        kind @ io::ErrorKind::InvalidData => {
+            tracing::debug!(event = "step.failed", step, cause = %kind)
+        }
+        _ => tracing::debug!(event = "step.failed", step, cause = %error),
+    }
+}

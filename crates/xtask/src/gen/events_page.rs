@@ -30,6 +30,7 @@ Each line has its process's `pid`, and no prompt, message or argument. Any other
 | `hook.ignored`, `hook.no_session` | the `cause`: what is wrong with the input, or why no agent was found |
 | `hook.guarded` | none: the guard decided this call |
 | `hook.ended` | the `outcome`, and the duration in `ms` |
+| `step.failed` | the `step` that a hook or a waiter gave up, such as waking the agent, and the `cause` in a file, socket or process |
 | `daemon.unreachable` | the `cause` |
 | `daemon.called` | the `method`, its `error` code if it failed, and `ms` |
 | `git.ran`, `script.ran` | git's `subcommand`, the exit `status` or the system's `error`, and `ms` |

@@ -135,7 +135,11 @@ impl ChatFollower {
         let screen = &self.context.screen;
         let mode =
             if self.context.environment.dumb { TerminalMode::Lines } else { TerminalMode::Keys };
-        let open_keyboard = || KeyboardReader::open(mode).ok();
+        let open_keyboard = || {
+            let warn =
+                |error: &_| self.context.print_note(&format!("You cannot type here: {error}."));
+            KeyboardReader::open(mode).inspect_err(warn).ok()
+        };
         let mut keyboard = can_type(&self.context).then(open_keyboard).flatten();
         let draws_input_line = keyboard.is_some() && mode == TerminalMode::Keys;
         let mut output_mode = if self.context.globals.json {

@@ -69,28 +69,28 @@ pub(super) fn create(shell: &DemoShell<'_>, scripts: &[HarnessScript]) -> Result
         .with_path("write in", shell.home())
         .map_err(|error| error.to_string())?;
 
-    let is_created = shell.link_programs()
-        && shell.run_git(&["init", "--initial-branch=main"])
-        && shell.run_git(&SET_CHECK)
-        && shell.run_git(&["add", "."])
-        && shell.run_git(&["commit", "--message=Add the tests"])
-        && shell.run_git(&["clone", "--bare", ".", "../origin.git"])
-        && shell.run_git(&[
-            "remote",
-            "add",
-            "--fetch",
-            "origin",
-            &shell.home().join("origin.git").to_string_lossy(),
-        ]);
-    if !is_created {
-        return Err("git is not installed, or does not work".into());
-    }
+    commit_and_clone(shell).map_err(|error| match error.kind() {
+        std::io::ErrorKind::NotFound => "git is not installed".to_owned(),
+        _ => format!("git does not work ({error})"),
+    })?;
 
     let scripts: Vec<_> =
         scripts.iter().map(|script| shell.bin_dir().join(script.command)).collect();
     let can_run = Command::new("/bin/chmod").arg("+x").args(&scripts).output().is_ok()
         && scripts.iter().all(|script| program::is_executable(script));
     if can_run { Ok(()) } else { Err("the temporary folder does not allow programs".into()) }
+}
+
+fn commit_and_clone(shell: &DemoShell<'_>) -> std::io::Result<()> {
+    shell.link_programs()?;
+    shell.run_git(&["init", "--initial-branch=main"])?;
+    shell.run_git(&SET_CHECK)?;
+    shell.run_git(&["add", "."])?;
+    shell.run_git(&["commit", "--message=Add the tests"])?;
+
+    let origin = shell.home().join("origin.git");
+    shell.run_git(&["clone", "--bare", ".", "../origin.git"])?;
+    shell.run_git(&["remote", "add", "--fetch", "origin", &origin.to_string_lossy()])
 }
 
 fn write_files(shell: &DemoShell<'_>, scripts: &[HarnessScript]) -> io::Result<()> {

@@ -1,6 +1,7 @@
 //! Alice's shell in the demo: runs real commands, apart from the person's own settings and harnesses.
 //! Spec: §11
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -53,26 +54,20 @@ impl<'a> DemoShell<'a> {
         self.folder.join("bin")
     }
 
-    /// Lets commands use git and `sh`. Returns whether they now can.
-    pub(super) fn link_programs(&self) -> bool {
+    /// Lets commands use git and `sh`.
+    pub(super) fn link_programs(&self) -> io::Result<()> {
         // The `git` on the person's `PATH` may be a script that needs the rest of it.
-        let Some(path) = &self.context.environment.path else { return false };
+        let path = self.context.environment.path.as_ref().ok_or(io::ErrorKind::NotFound)?;
         let mut git_command = self.isolate_command(Command::new("git"));
-        let Ok(exec_path_output) = git_command.env("PATH", path).arg("--exec-path").output() else {
-            return false;
-        };
-        let git =
-            Path::new(String::from_utf8_lossy(&exec_path_output.stdout).trim_end()).join("git");
+        let exec_path = read_output(git_command.env("PATH", path).arg("--exec-path"))?;
+        let git = Path::new(exec_path.trim_end()).join("git");
 
-        let mut link = Command::new("/bin/ln");
-        link.arg("-s").arg("/bin/sh").arg(git).arg(self.bin_dir());
-        link.output().is_ok_and(|output| output.status.success())
+        read_output(Command::new("/bin/ln").args(["-s", "/bin/sh"]).arg(git).arg(self.bin_dir()))
+            .map(drop)
     }
 
-    /// Runs git, and returns whether it succeeded.
-    pub(super) fn run_git(&self, args: &[&str]) -> bool {
-        let git = self.isolate_command(Command::new("git")).args(args).output();
-        git.is_ok_and(|output| output.status.success())
+    pub(super) fn run_git(&self, args: &[&str]) -> io::Result<()> {
+        read_output(self.isolate_command(Command::new("git")).args(args)).map(drop)
     }
 
     /// Runs `messaging`, and answers yes to every question.
@@ -139,4 +134,17 @@ impl<'a> DemoShell<'a> {
         command.current_dir(if project.is_dir() { &project } else { &self.folder });
         command
     }
+}
+
+/// Runs a command. If it fails, the error has its status and the start of its standard error.
+fn read_output(command: &mut Command) -> io::Result<String> {
+    let output = command.output()?;
+    if !output.status.success() {
+        let cause = format!("{}. {}", output.status, String::from_utf8_lossy(&output.stderr));
+        return Err(io::Error::other(peer_text::one_line(
+            cause.trim_end_matches(['.', ' ', '\n']),
+            200,
+        )));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

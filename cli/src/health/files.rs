@@ -317,9 +317,15 @@ pub(super) fn store_log(home: &Path) -> DoctorCheck {
 /// Checks that the log has no errors from the last day.
 pub(super) fn check_log(home: &Path, now: Ms) -> DoctorCheck {
     let id = "log";
-    let Ok(bytes) = std::fs::read(home.join("logs").join("messagingd.log")) else {
-        return DoctorCheck::ok(id, "none yet");
+    let path = home.join("logs").join("messagingd.log");
+    let bytes = match std::fs::read(&path) {
+        Ok(bytes) => bytes,
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return DoctorCheck::ok(id, "none yet");
+        }
+        Err(error) => return warn_inaccessible(id, &path, error),
     };
+
     let tail = bytes.get(bytes.len().saturating_sub(LOG_TAIL)..).unwrap_or_default();
     let errors = tail
         .split(|byte| *byte == b'\n')

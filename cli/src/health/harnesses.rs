@@ -17,7 +17,7 @@ use messaging_ipc::latest::ListAgents;
 use messaging_ipc::results::people::{AgentState, AgentView};
 
 use crate::context::{CliContext, DaemonLink};
-use crate::harness_setup::errors::describe;
+use crate::harness_setup::errors::{describe, to_cli_error};
 use crate::harness_setup::{
     describe_other_accounts, detect_harness_version, has_editor_extension, is_installed,
     old_version_warning, on_path, user_settings_dirs,
@@ -155,16 +155,22 @@ pub(crate) fn explain_missing_hooks(
 ) -> Option<String> {
     let settings_dirs = user_settings_dirs(context).ok()?;
     let folder = messaging_runtime::files::real(folder).unwrap_or_default();
-    let setups_with_hooks = scopes(&folder, &settings_dirs).into_iter().filter_map(|scope| {
-        let installed_setup = InstalledHarnessSetup::read(harness, &scope, &settings_dirs)
-            .ok()?
-            .filter(|installed| installed.has_hooks)?;
-        Some(installed_setup.hooks_disabled_reason(harness, &scope, &settings_dirs, &folder))
-    });
-    match setups_with_hooks.min_by_key(Option::is_some) {
-        None => {
-            Some(format!("its harness is not set up. Run `messaging setup {}`.", harness.name()))
+    let mut disabled_reasons = Vec::new();
+    let mut read_error = None;
+    for scope in scopes(&folder, &settings_dirs) {
+        match InstalledHarnessSetup::read(harness, &scope, &settings_dirs) {
+            Ok(Some(setup)) if setup.has_hooks => disabled_reasons
+                .push(setup.hooks_disabled_reason(harness, &scope, &settings_dirs, &folder)),
+            Ok(_) => {}
+            Err(error) => read_error = Some(to_cli_error(error)),
         }
+    }
+
+    match disabled_reasons.into_iter().min_by_key(Option::is_some) {
+        None => Some(match read_error {
+            Some(error) => format!("{}. Run `messaging doctor`.", error.message),
+            None => format!("its harness is not set up. Run `messaging setup {}`.", harness.name()),
+        }),
         Some(None) => None,
         Some(Some(HooksDisabledReason::Hooks)) => Some(format!(
             "{} skips our hooks until you trust them. Start `{}` once in a terminal.",

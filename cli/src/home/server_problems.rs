@@ -31,8 +31,12 @@ pub(crate) fn tau_problem(home: &Path) -> Option<String> {
     if let Some((problem, remedy)) = missing_tau_data(home) {
         return Some(format!("{problem}; {remedy}"));
     }
-    let node = TauNode::open(home, TauEnvironment::read()).ok()??;
-    TauHubStatus::read(&node).ok()?.last_error
+
+    let node = TauNode::open(home, TauEnvironment::read()).transpose()?;
+    match node.and_then(|node| TauHubStatus::read(&node)) {
+        Ok(status) => status.last_error,
+        Err(error) => Some(error.message),
+    }
 }
 
 /// Says why the policy stops a running SCP server, or keeps the daemon's own from starting.

@@ -7,6 +7,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
+use messaging_runtime::files::PathError;
 use messaging_worker::{RUN_SEPARATOR, WorkerRunRecord, read_guarded_log_end, read_log_end};
 use serde_json::json;
 
@@ -25,15 +26,15 @@ pub(super) async fn print_logs(
 ) -> Result<CliOutput, CliError> {
     let worker = caller.find_record(name).await?.worker;
     let socket_location = context.socket_location()?;
-    let path = messaging_worker::log_path(&socket_location, &worker.task);
-    let Some(mut file) = path.and_then(|path| folder::open(&path, false)) else {
-        let no_log_error =
-            CliError::new(Code::NotFound, format!("worker {} has no log", worker.name));
-        return Err(no_log_error.with_remedy(format!(
-            "see its result with `messaging workers show {}`.",
-            worker.name
-        )));
-    };
+    let path = messaging_worker::log_path(&socket_location, &worker.task).unwrap_or_default();
+    let mut file = folder::try_open(&path, false).map_err(|error| {
+        let message = match error.kind() {
+            std::io::ErrorKind::NotFound => format!("worker {} has no log", worker.name),
+            _ => PathError::new("open", &path, error).to_string(),
+        };
+        let remedy = format!("see its result with `messaging workers show {}`.", worker.name);
+        CliError::new(Code::NotFound, message).with_remedy(remedy)
+    })?;
 
     let runs = WorkerRunRecord::of(&socket_location, worker.clone()).earlier.into_iter();
     let mut earlier_logs: Vec<_> = runs

@@ -38,13 +38,17 @@ pub(crate) async fn check_public_reachability(
     let trust = trust.with_optional_pin(Some(hosted_relay::hosted_relay_pin(home)?));
     let request = EgressRequest::get(&format!("https://{address}/healthz")).ok()?;
 
+    let mut connect_error = None;
     let connect_future = async {
-        let stream = messaging_egress::connect(request.host(), request.port()).await;
-        // The probe reports only whether the relay answers.
-        stream.map_err(|_| HttpRequestError::Unreachable)
+        messaging_egress::connect(request.host(), request.port()).await.map_err(|error| {
+            connect_error = Some(error.to_string());
+            HttpRequestError::Unreachable
+        })
     };
-    let answer = request.send(connect_future, &trust, WAIT).await;
-    answer.is_err().then(|| format!("this computer cannot reach its relay at {address}"))
+    let error = request.send(connect_future, &trust, WAIT).await.err()?;
+
+    let cause = connect_error.unwrap_or_else(|| error.to_string());
+    Some(format!("this computer cannot reach its relay at {address} ({cause})"))
 }
 
 /// Checks that the team's route leads to the relay that this home hosts, if it has a route.

@@ -57,6 +57,34 @@ fn silent_hook_logs_its_cause_only_when_asked() {
 }
 
 #[test]
+fn unusable_file_is_named_with_its_cause() {
+    let (house, alice) = E2eFixture::alice_alone();
+    alice.ok(&["spawn", "--name", "w", "--wait", "--", "/bin/echo"]);
+    let mut agent = TestMcpAgent::start(&house, &alice, "api");
+    agent.call("contacts", serde_json::json!({}));
+    assert_hook_logs(&alice, PROMPT, "session.register");
+
+    for (obstacle, cause) in
+        [("mkdir $file", "not a private file"), ("ln -s $file $file", "symbolic links")]
+    {
+        let files = "$PWD/harness/*.shown $PWD/harness/logs/*.log $PWD/logs/messagingd.log";
+        let script = format!("for file in {files}; do rm -r $file; {obstacle}; done");
+        assert!(
+            Command::new("sh")
+                .args(["-ec", &script])
+                .current_dir(alice.home())
+                .status()
+                .unwrap()
+                .success()
+        );
+
+        assert_hook_logs(&alice, PROMPT, cause);
+        assert!(alice.run(&["log", "w"]).stderr.contains(cause));
+        assert!(alice.run(&["doctor"]).stdout.contains("messagingd.log: "));
+    }
+}
+
+#[test]
 fn unusable_log_never_changes_a_hooks_answer() {
     let (_house, mut alice) = E2eFixture::alice_alone();
     alice.stop();
